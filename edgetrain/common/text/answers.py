@@ -1,4 +1,8 @@
-"""Recognise yes and no in a column, however its owners spell them: `yes`/`no`, `1`/`0`, `TRUE`/`FALSE`, `Y`/`N`."""
+"""Recognise yes and no in a column, however its owners spell them: `yes`/`no`, `1`/`0`, `TRUE`/`FALSE`, `Y`/`N`.
+
+An "answer" is a value that means yes or no. A task knows one spelling of each, and these functions map the other
+spellings to it. Short ones are ambiguous, so the column's other values decide whether they are answers.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Final
@@ -37,31 +41,29 @@ def one_spelling(values: Iterable[str]) -> dict[str, str]:
 
 
 def same_answers(known: Sequence[str], values: Sequence[str]) -> dict[str, int]:
-    """Return, for each of a column's values that is an answer,
-    the position of the only `known` value with its meaning.
-    """
-    theirs = answers_among(known)
-    own = answers_among(values)
-    if len(theirs) == len(known) == len(DIGITS) and all(plain(value) in EVERY for value in values):
-        own = EVERY  # a few rows may have only one of the two
+    """Map each of a column's `values` that is an answer to the position of the only `known` value with its meaning."""
+    known_meanings = answers_among(known)
+    meanings = answers_among(values)
+    if len(known_meanings) == len(known) == len(DIGITS) and all(plain(value) in EVERY for value in values):
+        meanings = EVERY  # a few rows may have only one of the two
     places = {
-        meaning: [at for at, name in enumerate(known) if theirs.get(plain(name)) is meaning]
+        meaning: [place for place, name in enumerate(known) if known_meanings.get(plain(name)) is meaning]
         for meaning in (False, True)
     }
-    found = {value: places[own[plain(value)]] for value in values if plain(value) in own}
-    return {value: same[0] for value, same in found.items() if len(same) == 1}
+    candidates = {value: places[meanings[plain(value)]] for value in values if plain(value) in meanings}
+    return {value: same[0] for value, same in candidates.items() if len(same) == 1}
 
 
 def place_answers(known: Sequence[str]) -> dict[str, int]:
-    """Return the spellings of yes and no that mean one of the `known` values, with its position.
+    """Map the spellings of yes and no to the position of the only `known` value with their meaning.
 
-    No other row has a say in this.
+    Unlike `same_answers`, this does not look at a column, so a prediction reads each row in the same way in any batch.
     """
-    theirs = answers_among(known)
-    spellings = EVERY if len({*theirs.values()}) == len(DIGITS) else WORDS | DIGITS
+    known_meanings = answers_among(known)
+    spellings = EVERY if len({*known_meanings.values()}) == len(DIGITS) else WORDS | DIGITS
     has_numbers = any(plain(name) not in DIGITS and number_of(name) is not None for name in known)
     places = {
-        meaning: [at for at, name in enumerate(known) if theirs.get(plain(name)) is meaning]
+        meaning: [place for place, name in enumerate(known) if known_meanings.get(plain(name)) is meaning]
         for meaning in (False, True)
     }
     return {

@@ -1,4 +1,4 @@
-"""Keep a command's output on one screen."""
+"""Keep a command's output on one screen, by joining its notes and showing only some rounds of a long run."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -8,7 +8,7 @@ from edgetrain.common.text.printable import shortened
 #: The most lines of one list of notes, and the most rounds that all get a line.
 MAX_NOTES: Final = 5
 MAX_ROUNDS: Final = 10
-#: A longer run shows its first round and so many others.
+#: A longer run shows its first round and about this many others.
 SAMPLED_ROUNDS: Final = 5
 
 
@@ -19,9 +19,10 @@ class Detail(str):
 
 
 def condense(notes: Iterable[str], prefix: str = "") -> list[str]:
-    """Return each note once. Of too many, those that begin alike share a line, and then the last ones do.
+    """Return the notes without repeats, in at most `MAX_NOTES` lines that each begin with the `prefix`.
 
-    A line that had to be cut is followed by its notes as details.
+    If there are too many, notes that begin with the same two words share a line, and then the last lines are joined.
+    Notes that do not fit into their line follow at the end, each as a `Detail`.
     """
     groups = [[note] for note in dict.fromkeys(notes)]
     if len(groups) > MAX_NOTES:
@@ -44,11 +45,12 @@ def _summarise(notes: list[str]) -> str:
 
 
 def _join(sentences: list[str]) -> str:
-    return " ".join([*(f"{one.removesuffix('.')}." for one in sentences[:-1]), sentences[-1]])
+    return " ".join([*(f"{sentence.removesuffix('.')}." for sentence in sentences[:-1]), sentences[-1]])
 
 
 def is_round_shown(number: int, rounds: int | None) -> bool:
     """Return whether a round gets a line without `--verbose`."""
     if rounds is None or rounds <= MAX_ROUNDS:
         return number <= MAX_ROUNDS
-    return number in (1, rounds) or number % -(-rounds // SAMPLED_ROUNDS) == 0
+    interval = -(-rounds // SAMPLED_ROUNDS)  # rounded up
+    return number in (1, rounds) or number % interval == 0

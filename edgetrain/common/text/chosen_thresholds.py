@@ -1,4 +1,8 @@
-"""Read the thresholds that an operator types for a classifier, as in `--threshold fails=10%`."""
+"""Read the thresholds that an operator types for a classifier, as in `--threshold fails=10%`.
+
+A classifier predicts the class whose probability is largest relative to its threshold, and all thresholds add up to 1.
+So a lower threshold makes a class more frequent, and the classes that are not named share what is left.
+"""
 
 import math
 import re
@@ -24,10 +28,13 @@ def choose_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: str | 
 
 
 def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: str | None = None) -> dict[str, float]:
-    """Return the thresholds that are `given`, by the names of the model's classes.
+    """Return the thresholds that the user has typed, by the names of the model's classes.
 
-    They are a mapping by class, a text such as `fails=0.1`, or several texts.
-    A number alone is for the `rare` one of two classes, by default that with the lower threshold.
+    Args:
+        model: the classifier, with its classes and current thresholds.
+        given: a mapping by class, a text such as `fails=0.1`, several texts, or a number.
+        rare: the one of two classes that a number without a class is for. By default it is the class with the lower
+            threshold.
 
     Raises:
         UsageError: the model is not a classifier, a class or a number is invalid, or a number lacks its class.
@@ -40,8 +47,8 @@ def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: s
     if isinstance(given, Mapping):
         pairs += given.items()
     else:
-        for one in given if isinstance(given, list | tuple) else [given]:
-            pairs += _split_pairs(one, labels)
+        for entry in given if isinstance(given, list | tuple) else [given]:
+            pairs += _split_pairs(entry, labels)
     if not pairs:
         raise UsageError(f"no threshold is given: expected {EXPECTED}")
     stated: dict[Any, float] = {}
@@ -52,7 +59,9 @@ def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: s
         stated[name] = _parse_probability(value)
     try:
         parse_thresholds(stated, labels)
-        return {labels[at]: value for at, value in number_classes("thresholds", stated, labels, EXPECTED).items()}
+        return {
+            labels[number]: value for number, value in number_classes("thresholds", stated, labels, EXPECTED).items()
+        }
     except TaskInvalid as error:
         raise UsageError(str(error)) from error
 

@@ -46,8 +46,13 @@ def number_classes(setting: str, given: Any, labels: Sequence[str], expected: st
 def parse_thresholds(given: Any, labels: Sequence[str], setting: str = "thresholds") -> tuple[float, ...] | None:
     """Return the threshold of each class in order. The classes that are left out share the rest of 1 equally.
 
-    The result is None if all are equal: then the most likely class is predicted, as without thresholds.
-    Messages name the `setting`.
+    Args:
+        given: probabilities by class, or a list with one for each class.
+        labels: the names of the classes.
+        setting: the setting's name in messages.
+
+    Returns:
+        None if all are equal, because the most likely class is then predicted, as it is without thresholds.
 
     Raises:
         TaskInvalid: a class or a threshold is invalid, nothing is left for the other classes,

@@ -21,9 +21,12 @@ OTHER_CLASSES: Final = "of classes that the task does not have"
 class Classes:
     """The classes of a task, numbered from 0. Without names, every whole number from 0 is a class.
 
-    Text is a class's name, or else its number. If all names are numbers themselves (`3`,
-    `4`, `5`), text can only be a name: the author of a `0` would mean another class.
-    The same holds if the classes are `yes` and `no`, in this order: 1 would be `no`. True and false mean yes and no.
+    A label that is text is a class's name, or else its number. In two cases it can only be a name:
+
+    - All names are numbers themselves (`3`, `4`, `5`). Whoever writes `0` then means another class, not the first.
+    - The classes are `yes` and `no`, in this order. As a number, 1 would be `no`.
+
+    True and false mean yes and no.
     """
 
     def __init__(self, names: Sequence[str]) -> None:
@@ -75,9 +78,10 @@ class Classes:
         return by_row, int(unknown[0]) if len(unknown) else None
 
     def find_new(self, labels: Collection[str]) -> list[str]:
-        """Return those of some data's labels that are further classes.
+        """Return those of some data's labels that are further classes, and not mistakes.
 
-        A number among named classes is one only if the first class occurs, too. Otherwise all labels may count from 1.
+        Among named classes, a number counts as a further class only if class 0 occurs, too. Otherwise the data may
+        simply count their classes from 1.
         """
         numbers = {label: self.number_of(label) for label in labels}
         counts_from_0 = 0 in numbers.values()
@@ -99,16 +103,17 @@ class Classes:
 
     def refusal(self, label: object) -> str:
         """Return the end of an error message: the label, the classes, and a hint if labels seem to count from 1."""
-        shown = repr(
-            label if not isinstance(label, str) or len(label) <= MAX_SHOWN_LENGTH else f"{label[:MAX_SHOWN_LENGTH]}..."
-        )
-        past = _value(str(label)) == len(self._names) and not self._only_names
-        hint = " (classes are numbered from 0)" if past else ""
+        shown = repr(label)
+        if isinstance(label, str) and len(label) > MAX_SHOWN_LENGTH:
+            shown = repr(f"{label[:MAX_SHOWN_LENGTH]}...")
+        is_one_too_high = _value(str(label)) == len(self._names) and not self._only_names
+        hint = " (classes are numbered from 0)" if is_one_too_high else ""
         if self._is_yes_first and _value(str(label)) in (0, 1):
             hint = f" (1 may mean {self._names[0]}, or class 1, which is {self._names[1]})"
         return f"has label {shown}: expected {self.expected()}{hint}{advise_on_fraction(label)}"
 
     def _counted(self, label: object) -> int | None:
+        """Return a label as the number of a class, or None if it is not a whole number in their range."""
         if not isinstance(label, int | float):
             return None
         most = len(self._names) - 1 if self._names else np.iinfo(np.int32).max
@@ -116,9 +121,7 @@ class Classes:
 
 
 def advise_on_fraction(label: object) -> str:
-    """Return the end of a refusal of a label that lies between 0 and 1, which says how such labels are learned;
-    otherwise nothing.
-    """
+    """Return the end of a refusal that says how labels between 0 and 1 are learned, or "" for any other label."""
     value = _value(str(label))
     if value is None or not 0 < value < 1:
         return ""

@@ -1,4 +1,8 @@
-"""Detect the code page of text that is not Unicode by the words that it must contain."""
+"""Detect the code page of text that is not Unicode by the words that it must contain.
+
+Spreadsheets often save CSV in the system's code page, and nothing in the file says which one. Most code pages can
+decode any bytes, so the right one is taken to be that in which the names of a task's classes and columns appear.
+"""
 
 import io
 import re
@@ -23,8 +27,12 @@ MAX_CELLS: Final = 1_000_000
 
 
 class TextEncoding(NamedTuple):
-    """A text's encoding, the length of its byte order `mark`,
-    and a remark about doubts for the end of error messages.
+    """How a text is decoded.
+
+    Attributes:
+        name: the codec.
+        mark: the length of the byte order mark, which is skipped.
+        doubt: a remark for the end of error messages, if the encoding may be wrong.
     """
 
     name: str
@@ -80,18 +88,18 @@ def _collect_cells(file: BinaryIO) -> set[bytes]:
 def _code_page(cells: set[bytes], where: str, known: set[str]) -> str | None:
     """Return the first code page with the most known words. None: no code page can decode the text."""
     best = None
-    most = set[str]()
+    best_words = set[str]()
     lines = b"\n".join(cells)
     for page in CODE_PAGES:
         try:
             words = lines.decode(page).replace("|", "\n")
         except UnicodeDecodeError:
             continue
-        right = _find_known_words(words, known)
-        if best is None or len(right) > len(most):
+        matched = _find_known_words(words, known)
+        if best is None or len(matched) > len(best_words):
             best = page
-            most = right
-        elif len(right) == len(most) and right != most:
+            best_words = matched
+        elif len(matched) == len(best_words) and matched != best_words:
             raise DataFileInvalid(
                 f"{where} may be encoded in {best} or in {page}: choose the encoding with {option('encoding')}"
             )
@@ -101,11 +109,11 @@ def _code_page(cells: set[bytes], where: str, known: set[str]) -> str | None:
 def _find_known_words(words: str, known: set[str]) -> set[str]:
     """Return those of the `known` words that a line of `words` spells with a character beyond ASCII.
 
-    `plain` takes seconds for each code page if a file is rubbish,
-    so it gets only the lines made of the known words' letters.
+    `plain` takes seconds for each code page if a file is rubbish, so it gets only the lines made of the known words'
+    letters.
     """
     letters = _list_letters("".join(known))
-    fitting = "".join(one for one in set(words) - {"\n"} if _list_letters(one) <= letters)
+    fitting = "".join(character for character in set(words) - {"\n"} if _list_letters(character) <= letters)
     if fitting.isascii():
         return set()
     candidates = re.findall(f"^[{re.escape(fitting)}]++$", words, re.MULTILINE)

@@ -1,5 +1,8 @@
-"""Tell the strings of a task's sources that may be paths from those that are data:
-classes, categories and names of columns (ADR 29).
+"""Distinguish the strings in a task's sources that may be paths from those that are data (ADR 29).
+
+A file that a task's code names, such as `"weights.keras"`, is stored with the task. But classes, categories and names
+of columns are strings too, and they come from tables. A cell such as `"secrets.json"` must not cause a file of that
+name to be uploaded. So `python_sources.py` considers only the strings that `list_possible_paths` returns.
 """
 
 import ast
@@ -22,15 +25,17 @@ def list_possible_paths(modules: Mapping[str, ParsedModule]) -> dict[str, set[st
     """
     values = StaticValues(modules)
     nodes = {name: [*ast.walk(module.tree)] for name, module in modules.items()}
-    all_nodes = [node for own in nodes.values() for node in own]
+    all_nodes = [node for module_nodes in nodes.values() for node in module_nodes]
     declared = {*_find_strings(values, _list_declarations(values, modules[""].tree, all_nodes))}
     texts = {str(node.value) for node in declared}
     data = declared | {string for node in all_nodes for string in _list_other_data(node, texts)}
     return {
         name: {
-            str(node.value) for node in own if isinstance(node, ast.Constant) and _is_string(node) and node not in data
+            str(node.value)
+            for node in module_nodes
+            if isinstance(node, ast.Constant) and _is_string(node) and node not in data
         }
-        for name, own in nodes.items()
+        for name, module_nodes in nodes.items()
     }
 
 

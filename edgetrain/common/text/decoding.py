@@ -59,9 +59,12 @@ def decode(body: bytes, where: str, encoding: str | None = None) -> str:
 
 
 def choose_encoding(beginning: bytes, where: str, encoding: str | None) -> tuple[str, int]:
-    """Do the same as `encoding_of`, but prefer `encoding` unless there is a mark.
+    """Return the encoding of text and the length of its byte order mark.
 
-    Raise `DataFileInvalid` if it is unknown.
+    A mark decides. Without one, the user's `encoding` is taken, or else the result of `encoding_of`.
+
+    Raises:
+        DataFileInvalid: the encoding is unknown.
     """
     detected, mark = encoding_of(beginning)
     if encoding is not None and not mark:

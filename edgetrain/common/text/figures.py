@@ -54,7 +54,8 @@ def format_percent(share: float, decimals: int | None = 1, *, space: str = " ") 
 
 def counted(count: int, one: str, many: str | None = None) -> str:
     """Format a count with its noun: `1 round`, `2 rounds`."""
-    return f"{count:,} {one if count == 1 else many or one + 's'}"
+    plural = many or f"{one}s"
+    return f"{count:,} {one if count == 1 else plural}"
 
 
 def format_metric(name: str, value: float) -> str:

@@ -52,12 +52,15 @@ def files_below(
 ) -> Iterator[Path]:
     """Yield the visible files in a folder, then those in its subfolders, each sorted by name.
 
-    Links are followed, but not in a circle.
-
-    Subfolders whose real paths are `excluded` are skipped.
+    Args:
+        folder: where to begin.
+        above: for the recursion, the real paths of the folders that led here. Links are followed, but not back to one
+            of these, which would never end.
+        excluded: the real paths of subfolders that are skipped.
+        faults: if it is given, it collects the errors, and the other folders are still listed.
 
     Raises:
-        DataFileInvalid: a folder cannot be listed. If there is a list of `faults`, the error is appended to it instead.
+        DataFileInvalid: a folder cannot be listed, and there is no list of `faults`.
     """
     real = folder.resolve()
     if any(outer.is_relative_to(real) for outer in above) or (above and real in excluded):

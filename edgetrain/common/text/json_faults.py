@@ -1,4 +1,9 @@
-"""Explain why text is not JSON, at the position where a parser stopped."""
+"""Explain why text is not JSON, at the position where a parser stopped.
+
+Parsers say little more than "Expecting value". `fault_at` looks at the text around that position for the mistakes that
+people make, such as a trailing comma, a comment or Python's `True`. `json_text.py` calls it for Python's parser, and
+`json_places.py` for the streaming one.
+"""
 
 import re
 from dataclasses import dataclass
@@ -83,11 +88,9 @@ def _word_fault(text: str, place: int) -> Fault | None:
     if re.match(r"[+-]?\.?\d|[+-]$", word):
         if re.search(r"\d,$", text[:place]):
             return Fault(place - 1, "a comma within a number: expected a point")
-        return (
-            None
-            if NUMBER.fullmatch(word)
-            else Fault(place, f"{word} is not a valid number in JSON: expected one such as -0.5")
-        )
+        if NUMBER.fullmatch(word):
+            return None
+        return Fault(place, f"{word} is not a valid number in JSON: expected one such as -0.5")
     return Fault(place, f'{word} is not in quotes: expected "{word}"') if word and before[-1:] in ",:[{" else None
 
 

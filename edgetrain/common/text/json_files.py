@@ -87,8 +87,9 @@ def read_member(file: Path, name: str, only: Collection[str] = ()) -> Any:
 
 
 class _Object(dict[str, Any]):
-    """An object parsed from a stream. It adds itself to `faulty` if a name occurs twice,
-    because ijson does not pass on exceptions.
+    """An object that is parsed from a stream, and keeps `only` some names if any are given.
+
+    A name that occurs twice is reported by adding a message to `faulty`, because ijson does not pass on exceptions.
     """
 
     __slots__ = ("_faulty", "_only")

@@ -1,4 +1,8 @@
-"""Measure how deeply the lists and objects of JSON are nested, without parsing it."""
+"""Measure how deeply the lists and objects of JSON are nested, without parsing it.
+
+A reader uses this to refuse deep nesting with a clear message. Everything but brackets and quotes is deleted, the
+brackets within strings are dropped, and the depth is the running sum of +1 and -1 for the others.
+"""
 
 import re
 from array import array
@@ -37,6 +41,7 @@ class Nesting:
         # Most strings have no brackets, and dropping them first saves most of the time.
         parts = (self._quote + marks).replace(b'""', b"").split(b'"')
         self._quote = b"" if len(parts) % 2 else b'"'
+        # Every second part is outside of quotes.
         steps = array("b", b"".join(parts[::2]))
         self.deepest = max(self.deepest, max(accumulate(steps, initial=self._depth)))
         self._depth += sum(steps)

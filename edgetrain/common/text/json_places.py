@@ -1,4 +1,9 @@
-"""Track the lines and columns of a JSON stream, and find the error that ended its parsing."""
+"""Track the lines and columns of a JSON stream, and find the error that ended its parsing.
+
+ijson reads large files in parts, and its errors have no position, only a quotation of the text around them.
+`PlacedStream` sits between the file and the parser, and keeps the last part with its line and column. After an error it
+searches that part for the quotation.
+"""
 
 from typing import BinaryIO, Final
 
@@ -62,6 +67,7 @@ class PlacedStream:
         return place_fault(text, fault, self._line, self._column)
 
     def _move(self, passed: bytes) -> None:
+        """Advance the line and the column over bytes that are no longer kept."""
         lines = passed.count(b"\n")
         rest = passed[passed.rfind(b"\n") + 1 :]
         characters = len(rest) if rest.isascii() else len(rest.translate(None, CONTINUED))

@@ -1,4 +1,8 @@
-"""Parse JSON strictly: no duplicate names in an object, and no number that is not finite."""
+"""Parse JSON strictly: no duplicate names in an object, and no number that is not finite.
+
+Python's parser accepts both: it keeps the last of two equal names, and reads `NaN`. Its hooks can refuse them, but do
+not know the position, so `_refused_at` searches the text for it afterwards.
+"""
 
 import json
 import math

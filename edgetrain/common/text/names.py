@@ -11,8 +11,9 @@ UNSEEN: Final = dict.fromkeys(map(ord, "\u00ad\u200b\u200c\u200d\u200e\u200f\u20
 
 
 def plain(text: str) -> str:
-    """Normalise text for comparison: ignore letter case, spaces, full-width letters, the form of accents,
-    and invisible characters.
+    """Return the form in which names are compared.
+
+    It ignores letter case, extra spaces, full-width letters, the Unicode form of accents, and invisible characters.
     """
     if not text.isascii():
         text = unicodedata.normalize("NFKC", text.translate(UNSEEN))

@@ -1,4 +1,8 @@
-"""Name a data option in a message as its reader would type it: as a flag, unless the caller has other words."""
+"""Name a data option in a message as its reader would type it: as a flag, unless the caller has other words.
+
+The same reader of tables serves commands, Python, sites' policies and requests, and each spells an option differently.
+Its messages call `option("totals", "skip")`, and an entrance sets its own spelling with `worded`.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -23,11 +27,9 @@ def option(name: str, value: str = "") -> str:
 
 
 def or_option(name: str, value: str, other: str) -> str:
-    """Return `, or --name value or other` for the end of a message;
-    nothing where the words for the option are empty.
-    """
+    """Return `, or --name value or other` for the end of a message, or "" if the reader cannot set the option."""
     words = option(name, value)
-    return words and f", or {words} or {other}"
+    return f", or {words} or {other}" if words else ""
 
 
 @contextmanager

@@ -31,11 +31,9 @@ def printable_json(document: str) -> str:
 def shortened(note: str) -> str:
     """Cut a note about data that lists too much for a terminal."""
     note = _count_later_lines(note)
-    return (
-        note
-        if len(note) <= MAX_NOTE_LENGTH
-        else f"{note[:MAX_NOTE_LENGTH]} ... (--json, or `notes` in Python, has the rest)"
-    )
+    if len(note) <= MAX_NOTE_LENGTH:
+        return note
+    return f"{note[:MAX_NOTE_LENGTH]} ... (--json, or `notes` in Python, has the rest)"
 
 
 def cut_long_lists(note: str) -> str:

@@ -1,5 +1,7 @@
-"""Read a user's Python file without executing it: the file, the modules in its folder that it imports,
-and models that it reads.
+"""Find everything that a user's Python file consists of, without executing it.
+
+A task's sources are its file, the modules in its folder that it imports, and the files with models or settings that its
+code names. `read_sources` collects them, and `digest_of` gives the checksum by which a change is noticed.
 """
 
 import ast
@@ -24,17 +26,21 @@ INIT: Final = "__init__.py"
 READ: Final = (".keras", ".h5", ".hdf5", ".safetensors", ".json", ".toml", ".txt", ".yaml", ".yml")
 #: A program's id covers the versions of these modules separately (`edgetrain.tasks.compiler.built_programs`).
 OURS: Final = "edgetrain"
-#: A smaller file could be written twice within one tick of the file system's clock.
+#: From this size on, a file's hash is cached. A smaller file could be written twice within one tick of the file
+#: system's clock.
 REMEMBERED_BYTES: Final = 64 * limits.MIB
 
 
 def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Path]:
-    """Return module name -> source for the file and every module of its folder that it imports, directly or indirectly,
-    even in a function.
+    """Return a file and everything in its folder that it imports, also indirectly or inside a function.
 
-    Files with a model or settings that the code names are included by their places, because they may be large.
-    The file itself has an empty name. For an installed task, `module` is the full name of its module,
-    and the others are those of its package.
+    Args:
+        file: the task's Python file.
+        module: for an installed task, the full name of its module. Only modules of its package are then included.
+
+    Returns:
+        The source of each module by its name; the file itself has an empty name. Files with a model or settings that
+            the code names are included as paths, because they may be large.
     """
     root = file.parent
     if module is not None:
@@ -101,7 +107,7 @@ def find_stray_files(files: Mapping[str, bytes], main: str) -> list[str]:
     `main` is the path of the task's own file.
     """
     texts = find_possible_paths(files, main)
-    named = {PurePosixPath(text).as_posix() for own in texts.values() for text in own}
+    named = {PurePosixPath(text).as_posix() for file_texts in texts.values() for text in file_texts}
     return sorted(files.keys() - texts.keys() - named)
 
 
@@ -116,9 +122,9 @@ def digest_of(sources: Mapping[str, bytes | Path]) -> str:
         name: hashlib.sha256(source).hexdigest() if isinstance(source, bytes) else entry_of(source).sha256
         for name, source in sources.items()
     }
-    return (
-        digests[""] if len(digests) == 1 else hashlib.sha256(json.dumps(digests, sort_keys=True).encode()).hexdigest()
-    )
+    if len(digests) == 1:
+        return digests[""]
+    return hashlib.sha256(json.dumps(digests, sort_keys=True).encode()).hexdigest()
 
 
 def _recoded(source: bytes) -> bytes:
@@ -168,6 +174,7 @@ def _entry_of(file: Path) -> TrainerFile:
 
 @lru_cache(limits.MAX_TRAINER_FILES)
 def _remembered(file: Path, *_status: int) -> TrainerFile:
+    """Cache `_entry_of`. The file's status is only part of the cache's key, so that a changed file is read again."""
     return _entry_of(file)
 
 

@@ -7,8 +7,9 @@ from edgetrain.notes import keep_code
 
 
 class Remarks:
-    """Sentences with the names that they concern:
-    `Boxes without area, left out: 2 (000000200365.jpg, 000000550395.jpg)`.
+    """Collects remarks, each with the names that it concerns, and makes one sentence of each.
+
+    For example: `Boxes without area, left out: 2 (000000200365.jpg, 000000550395.jpg)`.
     """
 
     def __init__(self) -> None:

@@ -1,4 +1,8 @@
-"""Change single expressions of a Python file, and keep all its other bytes."""
+"""Change single expressions of a Python file, and keep all its other bytes.
+
+When a task grows, its file is edited in place. Writing the syntax tree back would lose the user's comments and layout,
+so the tree only locates a node, and the text is changed there.
+"""
 
 import ast
 import io
@@ -15,8 +19,9 @@ LINE_END: Final = re.compile(rb"[ \t]*(#[^\r\n]*)?(?=[\r\n])")
 
 
 class SourceFile:
-    """A file's text with its `tree`. Each change parses it again, so earlier nodes become invalid,
-    and may raise `SyntaxError`.
+    """A file's text with its syntax `tree`.
+
+    Each change parses the text again, which may raise `SyntaxError`, and makes the nodes of the earlier tree invalid.
     """
 
     def __init__(self, body: bytes) -> None:
@@ -63,22 +68,27 @@ class SourceFile:
 
     def append(self, node: Listing, entries: Sequence[str], *, are_keywords: bool = False) -> None:
         """Add entries after the last one, on lines of their own if the closing bracket has one."""
-        own: list[Placed] = [
-            *(node.args if isinstance(node, ast.Call) else node.values if isinstance(node, ast.Dict) else node.elts),
-            *(node.keywords if isinstance(node, ast.Call) and are_keywords else ()),
-        ]
-        if not own:
+        existing: list[Placed]
+        if isinstance(node, ast.Call):
+            existing = [*node.args]
+            if are_keywords:
+                existing += node.keywords
+        elif isinstance(node, ast.Dict):
+            existing = [*node.values]
+        else:
+            existing = [*node.elts]
+        if not existing:
             inside = self._locate(node)[1] - 1
             ending = "," if isinstance(node, ast.Tuple) else ""
             self._splice(inside, inside, ", ".join(entries) + ending)
             return
-        end = self._locate(own[-1])[1]
+        end = self._locate(existing[-1])[1]
         comma = COMMA.match(self._text, end)
         rest = LINE_END.match(self._text, comma.end() if comma else end)
-        if rest is None or own[-1].lineno == node.lineno:
+        if rest is None or existing[-1].lineno == node.lineno:
             self._splice(end, end, "".join(f", {entry}" for entry in entries))
             return
-        line = self.lines[own[-1].lineno - 1]
+        line = self.lines[existing[-1].lineno - 1]
         added = "".join(f"\n{line.removesuffix(line.lstrip())}{entry}," for entry in entries)
         self._splice(end, rest.end(), f",{rest[0].decode()}{added}")
 
@@ -95,6 +105,7 @@ class SourceFile:
         self._splice(begin, end, "")
 
     def _locate(self, node: Placed) -> tuple[int, int]:
+        """Return where a node begins and ends, in bytes of the text."""
         lengths = [*map(len, self._text.splitlines(keepends=True))]
         begin = sum(lengths[: node.lineno - 1]) + node.col_offset
         return begin, sum(lengths[: (node.end_lineno or 1) - 1]) + (node.end_col_offset or 0)

@@ -1,5 +1,11 @@
-"""Find the literals that an expression stands for, through variables, imports and containers,
-without executing anything.
+"""Find the literals that an expression may stand for, without executing anything.
+
+Values are followed through variables, imports and containers. With `NAMES = ["a", "b"]` and `labels = sorted(NAMES)`,
+any item of `labels` resolves to the nodes of `"a"` and `"b"`. The order of statements is ignored, so the result is
+every possible value. `data_strings.py` uses this to find the strings that are a task's classes and columns.
+
+`Imported` and `AnyItem` are extra kinds of node for what Python's syntax has no expression for. `pending` holds the
+variables that are being followed, and stops circles.
 """
 
 import ast
@@ -232,7 +238,9 @@ def _select(container: ast.AST, key: ast.expr) -> list[ast.expr]:
     """Return what `container[key]` may be, for a resolved value."""
     match container, key:
         case ast.Dict(keys, values), _:
-            return [value for own, value in zip(keys, values, strict=True) if own and _may_equal(own, key)]
+            return [
+                value for dict_key, value in zip(keys, values, strict=True) if dict_key and _may_equal(dict_key, key)
+            ]
         case ast.List(), ast.Slice():
             return [_list_of(AnyItem(container))]
         case ast.List(items), ast.Constant(int(position)) if not any(isinstance(item, ast.Starred) for item in items):

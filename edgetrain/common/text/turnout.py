@@ -1,4 +1,4 @@
-"""Word which devices were missing."""
+"""Describe in words which devices were missing from a round, or which ones it is still waiting for."""
 
 from collections.abc import Sequence
 
@@ -17,8 +17,6 @@ def describe_wait(names: Sequence[str]) -> str:
     wait = "waits for the others (at most --device-wait)"
     if not names:
         return f"{wait}."
-    return (
-        f"{wait}: devices {listed(names)} have not come."
-        if names[1:]
-        else f"{wait}: device {listed(names)} has not come."
-    )
+    if len(names) > 1:
+        return f"{wait}: devices {listed(names)} have not come."
+    return f"{wait}: device {listed(names)} has not come."

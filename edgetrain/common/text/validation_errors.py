@@ -1,4 +1,8 @@
-"""Describe in one sentence what is wrong with an input."""
+"""Turn pydantic's `ValidationError` about an input into one sentence for the user.
+
+The sentence names the first invalid field, its value and what was expected. For an unknown field, it suggests the one
+that was probably meant. `kind` is the contract (the pydantic model) against which the input was checked.
+"""
 
 import difflib
 import json
@@ -27,7 +31,7 @@ PLACEHOLDER: Final = "Comment"
 def sentence_of(error: ValidationError, kind: type[Contract]) -> str:
     """Describe the first invalid field, its value and what was expected. Misspelt fields come before missing ones."""
     problems = error.errors(include_url=False)
-    first = min(problems, key=lambda found: (found["loc"] == (PLACEHOLDER,), found["type"] == "missing"))
+    first = min(problems, key=lambda problem: (problem["loc"] == (PLACEHOLDER,), problem["type"] == "missing"))
     path = [str(name) for name in first["loc"]]
     field = ".".join(path)
     message = first["msg"].removeprefix("Value error, ")
@@ -67,14 +71,14 @@ def short(value: Any) -> str:
 
 def _unknown(path: Sequence[str], kind: type[Contract]) -> str:
     """Refuse an unknown field, and list the valid ones."""
-    beside = list(_fields(_contract_at(path[:-1], kind)))
+    siblings = list(_fields(_contract_at(path[:-1], kind)))
     name = ".".join(path)
-    meant = next((".".join([*path[:-1], near]) for near in _meant(path[-1], beside)), None)
+    meant = next((".".join([*path[:-1], near]) for near in _meant(path[-1], siblings)), None)
     meant = meant or next(_meant(path[-1], _nested(kind)), None)
     return (
         f"{name if name.isprintable() and len(name) <= SHOWN_CHARACTERS else short(name)} is not a field of "
         f"{'.'.join(path[:-1]) or 'the input'}{f' (did you mean {meant}?)' if meant else ''}: "
-        f"expected one of {', '.join(beside)}"
+        f"expected one of {', '.join(siblings)}"
     )
 
 

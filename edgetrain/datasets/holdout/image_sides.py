@@ -1,9 +1,14 @@
-"""Choose test and validation images, so that a photograph has one side in every size and quality (ADR 61)."""
+"""Choose test and validation images, so that a photograph has one side in every size and quality (ADR 61).
+
+An image's side is the set that it belongs to: training, validation or test. Its key is a hash of its file, and its
+fingerprint is a thumbnail by which resized or recompressed copies are recognised. One image represents each group of
+copies, and all members use its random draws, so they end up on the same side.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 
@@ -18,6 +23,7 @@ from edgetrain.errors import PictureInvalid
 from edgetrain.tasks.example_identity import Mask, draw_by_content, hash_contents
 
 THREADS: Final = 4
+#: The number of files that are handed to the threads at a time.
 AT_ONCE: Final = 64
 #: An image's client, and a function that returns its file's bytes.
 OwnedFile = tuple[str, Callable[[], bytes]]
@@ -35,33 +41,50 @@ def identify_file(body: bytes) -> tuple[int, Fingerprint]:
         return key, key.to_bytes(8) + bytes(THUMBNAIL_BYTES)
 
 
+class _SurveyedImage(NamedTuple):
+    """What is kept of an image's file. The first of the two `draws` is for the test, and the second for validation."""
+
+    client: str
+    key: int
+    fingerprint: Fingerprint
+    draws: list[float]
+
+
 class ImageGroups:
     """All images of an import in groups of copies. Methods take `rows`, which are positions among the `files`."""
 
     def __init__(self, files: Iterable[OwnedFile], hold_out: ImportHoldOut) -> None:
-        def survey(file: OwnedFile) -> tuple[str, int, Fingerprint, list[float]]:
-            body = file[1]()
-            return file[0], *identify_file(body), [draw_by_content([body], hold_out.seed + one)[0] for one in (0, 1)]
+        def survey(file: OwnedFile) -> _SurveyedImage:
+            client, read = file
+            body = read()
+            key, fingerprint = identify_file(body)
+            draws = [draw_by_content([body], hold_out.seed + offset)[0] for offset in (0, 1)]
+            return _SurveyedImage(client, key, fingerprint, draws)
 
-        found = []
+        images = []
         files = iter(files)
         with ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="copies") as pool:
-            while some := [*islice(files, AT_ONCE)]:
-                found += [*pool.map(survey, some)]
+            while batch := [*islice(files, AT_ONCE)]:
+                images += [*pool.map(survey, batch)]
         self._hold_out = hold_out
         self.is_apart = hold_out.is_apart
-        self.keys = np.array([one[1] for one in found], np.uint64)
-        self.fingerprints = [one[2] for one in found]
-        self._originals = self._find_originals([""] * len(found))
-        self._deciding = self._find_originals([one[0] for one in found]) if hold_out.is_apart else self._originals
-        self._draws = np.array([one[3] for one in found]).reshape(-1, 2)[self._deciding]
-        untested = self._draws[self._draws[:, 0] >= hold_out.choose_share(len(found)), 1]
+        self.keys = np.array([image.key for image in images], np.uint64)
+        self.fingerprints = [image.fingerprint for image in images]
+        #: For each image, the row that represents its copies at all clients.
+        self._originals = self._find_originals([""] * len(images))
+        #: The row whose draws an image uses. If no client may affect another, it belongs to the same client.
+        self._deciding = self._originals
+        if hold_out.is_apart:
+            self._deciding = self._find_originals([image.client for image in images])
+        self._draws = np.array([image.draws for image in images]).reshape(-1, 2)[self._deciding]
+        untested = self._draws[self._draws[:, 0] >= hold_out.choose_share(len(images)), 1]
         self._validation_range = untested.min(initial=1), untested.max(initial=0)
-        self._sides = np.full(len(found), VALIDATION)
+        self._sides = np.full(len(images), VALIDATION)
 
     def _find_originals(self, owners: Sequence[str]) -> Array:
-        """For each image, return the row that represents its copies at the same owner,
-        regardless of names and order.
+        """Return for each image the row that represents its copies at the same owner.
+
+        Images are taken in the order of their keys, so the result depends neither on names nor on the order of files.
         """
         owned = dict[str, list[int]]()
         originals = np.empty(len(owners), np.int64)

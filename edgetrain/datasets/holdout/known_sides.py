@@ -1,4 +1,9 @@
-"""The sides that examples had in a task's earlier data sets."""
+"""The sides (training, validation or test) that examples had in a task's earlier data sets (ADR 61).
+
+An import keeps each known example on its side. Otherwise a published version would be measured on examples that it has
+trained on. Examples are identified by their keys, which are 64-bit hashes of their content. `sdk/data/side_history.py`
+collects and stores these sides, and `sides.py` applies them.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -37,10 +42,14 @@ def bind_keys(keys: Keys, owners: Sequence[str]) -> Keys:
 
 @dataclass(frozen=True)
 class KnownSides:
-    """`entries` sorted by key, the `fingerprints` of those that are images,
-    and the encodings of `columns` that tables had.
+    """An immutable look-up from examples to their earlier sides.
 
-    `owned` has the same examples under their `bind_keys`, for imports in which no client may affect another.
+    Attributes:
+        entries: an `ENTRY` for each example, sorted by key.
+        fingerprints: the thumbnails of the examples that are images, by key.
+        columns: the encodings that the task's tables had, as JSON. With them, rows are recognised after a change of
+            columns.
+        owned: the same examples under their `bind_keys`, for imports in which no client may affect another.
     """
 
     entries: Array = field(default_factory=lambda: np.empty(0, ENTRY))
@@ -60,15 +69,15 @@ class KnownSides:
         """
         if owner is not None:
             return self._by_owner.find(bind_keys(keys, [owner]))
-        found = make_entries(keys, UNKNOWN, False)
+        entries = make_entries(keys, UNKNOWN, False)
         if len(self):
             nearest = self.entries[np.minimum(np.searchsorted(self._keys, keys), len(self) - 1)]
-            found = np.where(nearest["key"] == keys, nearest, found)
+            entries = np.where(nearest["key"] == keys, nearest, entries)
         for row, fingerprint in enumerate(fingerprints if self.fingerprints else ()):
             index, images = self._images
             if len(copies := images[index.find(fingerprint)]):
-                found[row] = keys[row], copies["side"].min(), copies["trained"].any()
-        return found
+                entries[row] = keys[row], copies["side"].min(), copies["trained"].any()
+        return entries
 
     def merge(self, later: Self) -> Self:
         """Return these sides with those of a later data set, whose entries may be unsorted and repeat keys."""
@@ -78,15 +87,20 @@ class KnownSides:
         return type(self)(entries, {**self.fingerprints, **later.fingerprints}, columns, owned)
 
     def with_share(self, had: float, wanted: float) -> Self:
-        """Return the sides after moving as few examples as give a test set of the `wanted` share,
-        where it `had` another.
+        """Return the sides after moving as few examples as possible, so that the test set gets another share.
 
-        A smaller test set loses its trained examples first. `owned` is forgotten, because `had` depends on all clients.
+        A test set that shrinks loses its trained examples first. `owned` is forgotten, because `had` depends on all
+        clients.
+
+        Args:
+            had: the fraction of the examples that were test examples.
+            wanted: the fraction that the user asks for.
         """
         entries = self.entries.copy()
         draws = draw_by_content((key.tobytes() for key in self._keys), round(had * 1e9))
         if wanted < had:
             tested = np.flatnonzero(entries["side"] == TEST)
+            # Draws are below 1, so adding the flag ranks all trained examples last.
             ranked = tested[np.argsort((draws + entries["trained"])[tested])]
             entries["side"][ranked[round(len(tested) * wanted / had) :]] = TRAINING
         elif had < ENOUGH * wanted:
@@ -108,12 +122,15 @@ class KnownSides:
 
     @cached_property
     def _images(self) -> tuple["CopyIndex", Array]:
+        """An index of the known fingerprints, and their entries in the same order."""
         from edgetrain.datasets.images.copies import CopyIndex
 
         return CopyIndex(self.fingerprints.values()), self.find(np.fromiter(self.fingerprints, np.uint64))
 
 
 def _merge_entries(earlier: Array, later: Array) -> Array:
+    """Return one entry for each key, sorted. It has the later side, and is `trained` if any entry of that key was."""
+    # `np.unique` takes each key's first entry, which this order makes the lowest of its later sides.
     entries = np.concatenate([later[np.argsort(later["side"], kind="stable")], earlier])
     _, firsts, groups = np.unique(entries["key"], return_index=True, return_inverse=True)
     merged: Array = entries[firsts]

@@ -1,5 +1,8 @@
-"""Notice that consecutive examples resemble each other, as in a log,
-so that a random test set flatters a model (ADR 61).
+"""Notice that consecutive examples resemble each other, as they do in a sensor's log (ADR 61).
+
+A random test set then flatters a model, because every test row has a near twin among the training rows. An import
+passes each client's examples to `Neighbours`, and shows its caveat. There are two signs: rows that are closer to their
+neighbours than to distant rows (`is_log`), and windows that overlap.
 """
 
 from dataclasses import dataclass
@@ -46,6 +49,7 @@ class Neighbours:
     hold_out: HoldOut
     _clients: int = 0
     _examples: int = 0
+    #: The number of examples that belong to logs.
     _logged: int = 0
 
     def add_examples(self, x: Array, y: Array) -> None:
@@ -64,31 +68,41 @@ class Neighbours:
     def list_caveats(self, *, is_divided: bool = False, is_one_owner: bool = False) -> list[str]:
         """Return the caveat, if enough of the examples are those of logs.
 
-        `is_divided`: Edgetrain has made up the clients.
+        Args:
+            is_divided: Edgetrain has made up the clients, so holding out whole clients would not help.
+            is_one_owner: a site or a device reads its own data, so there is no other client to hold out.
         """
-        whole = ""
+        on_clients = ""
         if self._clients > 1 and not (is_divided or is_one_owner):
-            whole = f"on whole clients ({option('test_clients', '0.2')}), or "
-        owned = ""
+            on_clients = f"on whole clients ({option('test_clients', '0.2')}), or "
+        column_advice = ""
         if is_divided:
-            owned = " If a column names people or machines, use --client-column and --test-clients."
+            column_advice = " If a column names people or machines, use --client-column and --test-clients."
         if self._logged > ENOUGH * self._examples:
             return [
                 "Neighbouring examples resemble each other, "
                 "as in a log or a time series, so the random test set makes the model look better than it is: "
-                f"test {whole}on the last examples ({option('test_last')}).{owned}"
+                f"test {on_clients}on the last examples ({option('test_last')}).{column_advice}"
             ]
         return []
 
 
 def is_log(rows: Array, labels: Array) -> bool:
-    """Return whether neighbours have like labels, and inputs that are more alike than their class or a sorted
-    column explains.
+    """Return whether rows look like consecutive readings of a log.
+
+    That takes two things: the labels come in runs, and in enough columns a row is clearly closer to the next row than
+    to a distant one. Rows are compared only within their class, and sorted columns do not count, because a table that
+    is merely sorted has similar neighbours, too.
+
+    Args:
+        rows: the inputs in their original order, [rows, columns].
+        labels: [rows, labels]. Only the first label is used.
     """
     if len(rows) <= MIN_PAIRS:
         return False
     classes = np.unique(labels[:, 0], return_inverse=True)[1]
-    if labels.dtype.kind == "f" and classes.max() * MIN_PAIRS > len(rows):  # numbers
+    if labels.dtype.kind == "f" and classes.max() * MIN_PAIRS > len(rows):
+        # So many different labels are numbers. Their ranks are compared, and all rows count as one class.
         changes = np.abs(np.diff(classes)).mean()
         by_chance = np.abs(classes - classes.mean()).mean()
         classes = np.zeros_like(classes)
@@ -99,14 +113,15 @@ def is_log(rows: Array, labels: Array) -> bool:
         return False
     order = np.argsort(classes, kind="stable")
     sizes = np.bincount(classes)
-    own = classes[order]
-    draws = np.random.default_rng(0)
-    longest = np.maximum(MIN_DISTANCE, DISTANT_SHARE * sizes[own]).astype(np.int64)
-    distant = np.arange(len(rows)) + draws.integers(longest // 2, longest) + 1  # a fixed distance may be a whole cycle
-    firsts = np.flatnonzero(distant < sizes.cumsum()[own])
+    sorted_classes = classes[order]
+    rng = np.random.default_rng(0)
+    longest = np.maximum(MIN_DISTANCE, DISTANT_SHARE * sizes[sorted_classes]).astype(np.int64)
+    distant = np.arange(len(rows)) + rng.integers(longest // 2, longest) + 1  # a fixed distance may be a whole cycle
+    # These are positions in `order`. A pair counts only if its distant row still has the same class.
+    firsts = np.flatnonzero(distant < sizes.cumsum()[sorted_classes])
     if len(firsts) < MIN_PAIRS:
         return False
-    firsts = draws.choice(firsts, min(len(firsts), MAX_PAIRS), replace=False)
+    firsts = rng.choice(firsts, min(len(firsts), MAX_PAIRS), replace=False)
     columns = _spread(rows.shape[1], MAX_COLUMNS)
     here, following, far = (
         rows[np.ix_(order[places], columns)].astype(np.float64) for places in (firsts, firsts + 1, distant[firsts])
@@ -136,16 +151,18 @@ def _compare_distances(near: Array, apart: Array) -> Array:
 
 
 def _are_windows(rows: Array) -> bool:
-    """Return whether most examples end as the next one begins."""
+    """Return whether most examples end as the next one begins, as overlapping windows of one recording do."""
     firsts = _spread(len(rows) - 1, WINDOWS)
     candidates = firsts[(rows[firsts, 1:] == rows[firsts + 1, :1]).any(1)]
-    return 2 * sum(_continues(rows[at], rows[at + 1]) for at in candidates) > len(firsts)
+    return 2 * sum(_continues(rows[row], rows[row + 1]) for row in candidates) > len(firsts)
 
 
-def _continues(one: Array, other: Array) -> bool:
-    shifts = np.flatnonzero(one[1:] == other[0])[: WINDOWS**2] + 1
+def _continues(earlier: Array, later: Array) -> bool:
+    """Return whether `later` begins with an end of `earlier` that has at least `SHARED` different numbers."""
+    shifts = np.flatnonzero(earlier[1:] == later[0])[: WINDOWS**2] + 1
     return any(
-        np.array_equal(one[shift:], other[:-shift]) and len(np.unique(one[shift:])) >= SHARED for shift in shifts
+        np.array_equal(earlier[shift:], later[:-shift]) and len(np.unique(earlier[shift:])) >= SHARED
+        for shift in shifts
     )
 
 

@@ -1,4 +1,9 @@
-"""The default test of recordings on new clients: folds of clients, or else whole clients that do not train (ADR 61)."""
+"""Choose the default test for recordings: one on clients that the model has not seen (ADR 61).
+
+A test on other recordings of a person who also trains flatters a model. If the task solves its last layer and has few
+clients, all of them train, and a run tests each with a layer that is solved without it ("folds"). Otherwise some whole
+clients are held out, and do not train.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping
@@ -23,7 +28,7 @@ MAX_FOLDED_CLIENTS: Final = 30
 #: Otherwise whole clients are held out, if there are at least this many.
 MIN_TO_HOLD_OUT: Final = 5
 SHARE: Final = 0.2
-#: An interval over clients needs so many.
+#: An interval over clients needs at least this many test clients.
 MIN_TEST_CLIENTS: Final = 2
 
 #: Client -> the numbers of its classes; none if the task learns numbers.
@@ -37,8 +42,9 @@ class RecordingSource(ClientSource):
     _hold_out: HoldOut
 
     def restore_settings(self, own: Settings) -> list[Settings]:
-        """Return the `earlier_settings`, completed by the task's `own`;
-        none if one belongs to another kind of input.
+        """Return the `earlier_settings` as models, in which the task's `own` settings fill the missing fields.
+
+        The list is empty if one of them belongs to another kind of input.
         """
         try:
             return [own.model_validate({**own.model_dump(), **earlier}) for earlier in self.earlier_settings]
@@ -53,7 +59,9 @@ class RecordingSource(ClientSource):
         return classes
 
     def choose_default_test(self, earlier: DataIndex | None) -> None:
-        """See `ClientSource`.
+        """Choose folds or test clients, unless the user has chosen a test set or there are too few clients.
+
+        `earlier` is the task's current data set, whose clients keep their roles.
 
         Raises:
             UsageError: the chosen clients lack classes, and a task for private runs may not adapt its test set to that.
@@ -77,6 +85,7 @@ class RecordingSource(ClientSource):
         """Draw the test clients. Tell the user that they do not train, or why no client can be held out."""
         trained = {one.client for one in earlier.clients} if earlier else set()
         tested = earlier.source.get("test_clients", ()) if earlier else ()
+        # In a task for private runs, one client's labels must not move another, so the draw does not see them.
         visible = dict.fromkeys(classes, ()) if hold_out.is_apart else classes
         chosen = draw_test_clients(visible, hold_out.seed, trained, tested)
         of_all = option("test_share", "0.1")
@@ -115,39 +124,45 @@ def _suit_folds(classes: ClientClasses, earlier: DataIndex | None) -> bool:
 
 def _count_holders(classes: ClientClasses) -> Counter[int]:
     """Return how many clients have each class."""
-    return Counter(label for own in classes.values() for label in own)
+    return Counter(label for labels in classes.values() for label in labels)
 
 
 def draw_test_clients(
     classes: ClientClasses, seed: int, trained: Collection[str] = (), tested: Collection[str] = ()
 ) -> frozenset[str]:
-    """Return the clients that `tested` before, and others up to about `SHARE` but fewer than half of all.
+    """Return the test clients: those of the earlier import, and others up to about `SHARE`, but fewer than half of all.
 
-    None has `trained` before. Each class keeps a client that trains, and gets one that tests if that is possible.
+    Each class keeps a client that trains, and gets one that tests if that is possible.
+
+    Args:
+        classes: the classes of each client.
+        seed: decides the order in which clients are considered.
+        trained: the clients that have trained before, which are never chosen.
+        tested: the earlier test clients, which are chosen first.
     """
     draw = ClientChoice(seed=seed).draw
     chosen = set[str]()
     candidates = sorted({*classes} - {*trained}, key=draw)
-    holders = _count_holders(classes)
-    most = (len(classes) - 1) // 2
+    training_holders = _count_holders(classes)
+    max_chosen = (len(classes) - 1) // 2
 
     def add_unless_needed(client: str) -> None:
-        is_needed = len(chosen) + 1 == len(classes) or any(holders[label] == 1 for label in classes[client])
+        is_needed = len(chosen) + 1 == len(classes) or any(training_holders[label] == 1 for label in classes[client])
         if client not in chosen and not is_needed:
             chosen.add(client)
-            holders.subtract(classes[client])
+            training_holders.subtract(classes[client])
 
     for client in candidates:
         if client in tested:
             add_unless_needed(client)
-    for label in sorted(holders, key=lambda one: (holders[one], one)):  # the rarest first
+    for label in sorted(training_holders, key=lambda one: (training_holders[one], one)):  # the rarest first
         for client in candidates:
-            if len(chosen) >= most or any(label in classes[one] for one in chosen):
+            if len(chosen) >= max_chosen or any(label in classes[one] for one in chosen):
                 break
             if label in classes[client]:
                 add_unless_needed(client)
     for client in candidates:
-        is_drawn = draw(client) < SHARE and len(chosen) < most
+        is_drawn = draw(client) < SHARE and len(chosen) < max_chosen
         if is_drawn or len(chosen) < MIN_TEST_CLIENTS:
             add_unless_needed(client)
     return frozenset(chosen)
@@ -156,5 +171,5 @@ def draw_test_clients(
 def _has_enough_classes(classes: ClientClasses, chosen: Collection[str]) -> bool:
     """Return whether the other clients have all classes, and the chosen ones most."""
     tested = {label for client in chosen for label in classes[client]}
-    trained = {label for client, own in classes.items() if client not in chosen for label in own}
+    trained = {label for client, labels in classes.items() if client not in chosen for label in labels}
     return tested <= trained and (not trained or 2 * len(tested) > len(trained))

@@ -1,4 +1,8 @@
-"""Count the test examples that are training examples of the same data set, too."""
+"""Count the test examples that are also training examples of the same data set.
+
+Such copies make a model look better than it is, so an import reports them. Equal rows are not always copies: if the
+columns allow only few combinations, rows are equal by chance, and nothing is counted (ADR 61).
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -15,7 +19,12 @@ MIN_PAIRS: Final = 20
 
 
 def list_telling_keys(x: Array, examples: int) -> Keys:
-    """Return the keys of some of a data set's `examples`; none if equal inputs there are no sign of a copy."""
+    """Return the hashes of the rows `x`, or none if equal rows in these data are no sign of a copy.
+
+    Args:
+        x: some of a data set's inputs.
+        examples: the size of the whole data set.
+    """
     keys = hash_rows(x)
     firsts = np.unique(keys, return_index=True)[1]
     if len(firsts) == len(x) and len(x) ** 2 >= MIN_PAIRS * examples:  # a table that lists each combination once
@@ -27,6 +36,7 @@ def count_shared_rows(training: Sequence[Keys], test_x: Array) -> int:
     """Return how many test examples are copies of training examples, whose `hash_rows` are given."""
     keys, counts = np.unique(np.concatenate(training), return_counts=True)
     tested = list_telling_keys(test_x, counts.sum() + len(test_x))
+    # An input that very many rows have is a common value, and not a copy.
     rare = keys[counts < MIN_COMMON_COUNT]
     # They are sorted, which `np.isin` would do again.
     return int((rare.searchsorted(tested, "right") - rare.searchsorted(tested)).sum())
@@ -34,9 +44,9 @@ def count_shared_rows(training: Sequence[Keys], test_x: Array) -> int:
 
 def describe_shared(shared: int, tested: int) -> tuple[list[str], list[str]]:
     """Return the notes and the caveats for a test set that has copies of training examples."""
-    if not shared or shared < MIN_CAVEAT_SHARE * tested:
-        if not shared:
-            return [], []
+    if not shared:
+        return [], []
+    if shared < MIN_CAVEAT_SHARE * tested:
         return [f"Test examples that are copies of training examples: {shared:,}"], []
     return [], [
         f"The training data have copies of {shared:,} of the {tested:,} test examples, "

@@ -1,4 +1,8 @@
-"""Tell copies of a row from other readings with the same inputs, such as the same hour of another week (ADR 61)."""
+"""Distinguish copies of a row from other readings with the same inputs (ADR 61).
+
+The same hour of another week may have equal inputs, but it is a new reading. Stored examples have no time, so an import
+finds such inputs while it still has the tables, and leaves them out when it counts copies.
+"""
 
 from collections.abc import Sequence
 
@@ -22,6 +26,8 @@ class Recurrences:
         readings = hash_rows(y)
         for number, column in enumerate(times):
             cells, codes = distinct(column)
+            # Python's `hash` differs between processes. That does no harm, because readings are compared only within
+            # this one.
             hashes = np.array([hash(f"{number} {cell!s}") for cell in cells], np.int64)
             readings ^= hashes.view(np.uint64)[codes]
         self._inputs.append(hash_rows(x))

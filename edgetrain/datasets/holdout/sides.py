@@ -1,4 +1,10 @@
-"""Choose the test examples of all clients, so that each example keeps its side and its copies share it (ADR 61)."""
+"""Choose the test examples of all clients, so that each example keeps its side and its copies share it (ADR 61).
+
+An example's side is training or test. Its key is a hash of its content, which its copies share, and its draw is a
+number from 0 to 1 that follows from the content and the seed. An example of an earlier import keeps the side that it
+had there. A new one is a test example if its draw is below the test share. The rest of `Sides.choose` handles data that
+are so small that one side would stay empty.
+"""
 
 from typing import Final
 
@@ -16,7 +22,8 @@ MIN_EXPECTED: Final = 10
 
 class Sides:
     """The choices during one reading of a source, client by client.
-    Only an `ImportHoldOut` looks beyond one example.
+
+    With an `ImportHoldOut`, it considers earlier imports and other clients. Any other hold-out decides by itself.
     """
 
     def __init__(self, known: KnownSides = NOTHING_KNOWN) -> None:
@@ -39,8 +46,8 @@ class Sides:
         """
         earlier = hash_rows(earlier_x)
         is_known = self.known.find(earlier)["side"] != UNKNOWN
-        for key, was in zip(hash_rows(x)[is_known].tolist(), earlier[is_known].tolist(), strict=True):
-            self._recoded.setdefault(key, was)
+        for key, earlier_key in zip(hash_rows(x)[is_known].tolist(), earlier[is_known].tolist(), strict=True):
+            self._recoded.setdefault(key, earlier_key)
 
     def choose_rows(
         self,
@@ -53,7 +60,14 @@ class Sides:
     ) -> Mask:
         """Return which of a client's examples are test examples.
 
-        If the task has grown, they are drawn by `first_x`, their first inputs.
+        Args:
+            hold_out: the settings of the test set.
+            client: the client's id.
+            x: the inputs.
+            y: the labels.
+            persons: each row's person, if that is known. All rows of a person get the same side.
+            first_x: if the task has grown, the inputs as its first version encoded them. They decide the draws, so that
+                a new column moves no row.
         """
         if not isinstance(hold_out, ImportHoldOut) or persons is not None:
             return hold_out.mark_tests(client, x if first_x is None else first_x, persons)
@@ -66,6 +80,8 @@ class Sides:
         owner = client if hold_out.is_apart and self.pooled is None else None
         earlier = self.known.find(rows.keys, owner=owner)["side"]
         if len(self.known):
+            # Rows that are not known by their keys are looked up again by their inputs, as earlier columns encoded
+            # them.
             missed = np.flatnonzero((earlier == UNKNOWN) & (rows.repeats == 0))
             inputs = np.array([self._recoded.get(key, key) for key in rows.inputs[missed].tolist()], np.uint64)
             if first_x is not None:  # rows that were equal then had a key each
@@ -74,13 +90,19 @@ class Sides:
         if first_x is None:
             return self.choose(hold_out, client, rows.keys, rows.draw(x, hold_out.seed), earlier)
         earlier = np.where(earlier == UNKNOWN, self.known.find(first.keys, owner=owner)["side"], earlier)
+        # Rows that are copies under the present columns all take the draw of the first of them.
         _, originals, copies = np.unique(rows.keys, return_index=True, return_inverse=True)
         return self.choose(hold_out, client, rows.keys, first.draw(first_x, hold_out.seed)[originals[copies]], earlier)
 
     def choose(self, hold_out: ImportHoldOut, client: str, keys: Keys, draws: Array, earlier: Array) -> Mask:
-        """Return which of a client's examples are test examples, given their `earlier` sides.
+        """Return which of a client's examples are test examples.
 
-        Copies have the same key and draw.
+        Args:
+            hold_out: the settings of the test set.
+            client: the client's id.
+            keys: each example's key. Copies have the same key and the same draw.
+            draws: each example's number from 0 to 1.
+            earlier: each example's side in earlier imports, or `UNKNOWN`.
         """
         self._keys.append(keys)
         if hold_out.last or not hold_out.share or not len(keys):
@@ -92,23 +114,27 @@ class Sides:
         if tested.all():  # the whole client was a test client
             tested = draws < share
         if not is_free.all():
+            # Copies follow a known example. If the known ones disagree, training and validation win over the test.
             tested = np.isin(keys, keys[tested & ~is_free]) | tested
             tested &= ~np.isin(keys, keys[earlier < TEST])
+        # A copy of a previous client's example follows that one, unless it was for training or validation before.
         for row, key in enumerate(keys.tolist() if self._decided else ()):
             if key in self._decided and earlier[row] >= TEST:
                 tested[row] = self._decided[key]
                 is_free[row] = False
-        different = 1 + np.count_nonzero(np.diff(np.sort(keys)))
-        is_tiny = share * total * different / len(keys) < MIN_EXPECTED
-        if is_tiny and different == 1:  # nothing else can be tested on, and the import counts these copies
+        distinct_keys = 1 + np.count_nonzero(np.diff(np.sort(keys)))
+        is_tiny = share * total * distinct_keys / len(keys) < MIN_EXPECTED
+        if is_tiny and distinct_keys == 1:  # nothing else can be tested on, and the import counts these copies
             return hold_out.rows(client, len(keys))
+        # Neither side may stay empty: the lowest draw becomes a test example, or the highest a training example.
         if is_tiny and not tested.any() and is_free.any() and (earlier == UNKNOWN).all():
             tested = draws == draws[is_free].min()
         if tested.all():
             tested = draws < draws.max()
         if not hold_out.is_apart:
-            open_ = tested | (draws < max(share, MAX_OF_A_CLIENT)) | is_tiny
-            self._decided.update(zip(keys[open_].tolist(), tested[open_].tolist(), strict=True))
+            # Every client would give a high draw to training, so those keys need not be remembered.
+            is_disputable = tested | (draws < max(share, MAX_OF_A_CLIENT)) | is_tiny
+            self._decided.update(zip(keys[is_disputable].tolist(), tested[is_disputable].tolist(), strict=True))
         return tested
 
     def describe_copies(self, recurring: Keys | None = None) -> list[str]:
@@ -125,4 +151,5 @@ class Sides:
         return []
 
     def _estimate_total(self, hold_out: ImportHoldOut, count: int) -> int:
+        """Return the number of all clients' examples. Unless it is known, each is assumed to have `count`."""
         return count * hold_out.clients if self.pooled is None else self.pooled

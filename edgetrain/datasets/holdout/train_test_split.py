@@ -1,4 +1,9 @@
-"""Choose the test examples of each client."""
+"""The rules by which a client's examples are divided into a training and a test set (ADR 61).
+
+- `HoldOut` draws by position. It gives an exact share, but every added example changes the choice.
+- `StableHoldOut` draws by each example's content, so an example stays in its set as the data grow.
+- `ImportHoldOut` is that rule for imports and simulations, which also know the other clients and earlier imports.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -29,14 +34,18 @@ def own_test_set() -> UsageError:
 
 @dataclass(frozen=True)
 class HoldOut:
-    """The settings of a test set, and its choice by position: a `share` of each client's examples,
-    drawn with the seed and its name.
+    """The settings of a test set, and its choice by position, drawn with the seed and the client's name.
 
-    An added example changes that choice, so it is for generated data and for `test_by = "position"`.
-    Subclasses choose by content.
+    An added example changes that choice, so it is for generated data and for `test_by = "position"`. Subclasses choose
+    by content.
 
-    If the share gives fewer than `together` examples for all `clients`, more are chosen,
-    up to a fifth of each client's. With `last`, they are the client's last ones.
+    Attributes:
+        share: the fraction of each client's examples that is tested.
+        seed: the seed of the draw.
+        together: the wanted number of test examples of all clients. If the share gives fewer, more are chosen, up to a
+            fifth of each client's examples.
+        clients: the number of clients.
+        last: whether each client's last examples are tested, and not random ones.
     """
 
     share: float = 0.1
@@ -51,12 +60,14 @@ class HoldOut:
 
     def rows(self, client: str, count: int) -> npt.NDArray[np.bool_]:
         """Return which of `count` examples are test examples: at least one, but not all, if there are at least two."""
-        more = min(-(-self.together // self.clients), int(MAX_OF_A_CLIENT * count))
-        wanted = max(1, round(self.share * count), more)
+        part_of_together = -(-self.together // self.clients)  # rounded up
+        minimum = min(part_of_together, int(MAX_OF_A_CLIENT * count))
+        wanted = max(1, round(self.share * count), minimum)
         wanted = min(wanted, count - 1) if self.share else 0
         rng = np.random.default_rng([self.seed, int.from_bytes(client.encode())])
         chosen = np.zeros(count, np.bool_)
-        chosen[(np.arange(count)[::-1] if self.last else rng.permutation(count))[:wanted]] = True
+        order = np.arange(count)[::-1] if self.last else rng.permutation(count)
+        chosen[order[:wanted]] = True
         return chosen
 
     def mark_by_content(self, client: str, count: int, contents: Iterable[bytes]) -> npt.NDArray[np.bool_]:  # noqa: ARG002
@@ -79,9 +90,15 @@ class HoldOut:
         return self.mark_by_content(client, len(x), identify_examples(x, persons))
 
     def for_validation(self, client: str, count: int, contents: Iterable[bytes], share: float, before: int) -> set[int]:  # noqa: ARG002
-        """Return the places of a `share` of the remaining examples, but not all.
+        """Return the positions of the validation examples among a client's examples outside the test set.
 
-        Earlier clients had `before` such examples.
+        Args:
+            client: the client's id.
+            count: the number of these examples. At least one is left for training.
+            contents: their bytes, by which subclasses choose.
+            share: the fraction that is for validation.
+            before: the number of such examples at earlier clients. The running total is rounded, so that many small
+                clients still give the share.
         """
         due = round(share * (before + count)) - round(share * before)
         rng = np.random.default_rng([self.seed, 1, int.from_bytes(client.encode())])
@@ -100,18 +117,20 @@ class StableHoldOut(HoldOut):
         return np.asarray(draw_by_content(contents, self.seed) < self.share)
 
     def by_number(self, client: str, count: int) -> npt.NDArray[np.bool_]:
-        """Return which examples are test examples: the share to within a few,
-        and the same ones if more are added at the end.
+        """Return which examples are test examples, by their numbers.
+
+        The count is within a few examples of the share. Examples that are added at the end move no other.
         """
         if self.last:
             return self.rows(client, count)
+        # The product wraps around at 2**64, which leaves an evenly spread fraction of that number.
         return (np.arange(1, count + 1, dtype=np.uint64) + np.uint64(self.seed)) * GOLDEN < self.share * 2.0**64
 
     def for_validation(self, client: str, count: int, contents: Iterable[bytes], share: float, before: int) -> set[int]:  # noqa: ARG002
         """Return the places of about a `share` of the remaining examples."""
-        return set(
-            np.flatnonzero(StableHoldOut(share, self.seed + 1).mark_by_content(client, count, contents)).tolist()
-        )
+        # With the test set's seed, the examples with low draws would already be gone.
+        is_chosen = StableHoldOut(share, self.seed + 1).mark_by_content(client, count, contents)
+        return set(np.flatnonzero(is_chosen).tolist())
 
 
 @dataclass(frozen=True)

@@ -29,8 +29,12 @@ class ClientChoice:
         share = share_of(given) if isinstance(given, str | float) and "," not in str(given) else None
         if share is not None and 0 < share < 1:
             return cls(share=float(share), seed=seed)
-        several = given.split(",") if isinstance(given, str) else given if isinstance(given, Iterable) else ()
-        names = sorted({str(name).strip() for name in several} - {""})
+        raw_names: Iterable[object] = ()
+        if isinstance(given, str):
+            raw_names = given.split(",")
+        elif isinstance(given, Iterable):
+            raw_names = given
+        names = sorted({str(name).strip() for name in raw_names} - {""})
         if not names or str(given).endswith("%"):
             raise UsageError(
                 f"--test-clients is {given!r}: expected a share above 0 and below 1, such as 0.2, or names, "
@@ -52,6 +56,7 @@ class ClientChoice:
                 f"{listed(sorted(clients))}, or a share such as 0.2"
             )
         drawn = [client for client in clients if self.draw(client) < self.share]
+        # If the share draws no client, the one with the lowest draw is taken, so that there is a test set.
         chosen = frozenset([*map(client_id, self.names)] or drawn or sorted(clients, key=self.draw)[:1])
         if len(chosen) == len(clients):
             fewer = "at least two clients" if len(clients) <= 1 else "fewer names, a smaller share or another --seed"

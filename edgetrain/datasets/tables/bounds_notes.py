@@ -1,4 +1,9 @@
-"""Warn of public bounds that are so far from the data that a private run would spend its budget in vain."""
+"""Warn of public bounds that are so far from the data that a private run would spend its budget in vain.
+
+A task for private runs scales its numbers by ranges that the user states (`--bounds`), and not by the data. During an
+import, `Differences` passes each client's examples to `BoundsCheck`, which standardises them by these scales. If the
+bounds fit, the result has a mean near 0 and a deviation that is not tiny.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -24,6 +29,7 @@ class BoundsCheck:
     """
 
     def __init__(self, task: Task, places: Iterable[tuple[Number | Category, slice]], learned: Sequence[str]) -> None:
+        """Take each column with its slice of the encoded inputs, and the names of the `learned` columns."""
         self._is_public = task.run_defaults is not None and task.run_defaults.dp_sgd is not None
         self._numbers = [(column, place.start) for column, place in places if isinstance(column, Number)]
         self._label = ", ".join(learned)
@@ -36,17 +42,15 @@ class BoundsCheck:
             return
         for part in parts:
             x = part.x[:]
-            for column, at in self._numbers:
+            for column, position in self._numbers:
                 if column.mean is not None:
-                    filled = x[x[:, at] != np.float32(column.mean), at]  # gaps have become the mean
+                    filled = x[x[:, position] != np.float32(column.mean), position]  # gaps have become the mean
                     self._standardised[column.name].add((filled.astype(float) - column.mean) / column.deviation)
             if (scale := self._label_scale) is not None:
                 self._standardised[self._label].add((part.y.astype(float).ravel() - scale.mean) / scale.deviation)
 
     def list_warnings(self) -> list[str]:
-        """Return a sentence on the columns that lie far outside their bounds,
-        and one on those that fill a tiny part of them.
-        """
+        """Return a sentence on the columns far outside their bounds, and one on those that fill a tiny part of them."""
         spreads = {name: spread for name, spread in self._standardised.items() if spread.count}
         outside = [name for name, spread in spreads.items() if abs(spread.mean) > MAX_SHIFT]
         narrow = [name for name, spread in spreads.items() if name not in outside and spread.scale[1] < MIN_SPREAD]

@@ -1,4 +1,8 @@
-"""Choose a generated classifier's thresholds, penalties and first bias from the rows of each class (ADR 53)."""
+"""Choose a generated classifier's thresholds, penalties and first bias from the rows of each class (ADR 53).
+
+`counts` is always the number of rows of each class, in the order of the task's labels. The results are written into the
+source of the generated task.
+"""
 
 import math
 from collections.abc import Sequence
@@ -39,7 +43,7 @@ def choose_thresholds(counts: Sequence[int]) -> dict[int, float]:
     """
     usual = counts.index(max(counts))
     rows = [max(count, MIN_CLASS_ROWS) for count in counts]
-    return {number: _round(own / sum(rows)) for number, own in enumerate(rows) if number != usual}
+    return {number: _round(class_rows / sum(rows)) for number, class_rows in enumerate(rows) if number != usual}
 
 
 def replace_class_weights(
@@ -78,8 +82,9 @@ def choose_l2(counts: Sequence[int]) -> float:
 
 
 def choose_first_bias(counts: Sequence[int]) -> float:
-    """Return the first bias of the most frequent class: the logarithm of its rows,
-    relative to the mean of the other classes.
+    """Return the initial bias of the most frequent class, so that an untrained network starts near the classes' shares.
+
+    It is the logarithm of that class's rows divided by the mean rows of the other classes.
     """
     others = max(count_rare_rows(counts) / (len(counts) - 1), 1)
     return _round(math.log(max(counts) / others))

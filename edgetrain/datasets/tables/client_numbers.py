@@ -1,5 +1,7 @@
-"""Summarise each client's values of one column of numbers,
-so that clients can be compared without keeping their rows.
+"""Summarise each client's values of one column of numbers, so that clients can be compared without their rows.
+
+`Differences` fills a `ClientNumbers` for each column during an import. `unit_notes.py` and `gap_notes.py` then search
+these summaries for wrong units, and for "gap codes": numbers such as -999 that stand for a missing value.
 """
 
 import math
@@ -69,6 +71,7 @@ class ClientNumbers:
         nonzero = np.count_nonzero(ordered)
         if nonzero >= MIN_VALUES:
             self.quartiles[client] = find_quartiles(ordered)
+            # This overwrites the sorted copy. Zeros have no logarithm; they sort first, and are cut off below.
             magnitudes = np.abs(ordered, out=ordered)
             magnitudes.sort()
             self.log_quartiles[client] = Quartiles(*map(math.log, find_quartiles(magnitudes[-nonzero:])))

@@ -1,4 +1,9 @@
-"""Refuse options for tables that contradict an existing task."""
+"""Refuse options for tables that contradict an existing task.
+
+Options such as `--keep-column` shape a task when it is generated. For a task that exists, they would have no effect, or
+would make the import read a table differently from predictions. The messages advise generating the task again, except
+to an `owner` (a site or a device), which cannot change it.
+"""
 
 import shlex
 
@@ -17,23 +22,24 @@ from edgetrain.tasks.base import Task, advise_generating, columns_of, refuse_opt
 def check_columns(task: Task, form: Form, options: TableOptions) -> None:
     """Refuse a column with two roles, and a kept one that the task does not take."""
     inputs = {plain(column.name): column for column in form.columns.columns} if form.columns else {}
-    again = f". {advise_generating(task)}" if options.owner is None else ""
+    advice = f". {advise_generating(task)}" if options.owner is None else ""
     # A table may have both `y` and `Y`, and then the task spells them as it does.
-    both = [name for name in form.learned if form.columns and name in form.columns.names]
-    both += [
+    input_labels = [name for name in form.learned if form.columns and name in form.columns.names]
+    input_labels += [
         name for name in form.learned if plain(name) in inputs and name == options.label_column != _name_label(task)
     ]
-    is_autoencoder = form.kind == "regression" and len({*both}) == len(inputs) > 1
-    if both and not is_autoencoder:
+    # A task that reconstructs all of its inputs has them as labels on purpose.
+    is_autoencoder = form.kind == "regression" and len({*input_labels}) == len(inputs) > 1
+    if input_labels and not is_autoencoder:
         raise UsageError(
-            f"the column {both[0]} is an input of task {task.name}, so it cannot be the label: expected another "
-            f"{option('label_column')}, or a task without this input{again}"
+            f"the column {input_labels[0]} is an input of task {task.name}, so it cannot be the label: "
+            f"expected another {option('label_column')}, or a task without this input{advice}"
         )
     for name in (*options.ignored, *filter(None, [options.client_column, options.person_column])):
         if plain(name) in (*inputs, *map(plain, form.learned)):
             raise UsageError(
                 f"task {task.name} uses the column {name}: remove it from the task's file, "
-                f"or name another column{again}"
+                f"or name another column{advice}"
             )
     for name in options.texts:
         if not isinstance(inputs.get(plain(name)), Text):
@@ -62,37 +68,44 @@ def _refuse_new_column(task: Task, options: TableOptions, reason: str) -> UsageE
 
 def check_label_column(task: Task, table: Table, name: str) -> None:
     """Refuse another label column in a table that has the one for which the task was generated."""
-    own = _name_label(task)
-    if task.task_origin is not None and columns_of(task) and table.find(own) not in (None, table.find(name)):
+    predicted = _name_label(task)
+    if task.task_origin is not None and columns_of(task) and table.find(predicted) not in (None, table.find(name)):
         raise UsageError(
-            f"--label-column is {name}, but task {task.name} predicts the column {own}. {advise_generating(task)}"
+            f"--label-column is {name}, but task {task.name} predicts the column {predicted}. {advise_generating(task)}"
         )
 
 
 def compare_notation(task: Task, reading: Reading) -> list[str]:
-    """Return a warning for each option by which an import reads cells differently from predictions,
-    which follow the task.
+    """Return a warning for each option by which an import reads cells differently from predictions.
+
+    Predictions follow the notation that is stored in the task, and not the options of an import.
 
     Raises:
         UsageError: a text for gaps was a value when the task was generated, or may have been.
     """
-    if (own := columns_of(task)) is None:
+    if (encoding := columns_of(task)) is None:
         return []
-    words = [*task.labels, *(str(word) for one in own.columns if isinstance(one, Category) for word in one.values)]
+    words = [
+        *task.labels,
+        *(str(word) for column in encoding.columns if isinstance(column, Category) for word in column.values),
+    ]
     for text in reading.missing if task.task_origin is not None else ():
-        if plain(text) not in map(plain, own.missing) and (is_number(text) or plain(text) in map(plain, words)):
+        if plain(text) not in map(plain, encoding.missing) and (is_number(text) or plain(text) in map(plain, words)):
             raise UsageError(
                 f"--missing is {text}, which task {task.name} takes for a value, also in predictions: "
                 f"add it to `missing` in its `columns`. {advise_generating(task)}"
             )
-    orders = {one.day_first for one in own.columns if isinstance(one, Date)} - {None, reading.day_first}
-    marks = {one.decimal for one in own.columns if isinstance(one, Number)} - {None, reading.decimal}
+    orders = {column.day_first for column in encoding.columns if isinstance(column, Date)} - {None, reading.day_first}
+    marks = {column.decimal for column in encoding.columns if isinstance(column, Number)} - {None, reading.decimal}
     return [
         f"Warning: {option(name)} applies only to these files. "
         f"Predictions follow task {task.name}, which has the opposite. "
         f"{advise_generating(task)}."
-        for name, given, others in (("date_order", reading.day_first, orders), ("decimal_mark", reading.decimal, marks))
-        if given is not None and others
+        for name, chosen, others in (
+            ("date_order", reading.day_first, orders),
+            ("decimal_mark", reading.decimal, marks),
+        )
+        if chosen is not None and others
     ]
 
 

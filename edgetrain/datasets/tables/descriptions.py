@@ -1,4 +1,9 @@
-"""Describe the tables of all sites from the sums of their tallies, and generate a task from the description."""
+"""Describe the tables of all sites from the sums of their tallies, and generate a task from the description.
+
+The operator never sees a site's rows. Each site names its columns, and answers questions with a "tally": a vector of
+counts and sums, of which only the total over all sites is used here. `describe` turns these totals into a
+`Description`, and `propose_task_source` generates a task from it by the rules of an import (`survey.py`).
+"""
 
 import math
 from collections import Counter, defaultdict
@@ -73,10 +78,15 @@ def describe(
     ask_tally: Callable[[TallyQuestion], Tally],
     names: Sequence[str] = (),
 ) -> Description:
-    """Ask the sites for their columns, then for counts and sums, and then for histograms around the means,
-    if there are numbers.
+    """Return the description of the sites' tables.
 
-    `ask_tally` returns the sum of the tallies of the same sites. `names` are theirs, in the order of their columns.
+    The sites are asked for their columns, then for counts and sums, and then for histograms of the numbers. The
+    histograms need their own question, because their edges depend on the means and deviations.
+
+    Args:
+        ask_columns: returns each site's list of columns.
+        ask_tally: returns the sum of the same sites' tallies for a question.
+        names: the names of the sites, in the order of `ask_columns`.
 
     Raises:
         DataInvalid: the sites have no rows to describe or too many columns, or their answers contradict one another.
@@ -92,25 +102,28 @@ def describe(
         )
     columns = _trim_question([*map(_merge_column, by_name.values())])
     questions = [ColumnQuestion(name=one.name, sums=one.kind in MEASURED, words=tuple(one.words)) for one in columns]
-    rows, parts = _ask_for_statistics(ask_tally, questions) if any(site.can_tally for site in sites) else (0, [])
+    rows = 0
+    parts: list[list[Tally]] = []
+    if any(site.can_tally for site in sites):
+        rows, parts = _ask_for_statistics(ask_tally, questions)
     if not rows:
         raise DataInvalid("no site has enough rows to be described: expected at least as many as its min_group")
     columns = [_with_counts(column, part) for column, part in zip(columns, parts, strict=True)]
-    binned = {at: edges for at, column in enumerate(columns) if (edges := _choose_bin_edges(column))}
+    binned = {position: edges for position, column in enumerate(columns) if (edges := _choose_bin_edges(column))}
     notes = [note for column in columns for note in _warn_of_disjoint_values(column, sites, names)]
     if small := [name for name, site in zip(names, sites, strict=False) if not site.can_tally]:
         notes.append(f"Left out, with fewer rows than their min_group: {', '.join(small)}")
     if binned:
-        questions = [ColumnQuestion(name=columns[at].name, edges=edges) for at, edges in binned.items()]
-        scales = _scale_questions([columns[at] for at in binned], questions) if len(sites) > 1 else []
-        again, parts = _ask_for_statistics(ask_tally, [*questions, *scales])
-        if again != rows:
+        questions = [ColumnQuestion(name=columns[position].name, edges=edges) for position, edges in binned.items()]
+        scales = _scale_questions([columns[position] for position in binned], questions) if len(sites) > 1 else []
+        rows_now, parts = _ask_for_statistics(ask_tally, [*questions, *scales])
+        if rows_now != rows:
             raise DataInvalid(
-                f"the sites first had {rows:,} rows, and then {again:,}: "
+                f"the sites first had {rows:,} rows, and then {rows_now:,}: "
                 "describe them again when their data do not change"
             )
-        for (at, edges), (*_, bins) in zip(binned.items(), parts[: len(binned)], strict=True):
-            columns[at] = columns[at].model_copy(update={"edges": edges, "bins": tuple(bins.tolist())})
+        for (position, edges), (*_, bins) in zip(binned.items(), parts[: len(binned)], strict=True):
+            columns[position] = columns[position].model_copy(update={"edges": edges, "bins": tuple(bins.tolist())})
         for question, (*_, bins) in zip(scales, parts[len(binned) :], strict=True):
             notes += _two_scales(question, bins)
     return Description(
@@ -170,30 +183,30 @@ def propose_task_source(
 # --- the description ----------------------------------------------------------------------------------------------
 
 
-def _merge_column(own: Sequence[SiteColumn]) -> ColumnDescription:
+def _merge_column(site_columns: Sequence[SiteColumn]) -> ColumnDescription:
     """Return a column as the sites name it, with the words of all of them, and without counts."""
-    telling = [column for column in own if column.kind not in ("empty", "other")]
-    words = {plain(word): word for column in reversed(telling) for word in column.words}
-    kind = _kind({column.kind for column in own}, len(words))
-    units = {column.unit for column in telling}
+    informative = [column for column in site_columns if column.kind not in ("empty", "other")]
+    words = {plain(word): word for column in reversed(informative) for word in column.words}
+    kind = _kind({column.kind for column in site_columns}, len(words))
+    units = {column.unit for column in informative}
     kind = "mixed" if len(units) > 1 else kind
     decimal, thousands = WrittenMarks(
-        {column.decimal for column in telling if column.decimal},
-        {column.thousands for column in telling if column.thousands},
+        {column.decimal for column in informative if column.decimal},
+        {column.thousands for column in informative if column.thousands},
         has_semicolons=True,  # a site names a decimal point only then
     ).common
     return ColumnDescription(
-        name=own[0].name,
+        name=site_columns[0].name,
         kind=kind,
-        sites=len(own),
+        sites=len(site_columns),
         values=0,
         gaps=0,
         words={words[key]: 0 for key in sorted(words)} if kind in ("words", "codes") else {},
         unit=units.pop() if len(units) == 1 else "",
-        parts=[part for part in get_args(DatePart) if any(part in column.parts for column in telling)],
-        day_first=any(column.day_first for column in telling),
-        month_first=any(column.day_first is False for column in telling) or None,
-        zone=_common_zone({column.zone for column in telling}),
+        parts=[part for part in get_args(DatePart) if any(part in column.parts for column in informative)],
+        day_first=any(column.day_first for column in informative),
+        month_first=any(column.day_first is False for column in informative) or None,
+        zone=_common_zone({column.zone for column in informative}),
         decimal=decimal,
         thousands=thousands,
     )
@@ -208,24 +221,24 @@ def _common_zone(zones: set[str | None]) -> str | None:
 
 def _kind(kinds: set[ColumnKind], words: int) -> ColumnKind:
     """Return the kind of a column that has these kinds at the sites, and this many words or codes."""
-    telling = kinds - {"empty", "other"}
-    if not telling:
+    informative = kinds - {"empty", "other"}
+    if not informative:
         return "other" if "other" in kinds else "empty"
-    if telling <= {"codes", "numbers"}:
-        return "codes" if telling == {"codes"} and 0 < words <= MAX_WHOLE else "numbers"
-    if telling <= {"codes", "words"}:
+    if informative <= {"codes", "numbers"}:
+        return "codes" if informative == {"codes"} and 0 < words <= MAX_WHOLE else "numbers"
+    if informative <= {"codes", "words"}:
         return "words" if 0 < words <= MAX_WORDS else "other"
-    return "dates" if telling == {"dates"} else "mixed"
+    return "dates" if informative == {"dates"} else "mixed"
 
 
 def _trim_question(columns: list[ColumnDescription]) -> list[ColumnDescription]:
     """Give up the words of the columns with the most, until the question fits into a tally."""
     room = limits.TALLY_NUMBERS - 1 - len(columns) * sum(ColumnQuestion(name="any", sums=True).sizes)
-    for at in sorted(range(len(columns)), key=lambda at: len(columns[at].words)):
-        room -= len(columns[at].words)
+    for position in sorted(range(len(columns)), key=lambda position: len(columns[position].words)):
+        room -= len(columns[position].words)
         if room < 0:
-            columns[at] = columns[at].model_copy(
-                update={"kind": "numbers" if columns[at].kind == "codes" else "other", "words": {}}
+            columns[position] = columns[position].model_copy(
+                update={"kind": "numbers" if columns[position].kind == "codes" else "other", "words": {}}
             )
     return columns
 
@@ -251,6 +264,7 @@ def _ask_for_statistics(
 
 
 def _with_counts(column: ColumnDescription, part: Sequence[Tally]) -> ColumnDescription:
+    """Return a column with its statistics, from its `part` of the summed tally: counts, sums, words and bins."""
     values, gaps, numbers = part[0].tolist()
     sums = decode_digits(part[1])
     words = part[2].tolist()
@@ -260,6 +274,7 @@ def _with_counts(column: ColumnDescription, part: Sequence[Tally]) -> ColumnDesc
         counted[spelling[word]] += count
     known = {"values": values, "gaps": gaps, "words": dict(counted.most_common())}
     if sums and numbers:
+        # The sums are exact fractions, so the variance loses no digits in the subtraction.
         mean, square = (total / numbers for total in sums)
         known |= {"numbers": numbers, "mean": float(mean), "deviation": math.sqrt(max(square - mean**2, Fraction(0)))}
     return column.model_copy(update=known)
@@ -277,7 +292,7 @@ def _choose_bin_edges(column: ColumnDescription) -> tuple[float, ...]:
     power = Fraction(10) ** math.floor(math.log10(WIDTH * column.deviation))
     step = next(factor * power for factor in (1, 2, 5, 10, 20) if factor * power >= WIDTH * column.deviation)
     low, high = (round((column.mean + side * REACH * column.deviation) / step) for side in (-1, 1))
-    return tuple(float(at * step) for at in range(low, high + 1))
+    return tuple(float(multiple * step) for multiple in range(low, high + 1))
 
 
 def _warn_of_disjoint_values(
@@ -312,12 +327,15 @@ def _scale_questions(columns: Sequence[ColumnDescription], others: Sequence[Colu
 
 
 def _two_scales(question: ColumnQuestion, bins: Tally) -> list[str]:
-    """Return a sentence if empty bins divide a column's positive numbers into two narrow groups,
-    at least about tenfold apart.
+    """Return a sentence if a column seems to have two units.
+
+    The sign is that empty bins divide its positive numbers into two narrow groups, at least about tenfold apart.
     """
     counts = bins[1:]  # each from its edge on
     below = counts.cumsum()
     total = int(counts.sum())
+    # The running count stays the same along a stretch of empty bins. So each stretch gives one pair: the number of
+    # values below it, and its length.
     for lower, empty in Counter(below[counts == 0].tolist()).items():
         if min(lower, total - lower) >= max(MIN_VALUES, (GROUP if empty > 1 else NEAR_GROUP) * total):
             ranks = np.linspace((0, lower), (lower, total), 5)[1:-1]  # of both groups' quartiles
@@ -342,10 +360,10 @@ def _label(
     names = [column.name for column in columns]
     why = ""
     if name is None:
-        at, why = choose_label(
-            "the sites' tables", names, lambda at: description.has_header and columns[at].kind == "words"
+        position, why = choose_label(
+            "the sites' tables", names, lambda position: description.has_header and columns[position].kind == "words"
         )
-        name = names[at]
+        name = names[position]
     label = next((column for column in columns if plain(column.name) == plain(name)), None)
     if label is None:
         raise UsageError(f"the sites have no column {name}: expected --label-column with one of {listed(names)}")
@@ -377,7 +395,9 @@ def _lack(column: ColumnDescription, sites: int) -> str | None:
     """Return why a task cannot use a column, or None."""
     if column.sites < sites:
         return f"only {column.sites} of {sites} sites have it"
-    return UNUSED.get(column.kind if column.values and (column.numbers or column.kind not in MEASURED) else "empty")
+    if not column.values or (column.kind in MEASURED and not column.numbers):
+        return UNUSED["empty"]
+    return UNUSED.get(column.kind)
 
 
 def _proposal(column: ColumnDescription, sites: int) -> Column | str:
@@ -391,12 +411,11 @@ def _proposal(column: ColumnDescription, sites: int) -> Column | str:
         return Number(column.name, *spread.scale, column.gaps > 0, column.unit, column.decimal, column.thousands)
     spread.mean -= START.year
     mean, deviation = spread.scale if TREND in column.parts else (0.0, 1.0)
+    # The order is left open if no site has shown it, or if the sites contradict each other.
     day_first = None if column.day_first == bool(column.month_first) else column.day_first
-    return (
-        Date(column.name, [*column.parts], mean, deviation, day_first, column.gaps > 0, column.zone)
-        if column.parts
-        else UNUSED["other"]
-    )
+    if not column.parts:
+        return UNUSED["other"]
+    return Date(column.name, [*column.parts], mean, deviation, day_first, column.gaps > 0, column.zone)
 
 
 def _spread(column: ColumnDescription) -> Spread:

@@ -1,4 +1,9 @@
-"""Report signs that clients write the same thing differently: in other words, in other units, or with a typo."""
+"""Report signs that clients write the same thing differently: in other words, in other units, or with a typo.
+
+An import passes its parts through `Differences.watch`, and prints `Differences.sentences` at the end. Words and codes
+are compared here, and measurements in `number_notes.py`. Real clients differ too, and users stop reading notes that are
+mostly wrong, so the rules prefer to miss a fault (ADR 54).
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -38,22 +43,28 @@ def stray_classes(counts: Mapping[str, int]) -> list[str]:
 def describe_disjoint_values(
     column: str, values: Mapping[str, Collection[str]], owners: str = "Clients", *, is_label: bool = False
 ) -> list[str]:
-    """Return a sentence if the owners, given with their values of a column,
-    fall into groups that have no value in common.
+    """Return a sentence if clients or sites fall into groups that have no value of a column in common.
 
     A single value at each owner is a property of that owner, such as a patient's sex, unless it abbreviates another.
+
+    Args:
+        column: the column's name.
+        values: the different values that each owner has in it.
+        owners: what the sentence calls them, such as "Sites".
+        is_label: whether the column is the label, for which one group with several values is enough of a sign.
     """
+    # Each group has its owners and their words. An owner joins all groups with which it shares a word into one.
     groups: list[tuple[list[str], set[str]]] = []
-    for owner, own in values.items():
-        linked = [group for group in groups if not group[1].isdisjoint(own)]
-        groups = [group for group in groups if group[1].isdisjoint(own)]
-        if own:
+    for owner, owner_words in values.items():
+        linked = [group for group in groups if not group[1].isdisjoint(owner_words)]
+        groups = [group for group in groups if group[1].isdisjoint(owner_words)]
+        if owner_words:
             names, words = linked[0] if linked else ([], set[str]())
             for other_names, other_words in linked[1:]:
                 names += other_names
                 words |= other_words
             names.append(owner)
-            words.update(own)
+            words.update(owner_words)
             groups.append((names, words))
     sizes = [len(names) for names, _ in groups]
     if len(groups) <= 1 or (len(groups) > MAX_SPELLINGS and 2 * max(sizes) <= sum(sizes)):
@@ -67,21 +78,25 @@ def describe_disjoint_values(
 
 def _has_abbreviation(groups: Sequence[Collection[str]]) -> bool:
     """Return whether one group has a word such as `F`, and another one such as `female`."""
-    words = sorted((word.casefold().rstrip("."), at) for at, group in enumerate(groups) for word in group)
+    words = sorted(
+        (word.casefold().rstrip("."), group_number) for group_number, group in enumerate(groups) for word in group
+    )
     return any(
-        at != other and long.isalpha() and long.startswith(short) for (short, at), (long, other) in pairwise(words)
+        group_number != other_number and long.isalpha() and long.startswith(short)
+        for (short, group_number), (long, other_number) in pairwise(words)
     )
 
 
 def _note_replaced_value(column: str, counts: Mapping[str, Mapping[str, int]]) -> list[str]:
-    """Return a sentence if clients have one of two lists of values, and frequent values replace each other:
-    0, 1 and 1, 2.
+    """Return a sentence if clients have one of two lists of values, in which frequent values replace each other.
+
+    For example, some clients code a column as 0 and 1, and the others as 1 and 2.
     """
     groups = defaultdict[frozenset[str], list[str]](list)
     rows = Counter[str]()
-    for client, own in counts.items():
-        groups[frozenset(own)].append(client)
-        rows.update(own)
+    for client, client_counts in counts.items():
+        groups[frozenset(client_counts)].append(client)
+        rows.update(client_counts)
     match [*groups]:
         case [first, second] if first & second and len(first - second) == len(second - first):
             if all(rows[word] >= MIN_VALUES for word in first ^ second):
@@ -110,6 +125,7 @@ class Differences:
         self._are_owners = are_owners
         self._counts = Counter[str]()
         self._compares_signs = False
+        #: Column -> client -> word -> the number of its rows.
         self._words: dict[str, dict[str, Mapping[str, int]]] = {}
         self._without_codes = set[str]()
         self._numbers = defaultdict[str, ClientNumbers](ClientNumbers)
@@ -119,12 +135,12 @@ class Differences:
     def watch(self, parts: Iterable[ClientPart]) -> Iterator[ClientPart]:
         """Yield the parts, and look at them. Those of a client follow each other."""
         for number, (client, group) in enumerate(groupby(parts, key=lambda part: part.client)):
-            own = [*group]
+            client_parts = [*group]
             is_compared = self._are_owners and self._columns is not None and number < MAX_COMPARED
-            x = np.concatenate([part.x[:] for part in own]) if is_compared else None
-            self._add(client, x, np.concatenate([part.y for part in own]))
-            self._bounds.add(own)
-            yield from own
+            x = np.concatenate([part.x[:] for part in client_parts]) if is_compared else None
+            self._add(client, x, np.concatenate([part.y for part in client_parts]))
+            self._bounds.add(client_parts)
+            yield from client_parts
 
     def add_readings(self, client: str, readings: Array) -> None:
         """Keep what is needed to compare the unit and the sign of a client's logs, from some readings [n, channels]."""
@@ -160,21 +176,21 @@ class Differences:
 
     def sentences(self) -> list[str]:
         """Return what the user should check before training."""
-        found = {
+        by_column = {
             name: describe_disjoint_values(name, counts, is_label=name in self._learned)
             or _note_replaced_value(name, counts)
             for name, counts in self._words.items()
         }
-        found |= {name: [sentence] for name, sentence in note_numbers(self._numbers).items()}
+        by_column |= {name: [sentence] for name, sentence in note_numbers(self._numbers).items()}
         for name, numbers in self._numbers.items() if self._compares_signs else ():
             if (sentence := describe_other_sign(name, numbers)) is not None:
-                found.setdefault(name, []).append(sentence)
-        names = [name for name, sentences in found.items() if sentences]
+                by_column.setdefault(name, []).append(sentence)
+        names = [name for name, sentences in by_column.items() if sentences]
         further = names[MAX_REPORTED:]
         reported = [
             *self._bounds.list_warnings(),
             *stray_classes(self._counts),
-            *(sentence for name in names[:MAX_REPORTED] for sentence in found[name]),
+            *(sentence for name in names[:MAX_REPORTED] for sentence in by_column[name]),
         ]
         if further:
             reported.append(f"Further columns that differ between clients: {len(further):,} ({listed(further)})")

@@ -1,4 +1,8 @@
-"""Encode labelled tables as a task's examples, and check that each fits the task and the first table."""
+"""Encode labelled tables as a task's examples, and check that each fits the task and the first table.
+
+`TableSource` in `rows.py` passes each table of an import through one `TableEncoder`. The first table with examples
+settles what the task leaves open: the input columns, their units, and whether rows have sample weights.
+"""
 
 import shlex
 from collections import Counter
@@ -157,9 +161,7 @@ class TableEncoder:
         return self.form.columns.fill_added(table)
 
     def _encode_inputs(self, table: Table, columns: Columns, places: list[int]) -> Array:
-        """Return the model's inputs from the columns at `places`,
-        or raise `DataFileInvalid` if their values do not fit.
-        """
+        """Return the model's inputs from the columns at `places`, or raise `DataFileInvalid` if values do not fit."""
         x = columns.encode(table, places)
         if self._first is not None:
             _check_units(table, places, self._first[0])
@@ -171,9 +173,9 @@ class TableEncoder:
         return x
 
     def _check_clocks(self, table: Table, places: list[int]) -> None:
-        """Refuse a clock among the inputs.
+        """Refuse a clock among the inputs, because a model could learn a log's labels from the time alone (ADR 61).
 
-        It is only noted if the task names it, or if the reader cannot change the task.
+        It is only noted if the task names it, or if a site or a device reads the table, which cannot change the task.
         """
         kept = self._tables.places(table)[2]
         for place in places:

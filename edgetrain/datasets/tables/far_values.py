@@ -1,4 +1,8 @@
-"""Find the few cells that make up nearly all of a column's deviation, by which a network scales the column (ADR 54)."""
+"""Find the few cells that make up nearly all of a column's deviation, by which a network scales the column (ADR 54).
+
+One typo such as 72000 for 72 makes the deviation so large that all other values look alike after scaling. A survey sees
+the tables one at a time, so `ColumnEnds` keeps only the candidates: the few lowest and highest cells.
+"""
 
 import math
 from dataclasses import dataclass, field, replace
@@ -45,9 +49,9 @@ class ColumnEnds:
         values = clip_to_float32(without_unit(table, place, unit).numbers(place).values)
         is_candidate = ~np.isnan(values)
         if len(self.cells) == 2 * MAX_FAR_VALUES:
-            is_candidate &= (values < self.cells[MAX_FAR_VALUES - 1].value) | (
-                values > self.cells[MAX_FAR_VALUES].value
-            )
+            highest_of_low = self.cells[MAX_FAR_VALUES - 1].value
+            lowest_of_high = self.cells[MAX_FAR_VALUES].value
+            is_candidate &= (values < highest_of_low) | (values > lowest_of_high)
         rows = np.flatnonzero(is_candidate)
         if len(rows) > 2 * MAX_FAR_VALUES:
             order = np.argpartition(values[rows], (MAX_FAR_VALUES - 1, -MAX_FAR_VALUES))
@@ -55,6 +59,7 @@ class ColumnEnds:
         self.middle.add(np.delete(values, rows))
         self.cells += [EndCell(float(values[row]), table.cell(row, place)) for row in sorted(rows.tolist())]
         self.cells.sort(key=lambda cell: cell.value)
+        # Cells that the new ones have pushed away from the ends become part of the middle.
         self.middle.add(np.array([cell.value for cell in self.cells[MAX_FAR_VALUES:-MAX_FAR_VALUES]]))
         del self.cells[MAX_FAR_VALUES:-MAX_FAR_VALUES]
 

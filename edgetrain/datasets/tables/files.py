@@ -1,4 +1,8 @@
-"""The tables of an import, in files or in DataFrames, with what the user says about them."""
+"""The tables of an import, in files or in DataFrames, with what the user says about them.
+
+`Tables` hides where the tables come from, and yields them one at a time with their clients. It keeps only the last file
+in memory. The survey for a new task (`survey.py`) and the import itself (`rows.py`) both read through it.
+"""
 
 import hashlib
 from collections.abc import Iterator, Mapping
@@ -25,10 +29,18 @@ from edgetrain.inputs.tables.table import Table
 @dataclass(frozen=True)
 class TableOptions:
     """How tables are read, and what their columns are.
-    Rows go to the clients of `client_column`, or are divided among `clients`.
 
-    The division is even, or by Dirichlet's `alpha`. With an `owner`, all tables below a folder are this client's,
-    and `person_column` may say whose each row is.
+    Attributes:
+        reading: how the text of a file becomes cells.
+        label_column: the column that is learned, if the user has named it.
+        client_column: the column that names each row's client.
+        clients: a number of made-up clients, among which all rows are divided.
+        alpha: the Dirichlet parameter of that division. Without it, the division is even.
+        ignored: the columns that are not inputs.
+        kept: the columns that are inputs although they would be left out, as a clock would.
+        owner: the name of a site or a device that reads its own data. All tables below the folder belong to it.
+        person_column: the column of an owner's tables that says whose each row is.
+        texts: the columns of free text.
     """
 
     reading: Reading = field(default_factory=Reading)
@@ -47,7 +59,7 @@ class Tables:
     """Tables by the name of their client: the files of a folder, one file, or DataFrames."""
 
     def __init__(self, given: Path | ClientFolder | Mapping[str, Any], options: TableOptions) -> None:
-        """List them.
+        """List the tables of a path, of a folder, or of a mapping from clients to DataFrames. No table is read yet.
 
         Raises:
             DataFileInvalid: see `ClientFolder`.
@@ -139,21 +151,24 @@ class Tables:
     def _file(self, path: Path, reading: Reading) -> Table:
         """Read a file, unless it was the last one: an import looks at its first table beforehand."""
         if self._last is None or self._last[:2] != (path, reading):
-            self._last = None  # its memory
+            self._last = None  # frees the previous table before the next one is read
             self._last = path, reading, read_table(path, reading)
+        # Callers add notes, which must not reach the cached table.
         return replace(self._last[2], notes=[*self._last[2].notes])
 
     def places(self, table: Table) -> tuple[int | None, list[int], list[int]]:
-        """Return the positions of the clients' column, of the ignored ones with the persons',
-        and of those that are wanted as inputs.
+        """Return the positions of the columns that the options name.
+
+        Returns:
+            The column of clients or None, the ignored columns including that of persons, and the kept columns.
 
         Raises:
             DataFileInvalid: one is missing.
         """
         options = self.options
-        client = (
-            None if options.client_column is None else table.place(options.client_column, "one for --client-column")
-        )
+        client = None
+        if options.client_column is not None:
+            client = table.place(options.client_column, "one for --client-column")
         ignored = [table.place(name, f"one for {option('ignore_column')}") for name in options.ignored]
         if options.person_column is not None:
             ignored.append(table.place(options.person_column, f"one for {option('person_column')}"))

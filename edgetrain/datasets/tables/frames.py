@@ -1,5 +1,6 @@
-"""Convert pandas' tables and other sequences to arrays. pandas itself is not imported:
-a caller with a DataFrame has it.
+"""Convert pandas' tables and other sequences to arrays and to our `Table`.
+
+pandas is not a dependency, so it is never imported. Its objects are recognised by their attributes.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -125,8 +126,12 @@ def _convert_cells(array: npt.NDArray[Any], values: Any) -> npt.NDArray[Any]:
 
 
 def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
-    """Return `(x, y)` or `(x, y, sample_weight)` as a DataFrame or a dict of columns,
-    in which `y` is the column `label`.
+    """Return `(x, y)` or `(x, y, sample_weight)` as one DataFrame or dict of columns.
+
+    Args:
+        where: names the data in messages.
+        part: the pair or the triple.
+        label: the name of the column that `y` becomes.
 
     Raises:
         DataFileInvalid: they are not rows with one label each.
@@ -176,9 +181,7 @@ def convert_to_array(where: str, values: Any) -> npt.NDArray[Any]:
 
 
 def count_examples(x: Any) -> int:
-    """Return the number of examples in an array, a DataFrame, a list, or a dict of named inputs;
-    0 for anything else.
-    """
+    """Return the number of examples in an array, a DataFrame, a list or a dict of named inputs, and otherwise 0."""
     if isinstance(x, Mapping):
         return count_examples(next(iter(x.values()), None))
     if hasattr(x, "shape"):

@@ -1,4 +1,8 @@
-"""Notice a number such as -999 that some clients write for a missing value (ADR 54)."""
+"""Notice a number such as -999 that some clients write for a missing value (ADR 54).
+
+The model would take such a "gap code" for a measurement. `number_notes.py` calls `describe_gap_code` with the summary
+of each column, whose `suspect_values` give the share of each client's rows that have a suspect value.
+"""
 
 from collections.abc import Mapping
 from statistics import median
@@ -57,8 +61,8 @@ def _is_outlier(value: float, numbers: ClientNumbers) -> bool:
         return value != 0 and distance > OUTLIER_FENCE * max(highest - lowest, 1)
     if value > 0 and distance <= highest / 4:  # an age of 99 is no code
         return False
-    lower = median(one.lower for one in numbers.quartiles.values())
-    upper = median(one.upper for one in numbers.quartiles.values())
+    lower = median(quartiles.lower for quartiles in numbers.quartiles.values())
+    upper = median(quartiles.upper for quartiles in numbers.quartiles.values())
     spread = upper - lower
     return distance > spread / 2 and max(lower - value, value - upper) > OUTLIER_FENCE * spread
 

@@ -1,5 +1,11 @@
-"""Generate a task for tables: from their rows or a sample, from the network of the same name,
-or from public values alone.
+"""Generate the source of a task for tables.
+
+`propose_task` chooses what the task is based on:
+
+- public values (`--bounds`, `--categories`), if there are no data or the task must not reveal them;
+- a sample, if the real rows stay with their owners;
+- the generated network of the same name, if the new task is its counterpart with trees;
+- otherwise, a survey of all rows.
 """
 
 import shlex
@@ -98,8 +104,9 @@ def _choose_sample_model(request: TaskRequest) -> tuple[str, str]:
 
 
 def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
-    """Return the source of a task with the options' `label_column`, `classes`, `bounds`, `categories`,
-    `text_column` and `missing`.
+    """Return the source of a task that is defined without any data.
+
+    It uses the options `label_column`, `classes`, `bounds`, `categories`, `text_column` and `missing`.
 
     Raises:
         UsageError: a value is invalid, or they do not describe the labels and at least one input.
@@ -132,7 +139,10 @@ def _check_options(options: DataOptions, public: PublicValues | None) -> None:
 
 
 def _add_statistics(request: TaskRequest, survey: TableSurvey, public: PublicValues, first: Task) -> Proposal:
-    """Return the final proposal for a task whose `first` version is scaled by its bounds."""
+    """Return the final proposal for a task whose `first` version is scaled by its bounds.
+
+    This takes two steps, because the rows can be encoded, and their noisy means computed, only once a task exists.
+    """
     rows = TableSource(
         first, open_named_tables(request.options, request.frames), choose_hold_out(request.options, request.seed)
     )

@@ -1,5 +1,8 @@
-"""Define a task for tables without taking a value from their rows: from public bounds and categories,
-and statistics with noise.
+"""Define a task for tables without taking a value from their rows.
+
+A task's file is published with its models, so for private runs it must not reveal exact statistics or rare words. The
+user states each column's bounds or categories instead. Numbers are first scaled as if they were spread evenly within
+their bounds. With enough clients, `with_statistics` replaces that guess by means and deviations with noise.
 """
 
 import hashlib
@@ -40,8 +43,9 @@ OPTIONS: Final[Mapping[type[Column], str]] = {Number: "--bounds", Category: "--c
 
 @dataclass(frozen=True)
 class Bounds:
-    """The usual range of a column. Statistics count a number outside of it as the nearer bound;
-    the model gets it as it is.
+    """The usual range of a column.
+
+    Statistics count a number outside of it as the nearer bound, but the model gets the number as it is.
     """
 
     low: float
@@ -99,26 +103,26 @@ def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool =
         raise DataFileInvalid("the tables have no rows: expected at least one")
     owner, ignored, _ = tables.places(table)
     places = [
-        at
-        for at in range(len(table.names))
-        if at not in (owner, table.find(SAMPLE_WEIGHT), *ignored) and table.names[at]
+        place
+        for place in range(len(table.names))
+        if place not in (owner, table.find(SAMPLE_WEIGHT), *ignored) and table.names[place]
     ]
     label, why_column = _label(table, places, options.label_column)
     described: dict[int, Column] = {}
     for column in list_public_columns(public):
-        at = table.place(column.name, f"one for {OPTIONS[type(column)]}")
-        described[at] = replace(column, name=table.names[at])
-    if unused := [table.names[at] for at in described if at not in places]:
+        place = table.place(column.name, f"one for {OPTIONS[type(column)]}")
+        described[place] = replace(column, name=table.names[place])
+    if unused := [table.names[place] for place in described if place not in places]:
         raise UsageError(f"{unused[0]} has bounds or categories, but is not an input: expected none for it")
     left_out = {
-        table.names[at]: "it has no --bounds or --categories, and is no --text-column"
-        for at in places
-        if at not in (label, *described)
+        table.names[place]: "it has no --bounds or --categories, and is no --text-column"
+        for place in places
+        if place not in (label, *described)
     }
     survey = derive_survey(
         public,
         table.names[label],
-        [described[at] for at in sorted(described)],
+        [described[place] for place in sorted(described)],
         options.reading.missing,
         is_forecast=is_forecast,
     )
@@ -135,9 +139,12 @@ def derive_survey(
 ) -> TableSurvey:
     """Return the survey that follows from the public values alone.
 
-    `columns` are theirs, in the order and spelling of a table.
-
-    A forecast's label is also its first input.
+    Args:
+        public: the user's bounds, categories and classes.
+        label: the name of the column that is learned.
+        columns: the columns that `public` describes, in the order and spelling of a table, if there is one.
+        missing: further texts that stand for gaps.
+        is_forecast: whether the label is also the first input.
 
     Raises:
         UsageError: the labels are not described, or no input is.
@@ -177,19 +184,23 @@ def with_statistics(
     epsilon = EPSILON if public.epsilon is None else public.epsilon
     survey = replace(survey, rows=ROWS * clients, clients=clients)
     noise = float(f"{calibrate_gaussian_noise(epsilon, DEFAULT_DELTA) * 1.001:.4g}") if epsilon else 0.0  # rounded up
+    # The standard deviation of the noise in a mean, as a fraction of the column's range.
     error = compute_mean_noise(noise, len(public.bounds), 2) / (2 * max(clients, 1))
     if not public.bounds or not epsilon or (public.epsilon is None and error > USEFUL):
-        why = (
-            f", because {clients:,} clients are too few for statistics with noise" if public.bounds and epsilon else ""
-        )
+        why = ""
+        if public.bounds and epsilon:
+            why = f", because {clients:,} clients are too few for statistics with noise"
         how = f"Numbers are scaled by their bounds{why}. A run with --example-epsilon refines that."
         return survey, TaskOrigin(kind="public", given=public.checksum), how
+    # Each call of `estimate_spread` takes the next pair, so the calls follow the order of `_moments`: the columns of
+    # numbers, and then the label.
     moments = iter(compute_noisy_means(values, noise))
 
     def estimate_spread(name: str) -> Spread:
         """Combine the noisy moments with those of the bounds, by how much each can be trusted."""
         mean, square = next(moments)
         trust = EVEN / (EVEN + error**2)
+        # `square` is the mean of (2 * value - 1) ** 2, which is four times the mean square around the middle.
         variance = square / 4 - (mean - MIDDLE) ** 2
         return _require_bounds(public, name).spread(
             float(MIDDLE + trust * (mean - MIDDLE)), float(max(variance, min(error / 2, EVEN)))
@@ -239,17 +250,20 @@ def _require_bounds(public: PublicValues, name: str) -> Bounds:
 
 
 def _moments(survey: TableSurvey, public: PublicValues, part: ClientPart) -> npt.NDArray[np.float64]:
-    """Return a client's mean, and its mean square around the middle, for each column of numbers;
-    both from 0 to 1, or NaN.
+    """Return a client's mean, and its mean square around the middle, for each column of numbers.
+
+    Both are scaled to the range from 0 to 1, and are NaN if the client has no value. A label that is a number is last.
     """
     x = part.x[:]
     first = 0
     numbers = []
     for column in survey.columns.columns:
         if isinstance(column, Number):
+            # The input after a number is 1 where its cell was empty.
             numbers.append((column.name, x[x[:, first + 1] == 0, first]))
         first += len(column.scales) + column.gaps
-    numbers += [] if survey.classes else [(survey.label, part.y.ravel())]
+    if not survey.classes:
+        numbers.append((survey.label, part.y.ravel()))
     moments = np.full((len(numbers), 2), np.nan)
     for row, (name, values) in zip(moments, numbers, strict=True):
         bounds = _require_bounds(public, name)

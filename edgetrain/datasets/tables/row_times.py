@@ -1,4 +1,9 @@
-"""Read the time of a table's rows, also in a column that is no input, and put the rows into its order."""
+"""Read the time of a table's rows, also in a column that is no input, and put the rows into its order.
+
+An import that tests on each client's latest rows (`--test-last`) cannot rely on the order of the files. The "clock" is
+the column, or the group of columns such as year, month and day, that has each row's time. Its values only have to sort
+correctly, so they are not exact timestamps.
+"""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
@@ -77,6 +82,7 @@ class RowClocks:
 
         A task that takes dates needs that only if its labels change slowly.
         """
+        # Labels change slowly if the step from row to row is less than half of their distance from the mean.
         is_smooth = np.abs(np.diff(labels, axis=0)).sum() < np.abs(labels - labels.mean(0)).sum() / 2
         if is_smooth or not self._dates:
             remarks.state(
@@ -138,5 +144,6 @@ def _has_restarted(times: Array, order: Array) -> bool:
     is_known = ~np.isnan(times)
     if times[is_known].min() >= MIN_DATE or are_compact_dates(times[is_known]) or not is_in_order(times):
         return False
+    # The rows' positions in the files, in sorted order. Rows that were neighbours and still are differ by 1.
     places = np.cumsum(is_known)[order[is_known[order]]]
     return bool(np.mean(np.abs(np.diff(places)) != 1) > MAX_PARTED_SHARE)

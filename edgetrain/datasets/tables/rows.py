@@ -310,10 +310,10 @@ def _divide_table(encoded: EncodedTable, examples: Examples, client: str, times:
 def _join_consecutive(pieces: Iterator[_ClientRows]) -> Iterator[_ClientRows]:
     """Join the tables of each client's folder, which follow each other."""
     for client, group in groupby(pieces, key=lambda piece: piece.client):
-        own = list(group)
-        where = own[0].where if len(own) == 1 else f"client {client}"
-        times = _join_times([piece.times for piece in own])
-        yield _ClientRows(client, where, join_parts([piece.examples for piece in own]), times)
+        client_pieces = list(group)
+        where = client_pieces[0].where if len(client_pieces) == 1 else f"client {client}"
+        times = _join_times([piece.times for piece in client_pieces])
+        yield _ClientRows(client, where, join_parts([piece.examples for piece in client_pieces]), times)
 
 
 def _join_times(parts: list[Array | None]) -> Array | None:
@@ -323,6 +323,7 @@ def _join_times(parts: list[Array | None]) -> Array | None:
 
 
 def _collect_by_name(pieces: Iterator[_ClientRows]) -> dict[str, list[_Waiting]]:
+    """Return the pieces of each client. Any table may add to any client, so all of them wait until the last is read."""
     by_name = defaultdict[str, list[_Waiting]](list)
     spool = Spool()
     for piece in pieces:
@@ -331,6 +332,7 @@ def _collect_by_name(pieces: Iterator[_ClientRows]) -> dict[str, list[_Waiting]]
 
 
 def _put_aside(examples: Examples, spool: Spool, times: Array | None = None) -> _Waiting:
+    """Hand the inputs to the spool, which keeps large amounts out of memory. The other arrays are small, and stay."""
     x, y, weights = examples
     return spool.put(x), y, weights, times
 

@@ -1,4 +1,9 @@
-"""Survey a sample of a table or a log, for a task that also has to fit the rows that the sample lacks (ADR 81)."""
+"""Survey a sample of a table or a log, for a task that also has to fit the rows that the sample lacks (ADR 81).
+
+If the real rows stay at sites or on devices, the operator generates the task from a small file that looks like them.
+The sample is surveyed as any table is. The result is then widened: every column may have gaps, a constant column gets a
+deviation, and what the user has declared replaces what the sample shows.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -38,10 +43,10 @@ def survey_sample(
     """
     public = parse_public_values(options)
     declared = {plain(column.name): column for column in list_public_columns(public)} if public else {}
-    given = parse_classes(options)
-    if given and learned == "numbers":
+    named_classes = parse_classes(options)
+    if named_classes and learned == "numbers":
         raise UsageError("--classes cannot be combined with --learn numbers: expected only one of them")
-    if given:
+    if named_classes:
         learned = "classes"
     elif isinstance(declared.get(plain(options.label_column or "")), Number):
         learned = learned or "numbers"
@@ -54,7 +59,7 @@ def survey_sample(
     if survey.classes:
         if learned is None and all(map(is_number, survey.classes)):
             check_whole_labels(survey.label, Counter(dict(zip(survey.classes, survey.counts, strict=True))))
-        classes = choose_classes(survey.classes, given)
+        classes = choose_classes(survey.classes, named_classes)
         survey = replace(survey, classes=classes, lacks_classes=len(survey.classes) < len(classes))
     elif bounds:
         survey = replace(survey, numbers=replace(bounds.spread(), low=bounds.low))
@@ -71,9 +76,7 @@ def survey_sample(
 
 
 def _widen(column: Column, survey: TableSurvey) -> Column:
-    """Return a column that also suits other rows: they may have gaps, later dates,
-    and other values in place of a constant.
-    """
+    """Return a column that also suits other rows, which may have gaps, later dates, or no longer a constant value."""
     if isinstance(column, Text):
         return column
     if isinstance(column, Number) and column.name in survey.constant:
@@ -84,8 +87,9 @@ def _widen(column: Column, survey: TableSurvey) -> Column:
 
 
 def _assume_deviation(value: float) -> float:
-    """Return a deviation for numbers that all have this value in a sample:
-    a tenth of a large one, and all of a small one.
+    """Return a deviation for a column that has only this value in a sample.
+
+    It is a tenth of a value above 10, the whole size of a value below 1, and 1 in between and for 0.
     """
     size = abs(value) or 1.0
     return float(f"{max(size / 10, min(size, 1.0)):.4g}")
@@ -103,11 +107,11 @@ def explain_columns(survey: TableSurvey, columns: Sequence[Column]) -> list[str]
     """Return sentences on what a task takes from these columns of a sample."""
     reasons = []
     for kind, taken in TAKEN.items():
-        names = [one.name for one in columns if isinstance(one, kind) and one.name not in survey.declared]
+        names = [column.name for column in columns if isinstance(column, kind) and column.name not in survey.declared]
         if names:
             named = names[0] if len(names) == 1 else f"{len(names):,} columns ({listed(names)})"
             reasons.append(f"It takes {taken.format(named)}.")
-    if constant := [one.name for one in columns if one.name in survey.constant]:
+    if constant := [column.name for column in columns if column.name in survey.constant]:
         reasons.append(
             f"The sample has only one value in {listed(constant)}. "
             "If such a column names the owner, use --ignore-column."

@@ -1,4 +1,4 @@
-"""Read tables as clients' data."""
+"""What imports, sites and devices call to read a folder of tables as clients' data. `rows.py` does the work."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -1,4 +1,9 @@
-"""Survey clients' tables for what a new task must define: its labels, and the encoding of its inputs."""
+"""Survey clients' tables for what a new task must define: its labels, and the encoding of its inputs.
+
+`survey_tables` reads every table once, and keeps a `ColumnSurvey` for each column. The first table decides which
+columns there are, and which is the label. At the end each column proposes an encoding, or a reason to leave it out.
+`propose.py` turns the resulting `TableSurvey` into the source of a task, and into explanations for the user.
+"""
 
 import shlex
 from collections import Counter, defaultdict
@@ -51,8 +56,18 @@ MAX_LOGGED_ROWS: Final = 200_000
 
 @dataclass(frozen=True)
 class TableSurvey:
-    """The column `label` has `classes`, or `numbers` if there are none.
-    `left_out` has the reason for each column that is not an input.
+    """What a generated task for tables is made from.
+
+    Attributes:
+        label: the name of the column that is learned.
+        why_column: the reason for taking that column; empty if the user has named it.
+        classes: the label's classes in order, or none if numbers are learned.
+        why: the reason for learning classes or numbers.
+        numbers: the statistics of the label's numbers.
+        columns: the encoding of the inputs.
+        left_out: the reason for each column that is not an input.
+        rows: the number of rows with a label.
+        clients: the number of clients.
     """
 
     label: str
@@ -95,11 +110,15 @@ def survey_tables(
     declared: Mapping[str, Column] | None = None,
     is_sample: bool = False,
 ) -> TableSurvey:
-    """Read all tables. `learned` says whether the labels are classes or numbers.
+    """Read all tables, and return what a task for them must define.
 
-    A forecast's label is also its first input.
-
-    `declared` has the user's encodings of some columns, by their plain names.
+    Args:
+        tables: the tables, with the user's options.
+        learned: whether the labels are classes or numbers. By default their values decide.
+        has_trees: whether the model is boosted trees, which far values do not harm, so these are not searched.
+        is_forecast: whether the label is also the first input.
+        declared: the user's encodings of some columns, by their plain names.
+        is_sample: whether the tables are only a sample, which may show a single class.
 
     Raises:
         DataFileInvalid: a table cannot be read, is useless for training, or does not show what a column is.
@@ -109,51 +128,63 @@ def survey_tables(
     left_out = dict[str, str]()
     labels = ColumnSurvey(options.label_column or "")
     why_column = ""
-    owners = set[str]()
-    spellings = set[str]()
-    counts = Counter[str]()
+    client_names = set[str]()
+    gap_texts = set[str]()
+    label_counts = Counter[str]()
     unlike_label = set[str]()
     is_logged = False
     ends = defaultdict[str, ColumnEnds](ColumnEnds)
     reading = replace(options.reading, names=() if options.label_column else USUAL)
     for client, table in tables.read(reading, Remarks()):
-        owner, ignored, kept = tables.places(table)
-        if not owners:
+        client_place, ignored, kept = tables.places(table)
+        if not client_names:  # the first table
             places = [
-                place for place in range(len(table.names)) if place not in (owner, table.find(SAMPLE_WEIGHT), *ignored)
+                place
+                for place in range(len(table.names))
+                if place not in (client_place, table.find(SAMPLE_WEIGHT), *ignored)
             ]
-            free = [table.place(name, "one for --text-column") for name in options.texts]
-            place, why_column = _find_label(table, labels.name, places, free)
-            labels.name = table.names[place]
-            inputs = [at for at in places if at != place and table.names[at]]
-            if place in free:
+            text_places = [table.place(name, "one for --text-column") for name in options.texts]
+            label_place, why_column = _find_label(table, labels.name, places, text_places)
+            labels.name = table.names[label_place]
+            inputs = [position for position in places if position != label_place and table.names[position]]
+            if label_place in text_places:
                 raise DataFileInvalid(
                     f"--text-column {shlex.quote(labels.name)} names the label: expected another one, or --label-column"
                 )
-            is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, place)
-            surveys = [ColumnSurvey(table.names[at], at in kept, at in free, is_sample) for at in inputs]
+            is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, label_place)
+            surveys = [
+                ColumnSurvey(table.names[position], position in kept, position in text_places, is_sample)
+                for position in inputs
+            ]
             left_out = {
-                table.describe_column(at): Note(HAS_NO_NAME, "unnamed_column", subject=table.name_column(at))
-                for at in places
-                if not table.names[at] and not table.numbers(at).gaps.all()
+                table.describe_column(position): Note(
+                    HAS_NO_NAME, "unnamed_column", subject=table.name_column(position)
+                )
+                for position in places
+                if not table.names[position] and not table.numbers(position).gaps.all()
             }
-        owners |= {client} if owner is None else {*map(read_cell_text, distinct(table.columns[owner])[0])}
-        place = table.place(labels.name, label_remedy())
-        labels.add(table, place)
+        if client_place is None:
+            client_names.add(client)
+        else:
+            client_names.update(map(read_cell_text, distinct(table.columns[client_place])[0]))
+        label_place = table.place(labels.name, label_remedy())
+        labels.add(table, label_place)
         if not has_trees:
-            ends[labels.name].add(table, place, labels)
+            ends[labels.name].add(table, label_place, labels)
         if len(labels.texts) <= REMEMBERED:
-            texts, codes = index_words(table, place)
+            texts, codes = index_words(table, label_place)
             for text, count in zip(texts, np.bincount(codes, minlength=len(texts)).tolist(), strict=True):
-                counts[text] += count * (plain(text) in labels.texts)
-        spellings |= {*map(read_cell_text, distinct(table.columns[place][table.numbers(place).gaps])[0])}
-        clients = None if owner is None else distinct(table.columns[owner])[1]
+                label_counts[text] += count * (plain(text) in labels.texts)
+        # `NA` usually marks a gap, but may be a class. `infer_classes` decides that when all labels are known.
+        gap_cells = table.columns[label_place][table.numbers(label_place).gaps]
+        gap_texts.update(map(read_cell_text, distinct(gap_cells)[0]))
+        clients = None if client_place is None else distinct(table.columns[client_place])[1]
         for survey in track(f"Examining {table.name}", surveys, len(surveys)):
-            at = table.place(survey.name, "the columns of the first table, or --ignore-column")
-            survey.add(table, at, clients)
+            position = table.place(survey.name, "the columns of the first table, or --ignore-column")
+            survey.add(table, position, clients)
             if not has_trees:
-                ends[survey.name].add(table, at, survey)
-            if survey.is_kept or survey.is_text or not have_equal_cells(table, at, place):
+                ends[survey.name].add(table, position, survey)
+            if survey.is_kept or survey.is_text or not have_equal_cells(table, position, label_place):
                 unlike_label.add(survey.name)
     if not labels.values:
         raise DataFileInvalid(f"no row has a value in {labels.name or 'a column of labels'}: expected at least one")
@@ -171,9 +202,10 @@ def survey_tables(
             raise DataFileInvalid(f"{labels.word}: expected a number to forecast{for_gaps()}")
         proposals = {labels.name: Number(labels.name, decimal=labels.marks.common[0]), **proposals}
     encoding = choose_encoding(labels.name, proposals, left_out, options.reading.missing, can_keep=True)
-    classes, why = infer_classes(labels, spellings, learned, min_classes=1 if is_sample else 2)
+    classes, why = infer_classes(labels, gap_texts, learned, min_classes=1 if is_sample else 2)
     if not classes:
         labels.check_sizes()
+    # Far values matter only in columns whose scale comes from the data.
     scaled = [one.name for one in encoding.columns if isinstance(one, Number) and one.name not in described]
     if not classes and plain(labels.name) not in (declared or {}):
         scaled.append(labels.name)
@@ -186,8 +218,8 @@ def survey_tables(
         encoding,
         left_out,
         labels.values,
-        options.clients or len(owners),
-        count_classes(classes, counts),
+        options.clients or len(client_names),
+        count_classes(classes, label_counts),
         (
             *(one.name for one in surveys if one.values and one.name in left_out),
             *options.ignored,
@@ -196,7 +228,7 @@ def survey_tables(
         is_divided=options.clients is not None,
         is_log=is_logged,
         is_sample=is_sample,
-        is_weighted=table.find(SAMPLE_WEIGHT) not in (None, place, *ignored),
+        is_weighted=table.find(SAMPLE_WEIGHT) not in (None, label_place, *ignored),
         declared=tuple(described),
         constant=tuple(one.name for one in surveys if len(one.texts) == 1 and one.name not in described),
         far_values=tuple(filter(None, (ends[name].describe_far_values() for name in scaled))),
@@ -204,8 +236,10 @@ def survey_tables(
 
 
 def _apply_declared(surveys: Sequence[ColumnSurvey], declared: Mapping[str, Column]) -> dict[str, Column]:
-    """Return the declared numbers and categories by their names in the tables,
-    or raise `DataFileInvalid` if cells contradict them.
+    """Return the declared numbers and categories by their names in the tables.
+
+    Raises:
+        DataFileInvalid: cells contradict a declaration.
     """
     columns: dict[str, Column] = {}
     for survey in surveys:
@@ -241,12 +275,10 @@ def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> 
 
 
 def _resembles_log(table: Table, inputs: Sequence[int], label: int) -> bool:
-    """Return whether neighbouring rows have like numbers,
-    or whether a clock runs while the labels stay for many rows.
-    """
-    numeric = [at for at in inputs if np.isfinite(table.numbers(at).values).mean() > 1 / 2]
-    clocks = [at for at in inputs if NAME.fullmatch(plain(table.names[at]))]
-    if not (channels := [table.numbers(at).values for at in numeric if at not in clocks]):
+    """Return whether neighbouring rows have similar numbers, or a clock runs while the labels stay for many rows."""
+    numeric = [place for place in inputs if np.isfinite(table.numbers(place).values).mean() > 1 / 2]
+    clocks = [place for place in inputs if NAME.fullmatch(plain(table.names[place]))]
+    if not (channels := [table.numbers(place).values for place in numeric if place not in clocks]):
         return False
     numbers = table.numbers(label)
     codes = distinct(table.columns[label])[1]
@@ -264,7 +296,9 @@ def _find_label(table: Table, name: str, places: list[int], texts: Collection[in
     """
     if name:
         return table.place(name, label_remedy()), ""
-    others = [at for at in places if table.names[at] and (at not in texts or plain(table.names[at]) in USUAL)]
+    others = [
+        place for place in places if table.names[place] and (place not in texts or plain(table.names[place]) in USUAL)
+    ]
     if texts and len(others) == 1:
         return others[0], "the only one besides the text"
     return label_column(table, others if texts else places)
@@ -312,8 +346,15 @@ def choose_encoding(
 def infer_classes(
     labels: ColumnSurvey, gaps: set[str], learned: Learned | None, min_classes: int = 2
 ) -> tuple[tuple[str, ...], str]:
-    """Return the classes in order, or none for numbers, and the reason:
-    words are classes, and so are a few whole numbers.
+    """Return the classes in order, or none if numbers are learned, and the reason for that choice.
+
+    Words are classes, and so are a few whole numbers.
+
+    Args:
+        labels: the survey of the label's column.
+        gaps: the texts of its cells that were read as gaps. Among short codes in capitals, `NA` becomes a class.
+        learned: the user's choice, if there is one.
+        min_classes: the fewest classes that are accepted.
     """
     texts = labels.words
     has_words = labels.numbers.count < labels.values
@@ -321,12 +362,15 @@ def infer_classes(
     if learned is None and labels.is_categorical:
         return infer_classes(labels, gaps, "classes", min_classes)[0], "its type says so"
     count = f"{len(texts):,}" if len(texts) <= REMEMBERED else f"over {REMEMBERED:,}"
-    whole = (
-        f"it has {count} different whole numbers, {'at most' if len(texts) <= MAX_WHOLE else 'more than'} {MAX_WHOLE}"
-    )
-    why = (
-        f"--learn {learned}" if learned else "it has words" if has_words else whole if are_whole else "it has fractions"
-    )
+    if learned:
+        why = f"--learn {learned}"
+    elif has_words:
+        why = "it has words"
+    elif are_whole:
+        comparison = "at most" if len(texts) <= MAX_WHOLE else "more than"
+        why = f"it has {count} different whole numbers, {comparison} {MAX_WHOLE}"
+    else:
+        why = "it has fractions"
     is_mostly_numbers = sum(map(is_number, texts)) > MAX_WHOLE
     if has_words and (learned == "numbers" or (learned is None and is_mostly_numbers)):
         raise DataFileInvalid(

@@ -69,9 +69,9 @@ def describe_other_sign(column: str, numbers: ClientNumbers) -> str | None:
     """Return a sentence if a column is clearly positive at some clients, and clearly negative at most others."""
     positive: list[str] = []
     negative: list[str] = []
-    for client, one in sorted(numbers.quartiles.items()):
-        if abs(one.median) > one.upper - one.lower:
-            (positive if one.median > 0 else negative).append(client)
+    for client, quartiles in sorted(numbers.quartiles.items()):
+        if abs(quartiles.median) > quartiles.upper - quartiles.lower:
+            (positive if quartiles.median > 0 else negative).append(client)
     if not positive or not negative or len(positive) + len(negative) < MIN_SIGNED_SHARE * len(numbers.quartiles):
         return None
     return (
@@ -81,17 +81,18 @@ def describe_other_sign(column: str, numbers: ClientNumbers) -> str | None:
 
 
 def _find_largest_step(numbers: ClientNumbers) -> _Step | None:
-    """Return the largest step between clients' medians;
-    None if the middle halves of the two clients next to it overlap.
-    """
+    """Return the largest step between clients' medians, or None if the middle halves on its two sides overlap."""
     clients = sorted(numbers.log_quartiles, key=lambda client: numbers.log_quartiles[client].median)
     if len(clients) <= 1:
         return None
     levels = [numbers.log_quartiles[client] for client in clients]
-    size, at = max((levels[at].median - levels[at - 1].median, at) for at in range(1, len(levels)))
-    if levels[at - 1].upper >= levels[at].lower:
+    size, first_above = max(
+        (levels[first_above].median - levels[first_above - 1].median, first_above)
+        for first_above in range(1, len(levels))
+    )
+    if levels[first_above - 1].upper >= levels[first_above].lower:
         return None
-    return _Step(below=clients[:at], above=clients[at:], size=size)
+    return _Step(below=clients[:first_above], above=clients[first_above:], size=size)
 
 
 def _estimate_deviation(numbers: ClientNumbers, step: _Step, *, has_wide_prior: bool) -> float:

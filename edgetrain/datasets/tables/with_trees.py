@@ -1,5 +1,7 @@
-"""Generate `NAME_trees.py` from `NAME.py`, so that trees get a network's columns, labels and test rows,
-with the user's edits.
+"""Generate the task `NAME_trees.py` from the generated network `NAME.py`.
+
+The trees take their columns and labels from the network's file, including the user's edits, and not from a new survey.
+So both tasks have the same test rows, and their results can be compared.
 """
 
 import re

@@ -1,6 +1,8 @@
 """Split regular lines of text into columns with NumPy.
 
-The result is that of the module `csv`, which reads all other lines.
+This is the fast path for large files, which makes no Python object for a cell. Its result is that of the module `csv`.
+If lines are irregular in any way, `split_text` returns None, and `sheets.py` reads them with `csv` instead. NumPy's
+type "S" holds byte strings that are padded with zeros, and "T" holds text of any length.
 """
 
 import csv
@@ -17,7 +19,7 @@ from edgetrain.common.text.numbers import Cell
 #: A row's number in its file, and its cells.
 Row = tuple[int, Sequence[Cell]]
 LINE_END, SPACE, QUOTE = b'\n "'
-#: A column's cells are padded to the longest one. That may take this many bytes for each, or so many times their own.
+#: A column's cells are padded to the longest one. That may take this many bytes for each, or this multiple of the mean.
 FREE_WIDTH: Final = 64
 MAX_PADDING: Final = 8
 
@@ -70,7 +72,13 @@ def encode_cells(texts: Sequence[str]) -> Array:
 def split_text(text: str, separator: str, first_line: int) -> Block | None:
     """Return whole lines as a block, without the empty ones.
 
-    None: they differ in width, or have quotes other than around cells.
+    Args:
+        text: complete lines.
+        separator: the character between cells.
+        first_line: the number of the first of these lines in the file.
+
+    Returns:
+        None if the lines differ in width, or have quotes other than around cells.
     """
     if "\0" in text or not separator.isascii() or separator == '"':
         return None
@@ -81,6 +89,7 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
     quotes = np.flatnonzero(data == QUOTE)
     ends = np.flatnonzero((data == ord(separator)) | (data == LINE_END))
     if len(quotes):
+        # A separator after an odd number of quotes is inside a cell.
         is_quoted = np.searchsorted(quotes, ends) % 2 == 1
         if (data[ends[is_quoted]] == LINE_END).any():
             return None
@@ -100,9 +109,11 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
     width = len(ends) // max(len(lines), 1)
     if not width or len(ends) != width * len(lines) or not is_last[width - 1 :: width].all():
         return None
+    # `csv` refuses such a cell, and so has to report it.
     if (longest := int((ends - starts).max())) >= csv.field_size_limit():
         return None
 
+    # Skip leading spaces, as `csv` does with `skipinitialspace`.
     indented = np.flatnonzero(data[starts] == SPACE)
     while len(indented):
         starts[indented] += 1
@@ -113,8 +124,9 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
             return None
         starts += is_enclosed
         ends -= is_enclosed
+    # `_cut_column` reads the full width from each cell's start, also at the end of the text.
     padded = body + bytes(longest)
-    return Block(lines, [_cut_column(padded, starts[at::width], ends[at::width]) for at in range(width)])
+    return Block(lines, [_cut_column(padded, starts[place::width], ends[place::width]) for place in range(width)])
 
 
 def _cut_column(body: bytes, starts: Array, ends: Array) -> Array:
@@ -124,9 +136,10 @@ def _cut_column(body: bytes, starts: Array, ends: Array) -> Array:
     if not _can_pad(width, lengths.mean()):
         places = zip(starts.tolist(), ends.tolist(), strict=True)
         return np.array([body[start:end].decode() for start, end in places], "T")
+    # Copy `width` bytes from each start, and then set those behind a cell's end to zero.
     cells: Array = sliding_window_view(np.frombuffer(body, np.uint8), width).view(f"S{width}")[:, 0][starts]
-    for at in range(int(lengths.min()), width):
-        view_bytes(cells)[:, at] *= lengths > at
+    for offset in range(int(lengths.min()), width):
+        view_bytes(cells)[:, offset] *= lengths > offset
     return cells
 
 

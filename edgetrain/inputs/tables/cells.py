@@ -1,4 +1,9 @@
-"""Read the cells of one column as text, as gaps and as numbers."""
+"""Read the cells of one column as text, as gaps and as numbers.
+
+A gap is a cell without a value, and a word is a cell that is neither a gap nor a number. A mark is the decimal mark,
+`.` or `,`. A cell such as `1,5` proves a mark, because it can be read with only one of them, whereas `1,250` proves
+nothing. Most readers call `distinct` first, so that a repeated text is parsed only once.
+"""
 
 import math
 import re
@@ -114,11 +119,11 @@ def distinct(cells: Cells) -> tuple[list[Cell], npt.NDArray[np.intp]]:
     if isinstance(cells, PackedColumn):
         different, codes = cells.indexed or _index_pieces(cells)
         return [*different], codes.astype(np.intp, copy=False)
-    every = cells.tolist()
-    places = dict(zip(dict.fromkeys(every), count(), strict=False))
+    all_cells = cells.tolist()
+    places = dict(zip(dict.fromkeys(all_cells), count(), strict=False))
     if cells.dtype == object and any(isinstance(cell, datetime) and cell.tzinfo for cell in places):
-        return every, np.arange(len(every))  # one moment in two zones is equal, but has two times of day
-    return [*places], np.fromiter(map(places.__getitem__, every), np.intp, len(every))
+        return all_cells, np.arange(len(all_cells))  # one moment in two zones is equal, but has two times of day
+    return [*places], np.fromiter(map(places.__getitem__, all_cells), np.intp, len(all_cells))
 
 
 def _index_pieces(cells: PackedColumn) -> tuple[list[Cell], Array]:
@@ -129,14 +134,15 @@ def _index_pieces(cells: PackedColumn) -> tuple[list[Cell], Array]:
     for part in cells.read_parts():
         if part.dtype == object:
             return distinct(np.array(cells.tolist(), object))
+        # Cells of up to eight bytes are compared as integers, which is faster.
         keys = part.astype("S8").view(np.uint64) if part.dtype.kind == "S" and part.itemsize <= 8 else part
         is_new = np.append(True, keys[1:] != keys[:-1])  # the labels of logs stay for many rows
-        _, firsts, own_codes = np.unique(keys[is_new], return_index=True, return_inverse=True)
+        _, firsts, part_codes = np.unique(keys[is_new], return_index=True, return_inverse=True)
         order = np.argsort(firsts)
         in_column = np.empty(len(order), np.intp)
         different = decode_cells(part[is_new][firsts[order]]).tolist()
         in_column[order] = [places.setdefault(cell, len(places)) for cell in different]
-        codes[begin : begin + len(part)] = in_column[own_codes][is_new.cumsum() - 1]
+        codes[begin : begin + len(part)] = in_column[part_codes][is_new.cumsum() - 1]
         begin += len(part)
     if len(places) < MAX_INDEXED:
         cells.indexed = [*places], codes.astype(np.min_scalar_type(len(places)))
@@ -149,10 +155,11 @@ def get_content(cells: Cells) -> str | None:
 
 
 def find_proven_marks(cells: Cells) -> dict[Mark, str]:
-    """Return the `proofs` of a whole column."""
+    """Return the decimal marks that a column's cells prove, each with an example (see `proofs`)."""
     content = get_content(cells)
     if content in ("unmarked", "codes"):
         return {}
+    # All cells of such a column have the same mark, so the first proof is enough.
     if content is not None and (first := next(filter(None, (proofs([one]) for one in cells[:FIRST_ROWS])), None)):
         return first
     return proofs(distinct(cells)[0])
@@ -160,19 +167,24 @@ def find_proven_marks(cells: Cells) -> dict[Mark, str]:
 
 def proofs(cells: Iterable[Cell]) -> dict[Mark, str]:
     """Return each decimal mark that some cell can only be read with, and the first such cell."""
-    found: dict[Mark, str] = {}
+    cell_by_mark: dict[Mark, str] = {}
     for cell in cells:
-        if isinstance(cell, str) and ("," in cell or ("." in cell and "." not in found)) and not TEXT.search(cell):
+        if (
+            isinstance(cell, str)
+            and ("," in cell or ("." in cell and "." not in cell_by_mark))
+            and not TEXT.search(cell)
+        ):
             with_point = number_in(cell, ".")
             with_comma = number_in(cell, ",")
             if (with_point is None) != (with_comma is None):
-                found.setdefault("," if with_point is None else ".", cell)
-    return found
+                cell_by_mark.setdefault("," if with_point is None else ".", cell)
+    return cell_by_mark
 
 
 def plain_numbers(cells: Cells, missing: Collection[str], mark: Mark | None = ".") -> Numbers | None:
-    """Return a column whose cells are all empty or plain numbers with this decimal mark, if that is quick;
-    otherwise None.
+    """Return a column's numbers by the fast path, or None if it needs `parse_numbers`.
+
+    The fast path takes only cells that are all empty or plain numbers with this decimal mark.
     """
     if isinstance(cells, PackedColumn):
         if cells.content is None or cells.content not in ("unmarked", mark):
@@ -202,12 +214,14 @@ def parse_numbers(cells: Cells, mark: Mark, missing: Collection[str]) -> Numbers
     different, codes = distinct(cells)
     values = np.array([number_with_mark(cell, mark) for cell in different], np.float64)
     gaps = np.isin(values, gap_numbers(missing))
-    others = np.flatnonzero(np.isnan(values))
-    gaps[others] = [is_gap(different[at], missing) for at in others]
-    words = [at for at in others if not gaps[at]]
-    if len(others) < len(values) and all(read_cell_text(different[at]).lower() in NO_NUMBER for at in words):
+    non_numbers = np.flatnonzero(np.isnan(values))
+    gaps[non_numbers] = [is_gap(different[position], missing) for position in non_numbers]
+    words = [position for position in non_numbers if not gaps[position]]
+    if len(non_numbers) < len(values) and all(
+        read_cell_text(different[position]).lower() in NO_NUMBER for position in words
+    ):
         gaps[words] = True
-    if len(others) == len(values):
+    if len(non_numbers) == len(values):
         return Numbers(np.broadcast_to(np.nan, len(codes)), gaps[codes])
     return Numbers(np.where(gaps, np.nan, values)[codes], gaps[codes])
 

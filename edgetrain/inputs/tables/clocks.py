@@ -1,4 +1,8 @@
-"""Recognise the clock of a log. A model that learns from it fails later, because no time comes again (ADR 61)."""
+"""Recognise the clock of a log. A model that learns from it fails later, because no time comes again (ADR 61).
+
+A clock is a column of numbers that says when a row was recorded. The survey for a new task leaves it out of the inputs,
+unless the user keeps it with `--keep-column`.
+"""
 
 import re
 from typing import Final
@@ -31,14 +35,21 @@ JITTER: Final = 0.35
 
 
 def is_clock(name: str, values: Array, clients: Array | None = None, *, is_strict: bool = False) -> bool:
-    """Return whether a column is a clock. `clients` has a number for each row, if the table is that of several.
+    """Return whether a column is a clock.
 
-    A table may be sorted by a measurement, so it takes two signs of three:
-    the order, the name, and the size of Unix times. Without `is_strict`, rising at an even pace is enough, too.
+    A table may be sorted by a measurement, so the order alone is not enough. It takes two of three signs: the order,
+    the name, and the size of Unix times.
+
+    Args:
+        name: the column's name.
+        values: its numbers, with NaN for other cells.
+        clients: a number for each row's client, if the table has the rows of several.
+        is_strict: unless it is set, numbers that rise at an even pace are a clock without any other sign.
     """
     signs = bool(NAME.fullmatch(plain(name))) + are_unix_times(values)
     if signs:
         return signs > 1 or is_in_order(values, clients)
+    # The first rows rule out most columns, without a pass over all rows.
     if is_strict or (_compute_steps(values[:FIRST_ROWS], None if clients is None else clients[:FIRST_ROWS]) < 0).any():
         return False
     steps = _compute_steps(values, clients)

@@ -1,4 +1,10 @@
-"""The encoding of a table's columns as an example's numbers. It is part of a task, and of its `task.json`."""
+"""The encoding of a table's columns as an example's numbers. It is part of a task, and of its `task.json`.
+
+Each of `Number`, `Category`, `Date` and `Text` turns the cells of one column into one or more inputs. With `gaps=True`,
+a further input follows them, which is 1 where the cell has no value. `Columns` puts all inputs into one vector, in the
+order of the columns. The numbers are not standardised here: the model does that with `Columns.means` and
+`Columns.variances`.
+"""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -70,6 +76,8 @@ class Number:
         remedy = "" if self.mean is None else for_gaps()
         rule = MarkRule(table.decimal, table.separator, self.decimal, self.thousands, self.mean, self.deviation)
         takes_flags = 0 <= (self.mean or 0) <= 1
+        # A prediction reads each cell by the task's rule, so that its answer does not depend on the batch. An import
+        # prefers the decimal mark that the column's own cells prove (ADR 54).
         if alone or ((self.decimal or self.thousands) and not find_proven_marks(bare.columns[place])):
             numbers = read_numbers(bare, place, rule, remedy, takes_flags=takes_flags)
         else:
@@ -131,11 +139,13 @@ class Date:
     @property
     def scales(self) -> list[tuple[float, float]]:
         """See `Number`."""
-        return [
-            scale
-            for part in self.parts
-            for scale in ([(self.mean, self.deviation)] if part == TREND else [(0.0, 1.0)] * 2)
-        ]
+        scales = []
+        for part in self.parts:
+            if part == TREND:
+                scales.append((self.mean, self.deviation))
+            else:
+                scales += [(0.0, 1.0)] * 2  # the sine and the cosine
+        return scales
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
         """See `Number`."""
@@ -143,11 +153,12 @@ class Date:
         seconds = read_seconds(table, place, rule)
         inputs = list[Array]()
         for part in self.parts:
-            inputs += (
-                [seconds / YEAR]
-                if part == TREND
-                else [wave(2 * math.pi * seconds / CYCLES[part]) for wave in (np.sin, np.cos)]
-            )
+            if part == TREND:
+                inputs.append(seconds / YEAR)
+            else:
+                # As a point on a circle, the end of a cycle is next to its beginning.
+                angle = 2 * math.pi * seconds / CYCLES[part]
+                inputs += [np.sin(angle), np.cos(angle)]
         gaps = np.isnan(seconds)
         return np.where(gaps[:, None], [mean for mean, _ in self.scales], np.stack(inputs, 1)), gaps
 
@@ -245,16 +256,17 @@ class Columns:
         return numbers
 
     def drop_added(self, x: Array) -> Array:
-        """Return examples as the task's first version encoded them;
-        `x` itself if no input, or every input, was added.
+        """Return examples as the task's first version encoded them.
+
+        The result is `x` itself if no input was added, or if all were.
         """
         added = {*self.added}
         kept = list[bool]()
         for column in self.columns if added else ():
-            own = [True] * len(column.scales)
+            are_old = [True] * len(column.scales)
             if isinstance(column, Category):
-                own = [name_category(column.name, value) not in added for value in column.values]
-            kept += [is_old and column.name not in added for is_old in own]
+                are_old = [name_category(column.name, value) not in added for value in column.values]
+            kept += [is_old and column.name not in added for is_old in are_old]
             if column.gaps:
                 kept.append(column.name not in added)
         return x.reshape(len(x), self.width)[:, kept] if any(kept) and not all(kept) else x
@@ -333,9 +345,9 @@ def describe_unmarked_gaps(gaps: str) -> Note:
 def describe_column(column: Column) -> dict[str, Any]:
     """Return a column's kind, and those of its fields that do not have their defaults. `buckets` are always stated."""
     values = {
-        one.name: getattr(column, one.name)
-        for one in fields(column)
-        if one.default is MISSING or one.name == "buckets" or getattr(column, one.name) != one.default
+        field.name: getattr(column, field.name)
+        for field in fields(column)
+        if field.default is MISSING or field.name == "buckets" or getattr(column, field.name) != field.default
     }
     lists = {name: [*map(str, value)] for name, value in values.items() if isinstance(value, list | tuple)}
     return {"kind": type(column).__name__.lower(), **values, **lists}
@@ -348,5 +360,7 @@ def without_unit(table: Table, place: int, unit: str) -> Table:
     cells, codes = distinct(table.columns[place])
     bare = np.array([cell.replace(unit, "", 1).strip() if isinstance(cell, str) else cell for cell in cells], object)
     return replace(
-        table, columns=[bare[codes] if at == place else old for at, old in enumerate(table.columns)], _read={}
+        table,
+        columns=[bare[codes] if position == place else old for position, old in enumerate(table.columns)],
+        _read={},
     )

@@ -1,4 +1,8 @@
-"""Read dates and times of day."""
+"""Read dates and times of day from single cells.
+
+Times are counted in seconds since `START`. A text has to match `WRITTEN` before it reaches dateutil's parser, which
+would also make a date of a bare number. `values.read_seconds` applies these functions to a column.
+"""
 
 import re
 from collections.abc import Iterable
@@ -69,43 +73,55 @@ def may_have_zone(cell: Cell) -> bool:
 
 
 def count_seconds(moment: datetime, zone: float | None) -> float:
-    """Return the seconds since the year 2000 on the clocks of a `zone`, given as seconds east of UTC,
-    or else on the moment's own.
+    """Return the seconds since the year 2000, as the clocks of a zone show them.
+
+    `zone` is in seconds east of UTC. If it is None, or the moment has no zone, the time is taken as it is written.
     """
     seconds = (moment.replace(tzinfo=None) - START).total_seconds()
-    own = moment.utcoffset()
-    return seconds if zone is None or own is None else seconds + zone - own.total_seconds()
+    offset = moment.utcoffset()
+    return seconds if zone is None or offset is None else seconds + zone - offset.total_seconds()
 
 
 def parse_zone(zone: str | None) -> float | None:
     """Return the seconds east of UTC of a zone such as `+09:00`, and None for anything else."""
     match = ZONE.fullmatch(zone or "")
-    return match and (-1 if match[1] == "-" else 1) * (HOUR * int(match[2]) + 60 * int(match[3]))
+    if match is None:
+        return None
+    sign = -1 if match[1] == "-" else 1
+    return sign * (HOUR * int(match[2]) + 60 * int(match[3]))
 
 
 def choose_zone(offsets: Iterable[float]) -> str | None:
-    """Return the zone of times with these seconds east of UTC:
-    the standard time if they differ only as summer time does.
+    """Return the common zone of times with these seconds east of UTC, or `LOCAL` if there are no offsets.
 
-    Times from further apart have no common zone, because their local hour is what a model can learn from.
+    If they differ only as summer time does, this is the standard time. Times from further apart have no common zone
+    (None), because their local hour is what a model can learn from.
     """
     ordered = sorted(offsets)
     if not ordered:
         return LOCAL
     hours, minutes = divmod(round(abs(ordered[0]) / 60), 60)
-    return f"{'-' if ordered[0] < 0 else '+'}{hours:02}:{minutes:02}" if ordered[-1] - ordered[0] <= HOUR else None
+    sign = "-" if ordered[0] < 0 else "+"
+    return f"{sign}{hours:02}:{minutes:02}" if ordered[-1] - ordered[0] <= HOUR else None
 
 
 def day_orders(cells: Iterable[Cell]) -> dict[bool | None, str]:
-    """Return what dates show, each with an example: True that the day is first, False that the month is,
-    None that either may be.
+    """Return the orders that dates show, each with an example.
+
+    The key is True if the day is first, False if the month is, and None if either may be. Dates with dots are taken to
+    begin with the day.
     """
     orders: dict[bool | None, str] = {}
     for text in map(read_cell_text, cells):
         if match := UNORDERED.match(text):
             first = int(match[1])
             second = int(match[3])
-            orders.setdefault(False if second > MONTHS else True if first > MONTHS or match[2] == "." else None, text)
+            day_first = None
+            if second > MONTHS:
+                day_first = False
+            elif first > MONTHS or match[2] == ".":
+                day_first = True
+            orders.setdefault(day_first, text)
     return orders
 
 

@@ -1,4 +1,8 @@
-"""Turn an example's numbers back into the cells of its row, as far as they determine them."""
+"""Turn an example's numbers back into the cells of its row, as far as they determine them.
+
+This reverses `Columns.encode`, so that a stored example can be shown to a person. Free text and unknown categories
+cannot be restored, and appear as placeholders.
+"""
 
 import math
 from datetime import timedelta
@@ -36,7 +40,8 @@ def format_input(value: float) -> str:
 
 def _decode_cell(column: Column, inputs: Array) -> str:
     if isinstance(column, Number):
-        digits = format_input(inputs[0]).replace(".", column.decimal or ("," if column.thousands == "." else "."))
+        implied_mark = "," if column.thousands == "." else "."
+        digits = format_input(inputs[0]).replace(".", column.decimal or implied_mark)
         return column.unit + digits if column.unit.endswith(PREFIXES) else f"{digits} {column.unit}".rstrip()
     if isinstance(column, Category):
         return str(column.values[int(inputs.argmax())]) if inputs.any() else OTHER
@@ -58,6 +63,7 @@ def _decode_date(column: Date, inputs: Array) -> str:
             continue
         sine = next(values)
         cosine = next(values)
+        # No angle has both at 0. Only the filling of a gap does.
         if not (sine or cosine):
             return GAP
         seconds[part] = round(math.atan2(sine, cosine) / math.tau * CYCLES[part]) % CYCLES[part]

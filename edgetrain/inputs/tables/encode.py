@@ -1,4 +1,8 @@
-"""Read the rows of a table for a prediction, from a file or from JSON."""
+"""Read the rows of a table for a prediction, from a file or from JSON.
+
+This is the `InputEncoder` of tables. Each row is encoded without regard to the others, so its answer is the same in any
+batch (ADR 54). A file is read in pieces, so it may be larger than the memory.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -92,6 +96,10 @@ class Encoder(InputEncoder):
     def _encode_pieces(
         self, where: str, pieces: Iterable[Table], columns: Columns, words: Words
     ) -> Iterator[EncodedInputs]:
+        """Yield a batch for each piece that has rows.
+
+        Each batch is held back until the next one is ready, so that the last one can carry the notes of all pieces.
+        """
         notes = PieceNotes()
         held: EncodedInputs | None = None
         for piece in pieces:
@@ -114,10 +122,13 @@ class Encoder(InputEncoder):
         try:
             with as_input_invalid():
                 # A total shows only in the light of all rows.
-                tables = (
-                    [read_table(file.path, reading)] if reading.totals == "skip" else read_pieces(file.path, reading)
-                )
+                tables: Iterable[Table]
+                if reading.totals == "skip":
+                    tables = [read_table(file.path, reading)]
+                else:
+                    tables = read_pieces(file.path, reading)
                 for table in map(self.form.align_new_rows, tables):
+                    # Only the first batch keeps the table's notes, so they are counted once.
                     yield table.rows(slice(size))
                     for begin in range(size, len(table), size):
                         yield replace(table.rows(slice(begin, begin + size)), notes=[])
@@ -141,19 +152,21 @@ def build_table(
     """
     cells = np.empty((len(names), len(instances)), object)
     wanted = {*names}
-    others = dict[str, None]()
-    for at, instance in enumerate(instances):
-        row = f"{where}, row {first + at}"
+    unused_keys = dict[str, None]()
+    for number, instance in enumerate(instances):
+        row = f"{where}, row {first + number}"
         if not isinstance(instance, Mapping):
             raise InputInvalid(f"{row} is not an object: expected {describe_expected_instance(interface)}")
         keys = names if instance.keys() == wanted else _match_column_keys(instance, names, row)
         if len(instance) > len(names):
-            others |= dict.fromkeys(sorted(map(str, instance.keys() - {*keys})))
+            unused_keys |= dict.fromkeys(sorted(map(str, instance.keys() - {*keys})))
         for place, key in enumerate(keys):
-            cells[place, at] = _convert_cell(instance[key], row, names[place])
+            cells[place, number] = _convert_cell(instance[key], row, names[place])
     missing = {text.strip().lower() for text in interface.missing}
     table = Table(where, where, names, [*cells], np.arange(first, first + len(instances)), missing=missing)
-    return replace(table, notes=[(describe_skipped(shortened(name)), where) for name in [*others][:MAX_NOTED_COLUMNS]])
+    return replace(
+        table, notes=[(describe_skipped(shortened(name)), where) for name in [*unused_keys][:MAX_NOTED_COLUMNS]]
+    )
 
 
 def _match_column_keys(instance: Mapping[Any, Any], names: Sequence[str], row: str) -> tuple[Any, ...]:

@@ -1,4 +1,8 @@
-"""Convert a table's rows into a task's examples, alike in imports, on devices and for predictions."""
+"""Convert a table's rows into a task's examples, alike in imports, on devices and for predictions.
+
+`Form` is what all of them share: it says how a file is read for a task, and extracts the labels. The inputs are encoded
+by `Form.columns` (`columns.py`).
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -23,8 +27,14 @@ from edgetrain.notes import Note
 
 @dataclass(frozen=True)
 class Form:
-    """What a task expects of a table: the columns that are `learned`, and the `columns` of its inputs,
-    if it describes them.
+    """What a task expects of a table.
+
+    Attributes:
+        kind: what the task learns, such as classification.
+        labels: the names of its classes, or of the labels or numbers that it predicts.
+        learned: the names of the columns that have the labels.
+        columns: the encoding of the inputs, or None if the task does not describe them.
+        heads: the model's outputs, if it has several.
     """
 
     kind: Kind
@@ -83,15 +93,18 @@ class Form:
         )
 
     def request(self, given: Reading) -> Reading:
-        """Do the same as `adapt_reading` for rows that want predictions."""
+        """Return how to read a file for a prediction: as `adapt_reading` does, but each row is read alone."""
         columns = self.columns.columns if self.columns else ()
         return replace(
             self.adapt_reading(given), measured=[column.name for column in columns if isinstance(column, Number)]
         )
 
     def extract_labels(self, table: Table) -> tuple[Table, Array, Array | None, list[int]]:
-        """Return the rows with labels, these labels, the rows' weights if a column has them,
-        and the positions of all these columns.
+        """Read the labels of a table, and drop the rows that have none.
+
+        Returns:
+            The remaining table, its labels, its sample weights or None, and the positions of the columns that were
+                read.
 
         Raises:
             DataFileInvalid: a column is missing, or a label or a weight is invalid.
@@ -101,8 +114,10 @@ class Form:
         else:
             remedy = label_remedy() if len(self.learned) == 1 else "one for each label"
             places = [table.place(name, remedy) for name in self.learned]
-            is_class = self.kind == "classification"
-            table, y = with_classes(table, places[0], Classes(self.labels)) if is_class else with_numbers(table, places)
+            if self.kind == "classification":
+                table, y = with_classes(table, places[0], Classes(self.labels))
+            else:
+                table, y = with_numbers(table, places)
         place = table.find(SAMPLE_WEIGHT)
         if place is None or (self.columns is not None and SAMPLE_WEIGHT in self.columns.names):
             return table, y, None, places
@@ -112,9 +127,10 @@ class Form:
         return table, y, weights, [*places, place]
 
     def align_new_rows(self, table: Table) -> Table:
-        """Return a table of new rows.
+        """Return a table for a prediction, with the names of columns that the training data had.
 
-        If it has no header and lacks the labels, its columns get the numbers that they have with them.
+        Columns without a header are called 1, 2, 3. If the label was column 1 and the new rows lack it, their columns
+        have to be called 2, 3.
         """
         if (
             table.has_header

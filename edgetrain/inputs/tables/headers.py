@@ -1,4 +1,10 @@
-"""Find the table in a file: its sheet or its separator, and the row with the names of its columns."""
+"""Find the table in a file: its sheet or its separator, and the row with the names of its columns.
+
+Files that people save have titles, comments and several sheets, and may have no names at all. `reading.find_layout`
+first calls `choose_sheet`, and then `read_header`. Text counts as one sheet for each possible separator, so the same
+choice finds its separator. Both look only at the first rows (`top`), and rely most on the names that a task or the user
+expects (`known`). If the rows do not decide, they ask for an option instead of guessing (ADR 54).
+"""
 
 import re
 from collections import Counter
@@ -55,13 +61,11 @@ def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) ->
     def rank(candidate: tuple[Sheet, list[Row]]) -> tuple[int, ...]:
         sheet, top = candidate
         width, rows = Counter(len(cells) for _, cells in top).most_common(1)[0]
-        return (
-            _find_row_of_names(top, known) is not None,
-            width > 1 and sheet.separator != " ",
-            rows * (width > 1),
-            sheet.separator != ",",
-            width,
-        )
+        has_known_name = _find_row_of_names(top, known) is not None
+        has_clear_columns = width > 1 and sheet.separator != " "
+        regular_rows = rows if width > 1 else 0
+        # In a tie the comma loses, because it may be the decimal mark between other separators.
+        return has_known_name, has_clear_columns, regular_rows, sheet.separator != ",", width
 
     if not candidates:
         raise NoTable(f"{where} has no rows: expected a table")
@@ -77,27 +81,41 @@ def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) ->
 def read_header(
     where: str, sheet: Sheet, top: Sequence[Row], known: Collection[str], *, has_names: bool | None
 ) -> Header:
-    """Return the names of the columns. Unless `has_names` says so, the first rows have to show whether there are any.
+    """Return the names of the columns, or their numbers if the table has no header.
+
+    Args:
+        where: names the file in messages.
+        sheet: the sheet that is the table.
+        top: its first rows that are not empty.
+        known: names that some columns are expected to have.
+        has_names: whether the user says that there is a header. With None, the rows have to show it.
 
     Raises:
-        DataFileInvalid: they do not.
+        DataFileInvalid: the first row may be names as well as an example.
     """
-    named = None if has_names is False else _find_row_of_names(top, known)
+    known_row = None if has_names is False else _find_row_of_names(top, known)
     filled = [_count_filled(cells) for _, cells in top]
     width = max(filled)
-    full = [at for at, count in enumerate(filled) if 2 * count > width]
-    data = next((at for at in full if any(map(is_number, top[at][1]))), len(top))
-    at = (
-        named
-        if named is not None
-        else max((at for at in full if at < data), key=lambda at: _count_filled(top[at][1]), default=data)
-    )
-    if has_names is not False and named is None and at == data > 0 and _names_a_series(top[at - 1][1], top[at][1]):
-        at -= 1
-    line, cells = top[at]
-    below = [row for _, row in top[at + 1 :] if row != cells]
+    # Titles and comments fill at most half of the width.
+    full = [row for row, count in enumerate(filled) if 2 * count > width]
+    first_with_number = next((row for row in full if any(map(is_number, top[row][1]))), len(top))
+    if known_row is not None:
+        row_index = known_row
+    else:
+        # The candidate is the fullest row above the first one with a number, or else that row itself.
+        above_numbers = (row for row in full if row < first_with_number)
+        row_index = max(above_numbers, key=filled.__getitem__, default=first_with_number)
+    if (
+        has_names is not False
+        and known_row is None
+        and row_index == first_with_number > 0
+        and _names_a_series(top[row_index - 1][1], top[row_index][1])
+    ):
+        row_index -= 1
+    line, cells = top[row_index]
+    below = [later for _, later in top[row_index + 1 :] if later != cells]
     if has_names is None:
-        has_names = named is not None or not line or _are_names(f"{where}, {sheet.unit} {line}", cells, below)
+        has_names = known_row is not None or not line or _are_names(f"{where}, {sheet.unit} {line}", cells, below)
     if not has_names:
         line, cells = top[full[0]]
         return Header(line - 1, number_columns(len(cells)), is_written=False)
@@ -140,8 +158,9 @@ def recurs(cell: Cell, rows: Sequence[Sequence[Cell]], place: int) -> bool:
 
 
 def _names_a_series(cells: Sequence[Cell], below: Sequence[Cell]) -> bool:
-    """Return whether a row has one name after an empty cell, above an index that is no number,
-    as pandas writes a Series.
+    """Return whether a row is the header that pandas writes for a Series.
+
+    That is an empty cell and one name, above an index that is not a number.
     """
     if not len(cells) == len(below) == len(("index", "values")):
         return False
@@ -149,9 +168,10 @@ def _names_a_series(cells: Sequence[Cell], below: Sequence[Cell]) -> bool:
 
 
 def _top_if_readable(sheet: Sheet, sheets: Sequence[Sheet]) -> list[Row]:
-    """Return the first rows.
+    """Return a sheet's first rows, or none if they cannot be read with its separator.
 
-    With a wrong separator, a quote may seem open: the first separator reports that, unless tabs fit.
+    With a wrong separator, a quote may seem open. So only the first separator's error is raised, and only if tabs do
+    not fit the file either.
     """
     try:
         return read_top_rows(sheet)
@@ -167,26 +187,27 @@ def _has_tabs_in_each_row(sheet: Sheet) -> bool:
 
 def _are_names(where: str, cells: Sequence[Cell], below: Sequence[Sequence[Cell]]) -> bool:
     """Return whether a row has names: words above numbers, or words that its columns do not repeat."""
-    words = [at for at, cell in enumerate(cells) if not is_gap(cell) and not is_number(cell)]
+    words = [place for place, cell in enumerate(cells) if not is_gap(cell) and not is_number(cell)]
     numbers = [value for cell in cells if (value := number_in(cell, ".")) is not None]
-    new = [at for at in words if not recurs(cells[at], below, at)]
-    if any(is_of_numbers(below, at) for at in new):
+    unrepeated = [place for place in words if not recurs(cells[place], below, place)]
+    if any(is_of_numbers(below, place) for place in unrepeated):
         return True
     if not any(map(is_number, cells)):
-        if 2 * len(new) < len(words):
+        if 2 * len(unrepeated) < len(words):
             return False
-        if len(new) == len(words) or not all(_is_of_sentences(below, at) for at in new):
+        if len(unrepeated) == len(words) or not all(_is_of_sentences(below, place) for place in unrepeated):
             return True
         # Only free text is new, as it is in every example.
-        if are_sentences([read_cell_text(cells[at]) for at in new]):
+        if are_sentences([read_cell_text(cells[place]) for place in unrepeated]):
             return False
         raise _ask_for_header(where, cells)
+    # Whole numbers that rise evenly, such as 2020, 2021, 2022, may be names, too.
     steps = [later - earlier for earlier, later in pairwise(numbers)]
     if (
         steps
         and min(steps) > 0
         and len(set(steps)) == 1
-        and (new or len(steps) > 1)
+        and (unrepeated or len(steps) > 1)
         and all(value.is_integer() for value in numbers)
     ):
         raise _ask_for_header(where, cells)
@@ -217,10 +238,9 @@ def _find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None
             ranks.append((0, 0))
             continue
         names = _names(cells)
-        counts = names == tuple(map(str, range(len(names))))
-        ranks.append(
-            (sum(plain(name) in wanted and (counts or not is_number(name)) for name in names), _count_filled(cells))
-        )
+        counts_from_zero = names == tuple(map(str, range(len(names))))
+        matches = sum(plain(name) in wanted and (counts_from_zero or not is_number(name)) for name in names)
+        ranks.append((matches, _count_filled(cells)))
     best = max(ranks)
     return ranks.index(best) if best[0] else None
 
@@ -228,7 +248,7 @@ def _find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None
 def _names(cells: Sequence[Cell]) -> tuple[str, ...]:
     # NumPy's savetxt writes the names as a comment.
     return tuple(
-        INDEX.sub("", read_cell_text(cell).lstrip("# \ufeff" if not at else "")) for at, cell in enumerate(cells)
+        INDEX.sub("", read_cell_text(cell).lstrip("# \ufeff" if not place else "")) for place, cell in enumerate(cells)
     )
 
 
@@ -244,14 +264,14 @@ def _has_free_text(top: Sequence[Row]) -> bool:
     """Return whether all rows have the same columns, and one of several has sentences."""
     rows = [cells for _, cells in top]
     width = len(rows[0])
-    return width > 1 and _has_one_width(top) and any(_is_of_sentences(rows, at) for at in range(width))
+    return width > 1 and _has_one_width(top) and any(_is_of_sentences(rows, place) for place in range(width))
 
 
 def _is_aligned(top: Sequence[Row]) -> bool:
     """Return whether text with spaces has columns: two rows of one width, with a number. Prose has not."""
     return any(
-        _count_filled(one) == _count_filled(two) > 1 and any(map(is_number, two))
-        for (_, one), (_, two) in pairwise(top)
+        _count_filled(upper) == _count_filled(lower) > 1 and any(map(is_number, lower))
+        for (_, upper), (_, lower) in pairwise(top)
     )
 
 
@@ -267,5 +287,5 @@ def _has_row_names(sheet: Sheet, names: int, rows: Sequence[Sequence[Cell]]) -> 
         or not any(read_cell_text(cells[-1]) for cells in rows)
     ):
         return False
-    counts = firsts == [str(number + 1) for number in range(len(rows))]
-    return len(set(firsts)) == len(firsts) and (sheet.separator != "," or sheet.quotes_first or counts)
+    counts_rows = firsts == [str(number + 1) for number in range(len(rows))]
+    return len(set(firsts)) == len(firsts) and (sheet.separator != "," or sheet.quotes_first or counts_rows)

@@ -1,4 +1,8 @@
-"""Tell a table's measured columns from row numbers and ids, and choose those of a task that describes no `columns`."""
+"""Distinguish a table's measurements from row numbers, ids and times, which are no use as inputs.
+
+The survey for a new task asks `not_measured` about each column of numbers. `plain_inputs` is for a task that describes
+no `columns`, and so says only how many numbers an example has.
+"""
 
 import re
 import shlex
@@ -39,18 +43,21 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
     if len(values) < COUNTED:
         return None if is_strict or name else "it has no name"
     if (values != np.floor(values)).any():
-        return "it has times or days, such as " + repr(padded) if (padded := _find_clock_cell(table, place)) else None
+        padded = _find_clock_cell(table, place)
+        return f"it has times or days, such as {padded!r}" if padded else None
     steps = np.diff(values)
     count = len(np.unique(values))
     if (steps == 1).all() and (values[0] in (0, 1) or not is_strict):
         return "it counts the rows"
-    is_index = NUMBERING.fullmatch(plain(name)) if name else table.names.count("") <= 1 + (not is_strict)
+    max_unnamed = 1 if is_strict else 2
+    is_index = NUMBERING.fullmatch(plain(name)) if name else table.names.count("") <= max_unnamed
     if (is_index and count == len(values)) or (not is_strict and (ID.fullmatch(name) or (is_index and not name))):
         return "it is an index or an id"
     if not (np.abs(values) > EXACT).all():
         return None
     are_days = are_compact_dates(values)
     are_times = not is_strict and (steps >= 0).all() and are_unix_times(values)
+    # Numbers that float32 mostly rounds together differ only in their last digits, as ids do.
     is_too_long = 2 * len(np.unique(values.astype(np.float32))) <= count
     if not (are_days or are_times or is_too_long):
         return None
@@ -60,9 +67,17 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
 
 
 def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kept: Collection[int]) -> list[int]:
-    """Choose `count` columns of numbers among `places`.
+    """Return the positions of a table's input columns, for a task that describes no `columns`.
 
-    Surplus ones have to be empty, words or not measured, and not `kept`.
+    Several selections are tried, and the first that has exactly `count` columns is taken. Surplus columns have to be
+    empty, words or not measured.
+
+    Args:
+        table: the import's first table with examples.
+        places: the columns that have no other role.
+        count: how many numbers the task's examples have.
+        task: its name, for messages.
+        kept: the columns that the user wants as inputs in any case.
 
     Raises:
         DataFileInvalid: there are too few or too many, or one of them is an index.
@@ -73,10 +88,14 @@ def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kep
         [place for place in numbers if place in kept or not not_measured(table, place, is_strict=is_strict)]
         for is_strict in (True, False)
     )
-    timeless = [at for at in likely if at in kept or not is_clock(table.names[at], table.numbers(at).values)]
+    timeless = [
+        position
+        for position in likely
+        if position in kept or not is_clock(table.names[position], table.numbers(position).values)
+    ]
     with_flags = [place for place in places if place in likely or table.flags(place)]
     choices = certain, likely, numbers, places, with_flags, timeless
-    chosen = next((right for right in choices if len(right) == count), None)
+    chosen = next((choice for choice in choices if len(choice) == count), None)
     if chosen is None:
         words = [table.describe_column(place) for place in places if place not in numbers]
         ignore = f"{option('ignore_column')} leaves one out"

@@ -30,8 +30,8 @@ MIN_CELLS: Final = 8
 def read_iso_seconds(column: Cells, zone: str | None) -> Array | None:
     """Return the seconds since the year 2000, and NaN for empty cells.
 
-    None: a cell has another form, names another zone, or is impossible.
-    The caller then reads cell by cell, and names its row.
+    The result is None if a cell has another form, names another zone, or is impossible. The caller then reads cell by
+    cell, and can name the row.
     """
     if len(column) < MIN_CELLS:
         return None
@@ -44,9 +44,9 @@ def read_iso_seconds(column: Cells, zone: str | None) -> Array | None:
     seconds = np.empty(len(column))
     begin = 0
     for part in parts:
-        if part.dtype.kind != "S" or (own := _read_part(part, zone)) is None:
+        if part.dtype.kind != "S" or (part_seconds := _read_part(part, zone)) is None:
             return None
-        seconds[begin : begin + len(part)] = own
+        seconds[begin : begin + len(part)] = part_seconds
         begin += len(part)
     return seconds
 
@@ -56,6 +56,7 @@ def _read_part(cells: Array, zone: str | None) -> Array | None:
         return None
     if zone is not None and parse_zone(zone) is not None:
         cells = _remove_ending(cells, b"Z" if zone == "+00:00" and cells[0].endswith(b"Z") else zone.encode())
+    # With all digits set to 0, a column has only a few different cells, and only those are matched.
     forms = np.frombuffer(cells.tobytes().translate(TO_ZEROS), cells.dtype)
     if not all(map(FORM.fullmatch, {forms[0], *forms[forms != forms[0]].tolist()})):
         return None
@@ -76,6 +77,7 @@ def _compute_seconds(cells: Array) -> Array | None:
     )
     months = (MONTHS * (year - 1970) + month - 1).astype("datetime64[M]")
     days = months.astype("datetime64[D]") + (day - 1)
+    # A day such as 30 February has moved into the next month.
     has_date = (month >= 1) & (month <= MONTHS) & (days.astype("datetime64[M]") == months)
     time_of_day = (HOUR * hour + 60 * minute + second) * 10**6 + microsecond
     # The last valid time is 24:00, the next midnight.

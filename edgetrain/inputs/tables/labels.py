@@ -1,4 +1,7 @@
-"""Read the labels of a table's rows."""
+"""Read the labels of a table's rows, and find their column if the user names none.
+
+A row without a label is skipped with a note. A label that is not one of the task's classes is refused.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -49,6 +52,7 @@ def number_classes(table: Table, place: int, classes: Classes) -> tuple[Array, A
     )[codes]
     gaps = table.numbers(place).gaps
     if (unknown := (numbers < 0) & ~gaps).any():
+        # Yes and no have many spellings, so `true` may still be the class `yes`.
         texts = index_words(table, place)[0]
         same = same_answers(classes.names, [texts[code] for code in np.unique(codes[~gaps])])
         numbers = np.where(unknown, np.array([same.get(text, -1) for text in texts], np.int64)[codes], numbers)
@@ -58,9 +62,9 @@ def number_classes(table: Table, place: int, classes: Classes) -> tuple[Array, A
 
 
 def skip_new_classes(table: Table, place: int, classes: Classes) -> tuple[Table, Counter[str]]:
-    """Return the table without the rows of further classes, and their counts.
+    """Return the table without the rows of classes that the task lacks, and the number of rows of each.
 
-    It stays whole if a label is a mistake instead.
+    If such a label looks like a mistake instead, the table stays whole, so that `with_classes` refuses it.
     """
     numbers, unknown = number_classes(replace(table, notes=[]), place, classes)
     counts = count_words(table, place, unknown)
@@ -78,8 +82,8 @@ def with_numbers(table: Table, places: Sequence[int]) -> tuple[Table, Array]:
         DataFileInvalid: a label is not a number.
     """
     values = np.stack([(table.flags(place) or table.require_numbers(place)).values for place in places], 1)
-    for row, at in np.argwhere(find_too_large(values))[:1]:
-        raise DataFileInvalid(f"{table.cell(row, places[at])}: {TOO_LARGE_NUMBER}")
+    for row, column in np.argwhere(find_too_large(values))[:1]:
+        raise DataFileInvalid(f"{table.cell(row, places[column])}: {TOO_LARGE_NUMBER}")
     unlabelled = np.asarray(np.isnan(values).any(1))
     return table.drop_rows(unlabelled, WITHOUT_LABEL), values[~unlabelled]
 
@@ -92,29 +96,34 @@ def label_column(table: Table, places: Sequence[int]) -> tuple[int, str]:
     """
     named = [place for place in places if table.names[place]]
 
-    def has_words(at: int) -> bool:
-        is_repeated = 2 * len(distinct(table.columns[named[at]])[0]) <= len(table)
-        return table.has_header and bool(table.numbers(named[at]).words.any()) and is_repeated
+    def has_words(position: int) -> bool:
+        is_repeated = 2 * len(distinct(table.columns[named[position]])[0]) <= len(table)
+        return table.has_header and bool(table.numbers(named[position]).words.any()) and is_repeated
 
-    at, why = choose_label(table.where, [table.names[place] for place in named], has_words)
-    return named[at], why
+    position, why = choose_label(table.where, [table.names[place] for place in named], has_words)
+    return named[position], why
 
 
 def find_usual_column(names: Sequence[str], places: Sequence[int]) -> int | None:
     """Return the position among `places` whose name is the most usual one for labels, or None."""
-    return next((at for usual in USUAL for at in places if plain(names[at]) == usual), None)
+    return next((place for usual in USUAL for place in places if plain(names[place]) == usual), None)
 
 
 def choose_label(where: str, names: Sequence[str], has_words: Callable[[int], bool]) -> tuple[int, str]:
-    """Do the same as `label_column` for the names of columns.
+    """Return the position of the labels among the names of columns, and the reason.
 
-    `has_words` says whether the one at a position has repeated words.
+    A usual name decides. Otherwise it is the last column, unless an earlier one has words and may be meant.
+
+    Args:
+        where: names the table in messages.
+        names: the candidates.
+        has_words: returns whether the column at a position has repeated words.
     """
     if len(names) < 2:  # input, label
         raise DataFileInvalid(f"{where}: expected at least two columns, one of them with labels")
     if (usual := find_usual_column(names, range(len(names)))) is not None:
         return usual, "by its name"
-    if (words := next((name for at, name in enumerate(names[:-1]) if has_words(at)), None)) is not None:
+    if (words := next((name for position, name in enumerate(names[:-1]) if has_words(position)), None)) is not None:
         raise DataFileInvalid(
             f"{where}: the labels may be in the last column, {names[-1]}, or in one with words, such as {words}: "
             "expected --label-column"

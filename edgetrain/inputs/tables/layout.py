@@ -1,4 +1,8 @@
-"""The place of each column among an example's numbers, and the inputs of an ONNX model that takes the columns."""
+"""The place of each column among an example's numbers, and the inputs of an ONNX model that takes the columns.
+
+Such an exported model has one named input for each column, and encodes numbers and categories itself. `list_inputs`
+describes these inputs, and `split_by_column` makes them from stored examples.
+"""
 
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -70,22 +74,25 @@ def list_inputs(columns: Columns) -> list[ColumnInput]:
 
 
 def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
-    """Return the graph's inputs that stand for the encoded examples `x`:
-    numbers, the known spellings of categories, and the rest.
+    """Return the graph's inputs that stand for the encoded examples `x`.
+
+    Numbers get NaN for gaps, categories become their texts, and dates and free text stay encoded.
     """
     inputs = {}
-    for one in list_inputs(columns):
-        column = one.column
-        own = x[:, one.begin : one.begin + one.width]
+    for graph_input in list_inputs(columns):
+        column = graph_input.column
+        encoded = x[:, graph_input.begin : graph_input.begin + graph_input.width]
         if isinstance(column, Number):
-            is_gap = own[:, -1] != 0 if column.gaps else False
-            inputs[one.name] = np.where(is_gap, np.nan, own[:, 0].astype(np.float64))
+            is_gap = encoded[:, -1] != 0 if column.gaps else False
+            inputs[graph_input.name] = np.where(is_gap, np.nan, encoded[:, 0].astype(np.float64))
         elif isinstance(column, Category):
             unknown = find_free_name(UNKNOWN_TEXT, {plain(str(value)) for value in column.values})
             texts = np.array([unknown, *map(str, column.values), ""], object)
-            inputs[one.name] = texts[(own @ np.arange(1, one.width + 1, dtype=np.float32)).astype(np.intp)]
+            inputs[graph_input.name] = texts[
+                (encoded @ np.arange(1, graph_input.width + 1, dtype=np.float32)).astype(np.intp)
+            ]
         else:
-            inputs[one.name] = np.ascontiguousarray(own)
+            inputs[graph_input.name] = np.ascontiguousarray(encoded)
     return inputs
 
 

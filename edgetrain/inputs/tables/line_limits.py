@@ -1,4 +1,8 @@
-"""Refuse text with a line that is too long or too wide for a table, before any of its cells is read."""
+"""Refuse text with a line that is too long or too wide for a table, before any of its cells is read.
+
+A file without line ends would otherwise be read into memory as one line. These checks need constant memory, and stop at
+the first such line, so they also work on a pipe that never ends (ADR 54).
+"""
 
 import codecs
 import io
@@ -72,8 +76,10 @@ def read_parts(file: BinaryIO) -> Iterator[bytes]:
 
 
 def read_piped_text(file: BinaryIO, where: str) -> bytes:
-    """Return all of a text that can be read only once,
-    or raise `DataFileInvalid` as soon as it or a line is too long.
+    """Return all of a text that can be read only once.
+
+    Raises:
+        DataFileInvalid: as soon as the text or one of its lines is too long.
     """
     kept = io.BytesIO()
 

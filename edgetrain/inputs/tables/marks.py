@@ -1,6 +1,8 @@
 """Read a number from one cell, whatever the other rows have.
 
-Only a cell such as `1.250` has two readings, which are 1.25 and 1250.
+A mark is the `.` or `,` in a number. Only a cell such as `1.250` has two readings, which are 1.25 and 1250. An import
+records the marks of the training data (`WrittenMarks`). A prediction chooses between the readings by these marks, or
+else by the column's mean and deviation (`MarkRule`, ADR 54).
 """
 
 import math
@@ -40,7 +42,9 @@ class MarkRule:
 
     @property
     def _decimal_mark(self) -> Mark | None:
-        return self.decimal or (self.thousands and OTHER[self.thousands])
+        if self.decimal:
+            return self.decimal
+        return OTHER[self.thousands] if self.thousands else None
 
     def read(self, cell: Cell) -> float | None:
         """Return a cell's number; None if it has none, and NaN if it has two that nothing decides between."""
@@ -52,6 +56,7 @@ class MarkRule:
         return readings[0] if readings else None
 
     def _choose(self, mark: Mark, smaller: float, larger: float) -> float:
+        """Return the right one of the two readings of a cell with this `mark`, or NaN if nothing decides."""
         if mark == self._decimal_mark or (mark == "." and self.has_points):
             return smaller
         if mark == self.thousands:
@@ -107,4 +112,6 @@ class WrittenMarks:
         if len(self.decimal) > 1 or len(self.thousands) > 1 or self.decimal & self.thousands:
             return None, None
         decimal = next(iter(self.decimal), None)
-        return None if decimal == "." and not self.has_semicolons else decimal, next(iter(self.thousands), None)
+        if decimal == "." and not self.has_semicolons:
+            decimal = None
+        return decimal, next(iter(self.thousands), None)

@@ -1,7 +1,11 @@
 """Match the classes and the inputs of two versions of a task by name.
 
-Stored examples are not standardised: a model does that itself.
-So a column's mean matters here only as the value that fills its gaps.
+When a task gets new columns or categories, its inputs move. `match_columns` expresses each input of the old model as a
+linear function of the new inputs, so that the old model can be given the new examples. Where that loses something, an
+`Inexact` says why, and which examples it concerns.
+
+Stored examples are not standardised: a model does that itself. So a column's mean matters here only as the value that
+fills its gaps.
 """
 
 from collections import Counter
@@ -31,13 +35,13 @@ class NameMatch:
     @property
     def pairs(self) -> dict[int, int]:
         """Return the new position for the old position of each name that remains."""
-        return {at: place for at, place in enumerate(self.places) if place is not None}
+        return {old_place: place for old_place, place in enumerate(self.places) if place is not None}
 
     @property
     def added(self) -> tuple[str, ...]:
         """Return the names that only the new list has."""
         kept = set(self.places)
-        return tuple(name for at, name in enumerate(self.new) if at not in kept)
+        return tuple(name for place, name in enumerate(self.new) if place not in kept)
 
     @property
     def removed(self) -> tuple[str, ...]:
@@ -60,8 +64,9 @@ class OldInput:
 
 @dataclass(frozen=True)
 class Inexact:
-    """Why an old input may be wrong in the examples whose new inputs have the values in `where`;
-    without any, in all examples.
+    """Why an old input may be wrong in some examples.
+
+    `where` maps positions of new inputs to the values that these examples have. If it is empty, all examples count.
     """
 
     reason: str
@@ -109,8 +114,10 @@ class InputMatch:
         """
         flat = x.reshape(len(x), self.new.width)
         old = np.empty((len(x), self.old.width), np.float32)
-        for at, one in enumerate(self.inputs):
-            old[:, at] = flat[:, [*one.factors]] @ np.array([*one.factors.values()], np.float64) + one.offset
+        for place, old_input in enumerate(self.inputs):
+            old[:, place] = (
+                flat[:, [*old_input.factors]] @ np.array([*old_input.factors.values()], np.float64) + old_input.offset
+            )
         return old
 
 
@@ -122,11 +129,12 @@ def match_names(old: Sequence[str], new: Sequence[str], *, are_values: bool = Tr
     spellings: list[Callable[[Sequence[str]], Sequence[Hashable]]] = [list, lambda names: [*map(plain, names)]]
     if are_values:
         spellings += [lambda names: [*map(number_of, names)], _read_answers]
-    pairs = {at: at for at in range(len(old))} if [*old] == [*new] else {}
+    pairs = {place: place for place in range(len(old))} if [*old] == [*new] else {}
+    # From the strictest comparison to the loosest. Each sees only the names that are still unmatched.
     for spell in spellings:
         before = _place_unique(spell(old), {*pairs})
         after = _place_unique(spell(new), {*pairs.values()})
-        pairs |= {at: after[key] for key, at in before.items() if key in after}
+        pairs |= {place: after[key] for key, place in before.items() if key in after}
     return NameMatch(tuple(old), tuple(new), tuple(map(pairs.get, range(len(old)))))
 
 
@@ -191,9 +199,9 @@ def _read_answers(names: Sequence[str]) -> list[bool | None]:
 
 def _place_unique(keys: Sequence[Hashable], taken: set[int]) -> dict[Hashable, int]:
     """Return the position of each key that occurs only once outside the `taken` positions."""
-    free = [(key, at) for at, key in enumerate(keys) if key is not None and at not in taken]
+    free = [(key, place) for place, key in enumerate(keys) if key is not None and place not in taken]
     counts = Counter(key for key, _ in free)
-    return {key: at for key, at in free if counts[key] == 1}
+    return {key: place for key, place in free if counts[key] == 1}
 
 
 def _explain_other_meaning(old: Column, new: Column) -> str | None:
@@ -234,18 +242,26 @@ def _derive_inputs(old: Column, new: Column, parts: NameMatch, begin: int) -> It
             yield OldInput(offset=mean)
         else:
             refill = float(np.float32(mean)) - float(np.float32(scales[place][0]))
-            yield OldInput({begin + place: 1.0, **({mark: refill} if new.gaps and refill else {})})
+            factors = {begin + place: 1.0}
+            if new.gaps and refill:
+                factors[mark] = refill
+            yield OldInput(factors)
     if old.gaps:
         yield OldInput({mark: 1.0} if new.gaps else {})
 
 
 def _list_inexact(old: Column, new: Column, parts: NameMatch, begin: int) -> Iterator[Inexact]:
     """Yield what the new inputs of a column, which start at `begin`, do not say about its old ones."""
-    filled = {begin + at: mean for at, (mean, _) in enumerate(new.scales)}
+    filled = {begin + place: mean for place, (mean, _) in enumerate(new.scales)}
     mark = begin + len(filled)
     scales = old.scales
     if parts.removed:
-        unknown = {**filled, **({mark: 0.0} if new.gaps else {})} if isinstance(new, Category) else {}
+        # A removed category looks like an unknown one: it sets no input, and is not a gap.
+        unknown = {}
+        if isinstance(new, Category):
+            unknown = dict(filled)
+            if new.gaps:
+                unknown[mark] = 0.0
         yield Inexact(f"the task no longer has {listed(_describe_parts(old, parts.removed))}", unknown)
     if isinstance(old, Date) and isinstance(new, Date) and old.zone and new.zone and old.zone != new.zone:
         yield Inexact(f"the time zone of {old.name} was {old.zone} and is now {new.zone}")
@@ -255,7 +271,9 @@ def _list_inexact(old: Column, new: Column, parts: NameMatch, begin: int) -> Ite
         yield Inexact(
             f"the older version refuses gaps in {old.name}", {mark: 1.0} if new.gaps else filled, not new.gaps
         )
-    elif not new.gaps and (old.gaps or any(scales[at][0] != filled[begin + to] for at, to in parts.pairs.items())):
+    elif not new.gaps and (
+        old.gaps or any(scales[place][0] != filled[begin + new_place] for place, new_place in parts.pairs.items())
+    ):
         yield Inexact(
             f"gaps in {old.name} are not marked, and the versions encode them differently",
             filled,

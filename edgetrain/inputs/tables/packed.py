@@ -1,6 +1,8 @@
-"""A column of a large table.
+"""A column of a large table, which behaves like an array of its cells but needs far less memory.
 
-It answers as an array of its cells does, but keeps them as bytes, in pieces that may be on the disk.
+`packing.py` makes it from the blocks of a file. The cells stay bytes, in pieces that may be on the disk. Selecting rows
+only records their positions, and shares the pieces. A piece of plain numbers also has their values, so they are parsed
+once.
 """
 
 from collections.abc import Iterator, Sequence
@@ -32,7 +34,7 @@ class Piece:
 
 
 class PackedColumn:
-    """The cells of some pieces, or those in their rising `rows`."""
+    """The cells of consecutive `pieces`; with `rows`, only those at these rising positions."""
 
     def __init__(self, pieces: Sequence[Piece], rows: range | Array | None = None) -> None:
         self._pieces = pieces
@@ -44,8 +46,8 @@ class PackedColumn:
     @classmethod
     def join(cls, columns: Sequence["PackedColumn"]) -> "PackedColumn":
         """Return the cells of several columns, one after the other."""
-        whole = [one if len(one) == one._starts[-1] else one.load() for one in columns]
-        return cls([piece for one in whole for piece in one._pieces])
+        whole = [column if len(column) == column._starts[-1] else column.load() for column in columns]
+        return cls([piece for column in whole for piece in column._pieces])
 
     def __len__(self) -> int:
         return len(self._rows)
@@ -88,10 +90,10 @@ class PackedColumn:
     @cached_property
     def content(self) -> Content | None:
         """The kind of content that all cells share, or None if it is mixed or unknown."""
-        found = {piece.content for piece, _ in self._locate()}
-        if found in ({"unmarked", "."}, {"unmarked", ","}):
-            found.remove("unmarked")
-        return found.pop() if len(found) == 1 else None
+        contents = {piece.content for piece, _ in self._locate()}
+        if contents in ({"unmarked", "."}, {"unmarked", ","}):
+            contents.remove("unmarked")
+        return contents.pop() if len(contents) == 1 else None
 
     def read_parts(self) -> Iterator[Array]:
         """Yield the cells as they are stored, piece by piece."""
@@ -130,6 +132,7 @@ class PackedColumn:
         return np.asarray(self._rows[positions])
 
     def _locate(self) -> Iterator[tuple[Piece, slice | Array]]:
+        """Yield each piece that has some of the column's rows, with their positions within that piece."""
         return ((self._pieces[at], rows) for at, rows in locate_rows(self._starts, self._rows))
 
 
@@ -138,7 +141,10 @@ Cells = Array | PackedColumn
 
 
 def select_cells(columns: Sequence[Cells], rows: slice | Array) -> list[Cells]:
-    """Return the same rows of each column."""
+    """Return the same rows of each column.
+
+    Packed columns share one array of the selected positions, which a wide table would otherwise have for each column.
+    """
     selected: list[Cells] = []
     previous: tuple[PackedColumn, PackedColumn] | None = None
     for column in columns:

@@ -1,4 +1,9 @@
-"""Turn blocks of rows into a table's columns. NumPy parses plain numbers from their bytes."""
+"""Turn blocks of rows into a table's columns. NumPy parses plain numbers from their bytes.
+
+`reading.join_pieces` calls `pack_columns` for large tables. Each block's column becomes a `Piece` of a `PackedColumn`
+(`packed.py`). Its `content` records whether all cells are numbers, or all are codes such as ids, so that later readers
+can skip the work for each cell.
+"""
 
 from collections.abc import Iterable
 from typing import Final
@@ -24,11 +29,12 @@ def pack_columns(blocks: Iterable[Block], width: int, spool: Spool) -> tuple[Arr
     pieces: list[list[Piece]] = [[] for _ in range(width)]
     for block in blocks:
         lines += block.lines.astype(np.int64).tobytes()
-        for own, cells in zip(pieces, block.columns, strict=True):
-            own.append(_pack_piece(cells, spool))
+        for column_pieces, cells in zip(pieces, block.columns, strict=True):
+            column_pieces.append(_pack_piece(cells, spool))
     numbers = np.frombuffer(lines, np.int64)
+    # All columns get the same object, by which `select_like` recognises that they have the same rows.
     rows = range(len(numbers))
-    return numbers, [PackedColumn(own, rows) for own in pieces]
+    return numbers, [PackedColumn(column_pieces, rows) for column_pieces in pieces]
 
 
 def _pack_piece(cells: Array, spool: Spool) -> Piece:
@@ -47,6 +53,7 @@ def _parse_with_gaps(cells: Array) -> tuple[Content, Array] | None:
     """Return the decimal mark and the values of cells that are all plain numbers or gaps; otherwise None."""
     is_number = view_bytes(cells)[:, 0] > 0
     if (parsed := _parse_numbers(cells[is_number])) is None:
+        # Gaps may also be written as `NA` or `?`, so try again with only the cells that have a digit.
         is_number = np.asarray(IS_DIGIT[view_bytes(cells)].any(1))
         if not all(map(is_gap, set(cells[~is_number].tolist()))):
             return None
@@ -61,6 +68,7 @@ def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
     """Return the decimal mark and the values of cells that are all plain numbers; otherwise None."""
     if not len(cells):
         return "unmarked", np.empty(0)
+    # Write all cells as one line with semicolons, which `np.loadtxt` parses in a single call.
     padded = view_bytes(cells.astype(f"S{cells.itemsize + 1}"))
     padded[:, -1] = ord(";")
     padded += (padded == 0) * np.uint8(SPACE)

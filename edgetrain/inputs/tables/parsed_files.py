@@ -32,8 +32,12 @@ def keep_parsed_files() -> Iterator[None]:
 
 
 def recall(path: Path, question: Hashable, parse: Callable[[Spool], Result]) -> Result:
-    """Return the earlier answer to a question about a file, unless the file has changed;
-    otherwise the result of `parse`.
+    """Return the result of `parse`, or the remembered one if the file and the question are the same.
+
+    Args:
+        path: the file. Its size and its time of change show whether it is still the same.
+        question: everything else on which the result depends.
+        parse: reads the file, and may keep large arrays in the spool that it gets.
     """
     if (parsed := _PARSED.get()) is None:
         return parse(Spool())

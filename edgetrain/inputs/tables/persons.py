@@ -1,4 +1,8 @@
-"""Tell which rows of tables are of the same person, by a column of ids as people type them."""
+"""Find which rows of tables belong to the same person, by a column of ids as people type them.
+
+A site or a device names that column as `person_column`. Private training then protects all rows of a person together,
+and the test set takes all of them or none.
+"""
 
 import hashlib
 import re
@@ -29,6 +33,8 @@ def person_id(text: str) -> str:
     In doubt two spellings are one person, which protects both of them more.
     """
     bare = NO_FRACTION.sub("", "".join(unicodedata.normalize("NFKD", text).casefold().split()))
+    # A run of digits in any script becomes ASCII without leading zeros. The dot after it keeps `1-23` apart from
+    # `12-3`.
     return "".join(
         f"{''.join(str(int(digit)) for digit in part[1]).lstrip('0')}." if part[1] else part[0]
         for part in PARTS.finditer(bare)

@@ -1,4 +1,7 @@
-"""Read a table's file of any length as a stream of tables, in constant memory."""
+"""Read a table's file of any length as a stream of tables, in constant memory.
+
+Predictions use this, because they read each row alone. An import needs the whole table, and calls `read_table`.
+"""
 
 from collections import Counter
 from collections.abc import Hashable, Iterator

@@ -1,5 +1,8 @@
 """Split lines of text into rows, so that no quote hides the rows below it.
-web/src/tables/quotes.ts has the same rules.
+
+In CSV, a quoted cell may have line ends. So one stray quote, as in `"5 inch`, makes the module `csv` join the following
+lines into one cell, without an error. `split_rows` keeps the raw lines of each row, and returns a row that may hide
+others as `JoinedCells`, which `reading.py` notes or refuses. web/src/tables/quotes.ts has the same rules.
 """
 
 import csv
@@ -38,7 +41,7 @@ def split_rows(lines: Iterable[str], separator: str, last_line: int | None = Non
     Raises:
         csv.Error: a cell or a row is too long.
     """
-    taken: list[str] = []
+    row_lines: list[str] = []
     has_ended = False
 
     def take_lines() -> Iterator[str]:
@@ -46,33 +49,33 @@ def split_rows(lines: Iterable[str], separator: str, last_line: int | None = Non
         characters = 0
         for line in lines:
             # Quotes can join any number of short lines into one row.
-            characters = characters + len(line) if taken else 0
+            characters = characters + len(line) if row_lines else 0
             if characters > limits.MAX_LINE_CHARACTERS:
                 raise RowTooLong(f"the row has more than {limits.MAX_LINE_CHARACTERS:,} characters")
-            taken.append(line)
+            row_lines.append(line)
             yield line
         has_ended = True
 
     reader = split_cells(take_lines(), separator)
     while last_line is None or reader.line_num < last_line:
         first = reader.line_num + 1
-        taken.clear()
+        row_lines.clear()
         try:
             cells = next(reader, None)
         except csv.Error as error:
-            if isinstance(error, RowTooLong) or separator != TAB or not _look_like_rows(taken, TAB):
+            if isinstance(error, RowTooLong) or separator != TAB or not _look_like_rows(row_lines, TAB):
                 raise
-            yield from enumerate(map(_split_at_tabs, taken), first)
+            yield from enumerate(map(_split_at_tabs, row_lines), first)
             continue
         if cells is None:
             return
-        if len(taken) == 1 and not has_ended:
+        if len(row_lines) == 1 and not has_ended:
             yield first, cells
-        elif separator == TAB and _hides_rows(taken, cells, TAB) and not _is_valid(taken, TAB):
+        elif separator == TAB and _hides_rows(row_lines, cells, TAB) and not _is_valid(row_lines, TAB):
             # Many programs write tabs between texts without escaping their quotes.
-            yield from enumerate(map(_split_at_tabs, taken), first)
+            yield from enumerate(map(_split_at_tabs, row_lines), first)
         else:
-            yield reader.line_num, _mark_if_doubtful(taken, cells, separator, has_ended=has_ended)
+            yield reader.line_num, _mark_if_doubtful(row_lines, cells, separator, has_ended=has_ended)
 
 
 def _mark_if_doubtful(lines: Sequence[str], cells: list[str], separator: str, *, has_ended: bool) -> list[str]:

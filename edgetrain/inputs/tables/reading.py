@@ -2,6 +2,13 @@
 
 A row is left out only if the file's structure shows that it is not an example, and then the table's notes name it.
 Parquet and typed CSV have a program's rows, among which no titles, units, remarks or totals are searched.
+
+`read_table` takes these steps:
+
+1. `find_layout` looks at the first rows for the sheet or the separator, the header, and rows of units.
+2. `read_rows` yields the rest in pieces.
+3. `join_pieces` drops remarks and empty rows (`select_rows`), and makes the columns of a `Table`.
+4. The user's options are applied, and rows of totals are removed.
 """
 
 import re
@@ -56,8 +63,10 @@ Skipped = dict[str, list[int]]
 
 @dataclass(frozen=True)
 class Reading:
-    """What a user says about a file. `names` are expected names of columns, and `words` other text in it,
-    which shows its code page.
+    """How a file is read: what the user says about it, and what the task expects in it.
+
+    `names` are expected names of columns, by which the header is found. `words` are other texts that the file should
+    have, which show its code page.
     """
 
     names: Collection[str] = ()
@@ -118,10 +127,15 @@ class Reading:
 
 @dataclass(frozen=True)
 class Layout:
-    """The `sheet` that has a file's table, and its `header`. The rows follow line `begin`;
-    `notes` name what is before them.
+    """Where a file has its table.
 
-    If the file `is_typed`, each row with the header's width is an example.
+    Attributes:
+        sheet: the sheet, or the text with its separator.
+        header: the names of the columns.
+        begin: the last line before the rows.
+        units: each column's unit, if a row below the names has them.
+        notes: what was skipped before the rows, as pairs of a remark and its place.
+        is_typed: whether a program has written the rows, so that each one with the header's width is an example.
     """
 
     sheet: Sheet
@@ -133,7 +147,13 @@ class Layout:
 
 
 def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_columns: int | None = None) -> Table:
-    """Read a file's table, or the text in `body`, for which `path` is only a name.
+    """Read a file's table.
+
+    Args:
+        path: the file, or only a name for messages if there is a `body`.
+        reading: the user's options, and what the task expects.
+        body: the text of a request or a pipe.
+        max_columns: a lower limit on the columns of text than the usual one.
 
     Raises:
         NoTable: it has none.
@@ -218,6 +238,7 @@ def read_rows(reading: Reading, layout: Layout, skipped: Skipped) -> Iterator[Ro
     if layout.is_typed or not (reading.is_log and sheet.separator):
         yield from pieces
         return
+    # Each piece is held back until the next one comes, because only then is it known not to have the last line.
     held: Rows = []
     last: list[Row] = []
     for piece in pieces:
@@ -264,10 +285,11 @@ def join_pieces(
     selected = (_select_piece(path, reading, layout, piece, skipped) for piece in pieces)
     first, *second = [*islice(selected, 2)] or [[]]
     columns: Sequence[Cells]
+    # A small table becomes plain arrays. Any other is packed as bytes, which may go to the disk.
     if isinstance(first, list) and not second and spool.reserve(CELL_BYTES * width * len(first)):
         lines = np.array([line for line, _ in first], np.int64)
         columns = [
-            np.array([cells[at] for _, cells in first], "T" if sheet.separator else object) for at in range(width)
+            np.array([cells[place] for _, cells in first], "T" if sheet.separator else object) for place in range(width)
         ]
     else:
         blocks = (_make_block(piece, sheet) for piece in chain([first], second, selected) if len(piece))
@@ -302,7 +324,7 @@ def _select_piece(path: Path, reading: Reading, layout: Layout, piece: Rows, ski
 
 def _find_doubtful_rows(block: Block, header: Header) -> Array:
     """Return which rows may be empty, a remark, or the names again."""
-    last = max((at for at, name in enumerate(header.names) if name), default=0)
+    last = max((place for place, name in enumerate(header.names) if name), default=0)
     cells = block.columns[last]
     name = header.names[last]
     is_doubtful = ~_find_filled(cells)
@@ -333,7 +355,7 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
     header = layout.header
     width = len(header.names)
     names = [name for name in header.names if name]
-    last = max((at for at, name in enumerate(header.names) if name), default=0)
+    last = max((place for place, name in enumerate(header.names) if name), default=0)
     for line, cells in rows:
         if line <= layout.begin:
             continue
@@ -343,6 +365,7 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
         if layout.is_typed and len(cells) == width:
             yield line, cells
             continue
+        # The usual row is recognised by one cell: its last named column is filled, and does not repeat the name.
         if (
             len(cells) == width
             and cells[last] not in ("", None)
@@ -362,15 +385,11 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
         elif is_whole and not any(map(read_cell_text, cells[width:])):
             yield line, [*cells, *[""] * width][:width]
         else:
-            is_open = any("\n" in text for text in texts)
-            is_other = len(cells) == 1 and SEPARATORS.search(texts[0])
-            hint = (
-                " (is a quote open?)"
-                if is_open
-                else " (its separator may differ from that of the names)"
-                if is_other
-                else ""
-            )
+            hint = ""
+            if any("\n" in text for text in texts):
+                hint = " (is a quote open?)"
+            elif len(cells) == 1 and SEPARATORS.search(texts[0]):
+                hint = " (its separator may differ from that of the names)"
             raise DataFileInvalid(
                 f"{path}, {sheet.unit} {line} has {len(cells)} cells: expected {width}{hint}{sheet.doubt}"
             )
@@ -397,27 +416,33 @@ def _notes(path: Path, sheet: Sheet, skipped: Skipped) -> list[tuple[str, str]]:
 
 
 def _descriptions(rows: Sequence[Row]) -> list[Row]:
-    """Return the first rows if they have no number, a word above numbers, and nothing that their columns repeat."""
+    """Return the rows directly below the header that describe the columns, such as a row of units.
+
+    Such a row has no number, has a word above a column of numbers, and has nothing that its columns repeat.
+    """
     for count, (_, cells) in enumerate(rows[: DESCRIPTIONS + 1]):
         below = [row for _, row in rows[count + 1 :]]
-        words = [at for at, cell in enumerate(cells) if not is_gap(cell)]
+        words = [place for place, cell in enumerate(cells) if not is_gap(cell)]
         is_new = not any(
-            is_number(cells[at]) or recurs(cells[at], below, at) or "\n" in read_cell_text(cells[at]) for at in words
+            is_number(cells[place]) or recurs(cells[place], below, place) or "\n" in read_cell_text(cells[place])
+            for place in words
         )
-        if count == DESCRIPTIONS or not is_new or not any(is_of_numbers(below, at) for at in words):
+        if count == DESCRIPTIONS or not is_new or not any(is_of_numbers(below, place) for place in words):
             return [*rows[:count]]
     return []
 
 
 def _units(rows: Sequence[Row], header: Header, reading: Reading) -> list[Row]:
-    """Return the first rows if the task's columns of numbers have no digit in them,
-    and at least two have a word that is no answer.
+    """Return the rows of units directly below the header of a table for a prediction.
+
+    Unlike `_descriptions`, this judges each row alone: at least two of the task's columns of numbers have a word, and
+    none has a number, a yes or a no.
     """
     measured = {*map(plain, reading.measured or ())}
-    places = [at for at, name in enumerate(header.names) if plain(name) in measured]
+    places = [place for place, name in enumerate(header.names) if plain(name) in measured]
 
     def describes(row: Row) -> bool:
-        cells = [cell for at in places if at < len(row[1]) and not is_gap(cell := row[1][at], reading.missing)]
+        cells = [cell for place in places if place < len(row[1]) and not is_gap(cell := row[1][place], reading.missing)]
         words = [word for cell in cells if (word := plain(read_cell_text(cell))) not in (*EVERY, *NO_NUMBER)]
         return len(words) == len(cells) > 1 and not any(STARTS_AS_NUMBER.match(word) for word in words)
 
@@ -425,8 +450,9 @@ def _units(rows: Sequence[Row], header: Header, reading: Reading) -> list[Row]:
 
 
 def _may_be_asked(text: str, reading: Reading, *, is_whole: bool) -> bool:
-    """Return whether a row with only this text wants a prediction: it has the table's width,
-    or a word that the task knows.
+    """Return whether a row with only this text wants a prediction, and so is not a remark.
+
+    That is so if it has the table's width, or a word that the task knows.
     """
     is_comment = text.startswith("#") and not reading.texts
     return reading.measured is not None and (text in reading.words or (is_whole and not is_comment))
@@ -438,4 +464,6 @@ def _is_remark(texts: Sequence[str], width: int, cells: int) -> bool:
         return True
     parts = SEPARATORS.split(texts[0])
     is_row = "\n" in texts[0] or (len(parts) >= width and any(map(is_number, parts)))
-    return len(texts) == 1 and width > 2 - (cells == 1) and not is_number(texts[0]) and not is_row  # input, label
+    # With two columns, two cells of which one is empty may be an input without its label.
+    min_width = 2 if cells == 1 else 3
+    return len(texts) == 1 and width >= min_width and not is_number(texts[0]) and not is_row

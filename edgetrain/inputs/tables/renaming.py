@@ -1,4 +1,7 @@
-"""Give a table's columns and values the names that a task has for them."""
+"""Give a table's columns and values the names that a task has for them.
+
+An owner of data sets `rename_columns` and `rename_values` in its policy, so that its files fit a task as they are.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -30,9 +33,8 @@ def apply_renames(table: Table, columns: Mapping[str, str], values: Mapping[str,
         wanted = {_key(old): new for old, new in changes.items()}
         different, codes = distinct(cells[place])
         keys = [_key(read_cell_text(cell)) for cell in different]
-        cells[place] = np.array([wanted.get(key, cell) for key, cell in zip(keys, different, strict=True)], object)[
-            codes
-        ]
+        renamed = [wanted.get(key, cell) for key, cell in zip(keys, different, strict=True)]
+        cells[place] = np.array(renamed, object)[codes]
         for old in (old for old in changes if _key(old) not in keys):
             table.notes.append((f"rename_values has {old!r} for {name}, which no row has", table.name))
     return replace(table, columns=cells, _read={}) if values else table

@@ -1,6 +1,8 @@
 """Read rows of cells from text with separators, workbooks and Parquet files.
 
-The first bytes decide, not the file's name.
+A file's first bytes decide its format, and not its name. `read_sheets` returns every candidate for the table as a
+`Sheet`: each sheet of a workbook, or the same text once for each separator that it may have. `headers.py` then chooses
+one of them.
 """
 
 import csv
@@ -107,8 +109,8 @@ def read_sheets(
     if not is_typed:
         _refuse_binary(path, beginning, encoding)
     longest_line = _check_line_lengths(path, body)
-    found = _find_encoding(path, body, encoding, known)
-    text = _Text(path, body, found, max_columns or limits.MAX_TABLE_COLUMNS)
+    text_encoding = _find_encoding(path, body, encoding, known)
+    text = _Text(path, body, text_encoding, max_columns or limits.MAX_TABLE_COLUMNS)
     if longest_line >= text.max_columns:
         with text.open() as lines:
             # Spaces also occur within cells.
@@ -116,19 +118,21 @@ def read_sheets(
     with text.open() as lines:
         head = lines.read(HEAD_CHARACTERS)
     named = SEPARATOR_LINE.match(head)
-    separators = dict.fromkeys([*(named.groups() if named else ()), ",", *(one for one in SEPARATORS if one in head)])
+    separators = dict.fromkeys(
+        [*(named.groups() if named else ()), ",", *(separator for separator in SEPARATORS if separator in head)]
+    )
     return [
         Sheet(
             path.name,
-            partial(text.read_rows, one),
-            one,
-            found.doubt,
+            partial(text.read_rows, separator),
+            separator,
+            text_encoding.doubt,
             "line",
             QUOTES_FIRST.match(head) is not None,
-            found.name,
-            partial(text.read_pieces, one),
+            text_encoding.name,
+            partial(text.read_pieces, separator),
         )
-        for one in separators
+        for separator in separators
     ]
 
 
@@ -169,6 +173,7 @@ def _find_encoding(path: Path, body: bytes | None, encoding: str | None, known: 
 
     if body is not None:
         return find()
+    # Only words beyond ASCII can show a code page, so the others must not prevent reusing the answer.
     telling = frozenset(word for word in known if not word.isascii())
     return recall(path, (encoding, telling), lambda _: find())
 
@@ -213,21 +218,21 @@ class _Text:
         """Yield the rows after line `begin`, as blocks where they are regular."""
         size = self.path.stat().st_size if self.body is None else len(self.body)
         with self.open() as file:
-            done = 0
-            if first := self._split_piece("".join(islice(file, begin)), file, separator, done):
-                done = first[-1][0]
-            if done > begin:  # the first row has several lines
+            lines_read = 0
+            if first := self._split_piece("".join(islice(file, begin)), file, separator, lines_read):
+                lines_read = first[-1][0]
+            if lines_read > begin:  # the first row has several lines
                 yield first
             texts = iter(lambda: file.read(PIECE_CHARACTERS) + file.readline(), "")
             for text in track(f"Reading {self.path.name}", texts, size, file.buffer.tell):
                 lines = _count_line_ends(text)
-                block = split_text(text, separator, done + 1) if lines >= MIN_BLOCK_LINES else None
+                block = split_text(text, separator, lines_read + 1) if lines >= MIN_BLOCK_LINES else None
                 if block is not None and len(block.columns) <= self.max_columns:
-                    done += lines
+                    lines_read += lines
                     yield block
                 else:
-                    rows = self._split_piece(text, file, separator, done)
-                    done = rows[-1][0]
+                    rows = self._split_piece(text, file, separator, lines_read)
+                    lines_read = rows[-1][0]
                     yield rows
 
     def _split_piece(self, text: str, rest: Iterable[str], separator: str, lines_before: int) -> list[Row]:

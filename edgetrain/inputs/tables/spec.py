@@ -1,4 +1,7 @@
-"""The description of tables."""
+"""Declare tables as a kind of input: their files' endings, their options, and the words for them in messages.
+
+Code that handles every kind of input looks these up in `TABLES` (ADR 81).
+"""
 
 from typing import ClassVar, Final
 

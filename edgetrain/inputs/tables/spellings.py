@@ -1,7 +1,8 @@
-"""List what `read_categories` makes of words and numbers, for readers that are not Edgetrain:
-ONNX graphs, and users' own code.
+"""List how a prediction reads the cells of a category column, for readers that are not Edgetrain.
 
-A category's *code* is 0 for an unknown text, 1 for the first category, and the number of categories + 1 for a gap.
+ONNX graphs and users' own code cannot call `read_categories`, so they get look-up tables of its results. These map a
+word or a number to a *code*: 0 for an unknown text, 1 for the first category, and the number of categories + 1 for a
+gap.
 """
 
 from collections import Counter
@@ -31,9 +32,7 @@ def find_codes(texts: Sequence[str], values: Sequence[str], missing: Collection[
 
 
 def list_known_words(values: Sequence[str], missing: Collection[str]) -> dict[str, int]:
-    """Return the codes of the categories, of the task's gaps, and of the words for yes,
-    no and nothing that mean something here.
-    """
+    """Return the codes of the categories, the task's gaps, and those words for yes, no and nothing that have one."""
     twins = _find_twins(values)
     others = [word for word in (*missing, *EVERY, *NO_NUMBER) if twins.isdisjoint(find_readings(word))]
     words = [*dict.fromkeys([*values, *others])]
@@ -43,9 +42,9 @@ def list_known_words(values: Sequence[str], missing: Collection[str]) -> dict[st
 
 def list_known_numbers(values: Sequence[str], missing: Collection[str]) -> dict[float, int]:
     """Return the codes of the numbers that have one in any spelling. A known word wins over a number."""
-    own = [number for value in values for number in find_readings(value)[:1]]
+    category_numbers = [number for value in values for number in find_readings(value)[:1]]
     twins = _find_twins(values)
-    candidates = dict.fromkeys([*own, *gap_numbers(missing), 0.0, 1.0])
+    candidates = dict.fromkeys([*category_numbers, *gap_numbers(missing), 0.0, 1.0])
     numbers = [number for number in candidates if float(read_cell_text(number)) not in twins]
     # No category has this spelling, which would make it a known word.
     codes = find_codes([f"{number:+.17e}" for number in numbers], values, missing)

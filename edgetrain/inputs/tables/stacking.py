@@ -12,11 +12,11 @@ from edgetrain.inputs.tables.table import Table
 
 def set_column(table: Table, name: str, text: str) -> Table:
     """Return the table with a last column that has this text in every row. It replaces any of the same name."""
-    kept = [at for at, own in enumerate(table.names) if plain(own) != plain(name)]
+    kept = [place for place, existing in enumerate(table.names) if plain(existing) != plain(name)]
     return replace(
         table,
-        names=(*(table.names[at] for at in kept), name),
-        columns=[*(table.columns[at] for at in kept), _repeat_text(text, len(table))],
+        names=(*(table.names[place] for place in kept), name),
+        columns=[*(table.columns[place] for place in kept), _repeat_text(text, len(table))],
         units=(),
         categorical=(),
         _read={},

@@ -1,4 +1,9 @@
-"""Propose the encoding of a column from its cells in all clients' tables, one table after the other."""
+"""Propose the encoding of a column from its cells in all clients' tables, one table after the other.
+
+`datasets/tables/survey.py` keeps a `ColumnSurvey` for each column while it generates a task. `add` collects what a
+table's cells are: numbers, words, dates, or numbers with a unit. `proposal` then returns a `Number`, `Category`, `Date`
+or `Text`, or else the reason why the column is left out.
+"""
 
 import math
 import re
@@ -134,8 +139,9 @@ def date_parts(days: float, *, has_times: bool) -> list[str]:
 
 
 def _list_date_forms(column: Cells) -> list[Cell]:
-    """Return cells that show all orders and zones of a column's dates:
-    the first one if all are like it, or else each.
+    """Return cells that show all orders and zones of a column's dates.
+
+    The first cell is enough if all are in ISO 8601 with its zone. Otherwise every different cell is returned.
     """
     if (first := parse_moment(column[0], day_first=False)) is not None:
         offset = first.utcoffset()
@@ -146,8 +152,9 @@ def _list_date_forms(column: Cells) -> list[Cell]:
 
 @dataclass
 class Spread:
-    """Mean and variance of numbers, computed from those of each client,
-    without combining the numbers of different clients.
+    """The running statistics of numbers that arrive one client at a time, without keeping the numbers.
+
+    `squares` is the sum of the squared differences from the mean.
     """
 
     count: int = 0
@@ -163,6 +170,7 @@ class Spread:
             mean = float(numbers.mean())
             total = self.count + len(numbers)
             apart = mean - self.mean
+            # Chan's formula for joining two groups: both sums of squares, and a term for the distance of their means.
             self.squares += float(((numbers - mean) ** 2).sum()) + apart**2 * self.count * len(numbers) / total
             self.mean = self.mean + apart * len(numbers) / total
             self.count = total
@@ -229,18 +237,22 @@ class ColumnSurvey:
         self.doubt = self.doubt or (numbers.doubt and f"{table.where}: {numbers.doubt}")
         if not words.any():
             texts = [*map(spell_number, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
-            texts = self._with_twins(table, place, texts) if len(texts) <= MAX_CATEGORIES else texts
+            if len(texts) <= MAX_CATEGORIES:
+                texts = self._with_twins(table, place, texts)
             self.marks.add(table, place)
             self._count_clock(numbers.values, clients)
-            self.reasons += [not_measured(table, place)] if len(texts) and len(table) >= COUNTED else []
+            if len(texts) and len(table) >= COUNTED:
+                self.reasons.append(not_measured(table, place))
         else:
             head = table.rows(slice(FIRST_ROWS))
             if len(table) <= FIRST_ROWS or not _has_too_many_words(head.columns[place][words[:FIRST_ROWS]]):
                 head = table  # otherwise further texts would not be remembered anyway
-            every, codes = index_words(head, place)
-            texts = [every[code] for code in np.unique(codes[~numbers.gaps[: len(head)]])]
+            different_texts, codes = index_words(head, place)
+            texts = [different_texts[code] for code in np.unique(codes[~numbers.gaps[: len(head)]])]
             self.word = self.word or table.cell(int(words.argmax()), place)
-            self._add_words(table, place, [every[code] for code in np.unique(codes[words[: len(head)]])], clients)
+            self._add_words(
+                table, place, [different_texts[code] for code in np.unique(codes[words[: len(head)]])], clients
+            )
         self.different += len(texts)
         for text in texts:
             if len(self.texts) > REMEMBERED:  # spellings of one word count once, so no fixed number of texts is enough
@@ -273,6 +285,7 @@ class ColumnSurvey:
         if (count > FEW or self.is_sample) and [spread.count for spread in self.units.values()] == [self.values]:
             ((unit, spread),) = self.units.items()
             return clock or Number(self.name, *spread.scale, gaps, unit, *self.marks.common)
+        # A few words among many different numbers are more likely gaps or typos than categories.
         mostly_differ = 2 * min(count, self.numbers.count) > self.values
         if (count > FEW or (self.is_sample and mostly_differ)) and (
             words < STRAY * self.values or sum(not is_number(text) for text in self.texts.values()) <= COUNTED
@@ -308,12 +321,13 @@ class ColumnSurvey:
 
     def _with_twins(self, table: Table, place: int, numbers: list[str]) -> list[str]:
         """Return the different numbers of a column without words, with each spelling of those that are codes."""
-        every, codes = index_words(table, place)
-        texts = [*dict.fromkeys(every[code] for code in np.unique(codes[~table.numbers(place).gaps]))]
+        different_texts, codes = index_words(table, place)
+        texts = [*dict.fromkeys(different_texts[code] for code in np.unique(codes[~table.numbers(place).gaps]))]
         self.twins += [text for text in texts if text not in numbers]
         return texts if len(texts) > len(numbers) else numbers
 
     def _category(self, max_categories: int) -> Category | str:
+        """Return the column as categories, or why its values are too many or too different for that."""
         count = len(self.texts)
         different = count if count <= REMEMBERED else self.different
         is_free = count == self.values > 1 or (count > FEW and 2 * different > self.values)
@@ -329,6 +343,7 @@ class ColumnSurvey:
         return Category(self.name, sorted(self.words, key=float if are_numbers else plain), self.gaps > 0)
 
     def _date(self) -> Date | str:
+        """Return the column as dates, with the parts that they cover for long enough, or why it is left out."""
         cells = [cell for table, _ in self.dates for cell in _list_date_forms(table.columns[0])]
         orders = day_orders(cells).keys()
         day_first = self.dates[0][0].day_first
@@ -337,7 +352,8 @@ class ColumnSurvey:
                 f"{self.word}, and no date shows whether the day is first: "
                 f"expected {option('date_order', 'day-first')} or month-first"
             )
-        day_first = True in orders if day_first is None and orders else day_first
+        if day_first is None and orders:
+            day_first = True in orders
         moments = (parse_moment(cell, day_first=bool(day_first)) for cell in cells if may_have_zone(cell))
         offsets = {moment.utcoffset() for moment in moments if moment is not None}
         zone = choose_zone(offset.total_seconds() for offset in offsets if offset is not None)
@@ -353,19 +369,19 @@ class ColumnSurvey:
             longest = max(longest, measure_duration(seconds, clients))
         days = (years.high - years.low) * YEAR / DAY
         parts = date_parts(math.inf if self.is_kept else days, has_times=has_times)
+        # Dates in order are the clock of a log. Its cycles come again, but its year does not.
         if 2 * ordered > self.values + self.gaps and not self.is_kept:
             if days < MIN_LOGGED_DAYS or longest < MIN_RECORDING:
                 return IS_CLOCK
             self.drops_year = TREND in parts
             parts = [part for part in parts if part != TREND]
         mean, deviation = years.scale if TREND in parts else (0.0, 1.0)
-        return (
-            Date(self.name, parts, mean, deviation, day_first, self.gaps > 0, zone)
-            if parts
-            else "its dates cover less than two weeks"
-        )
+        if not parts:
+            return "its dates cover less than two weeks"
+        return Date(self.name, parts, mean, deviation, day_first, self.gaps > 0, zone)
 
     def _add_words(self, table: Table, place: int, words: list[str], clients: Array | None) -> None:
+        """Record a table's column as dates, or as numbers with a unit, if its first `words` look like that."""
         dated = [
             any(parse_moment(word, day_first=first) is not None for first in (False, True)) for word in words[:FEW]
         ]

@@ -1,4 +1,9 @@
-"""A table: named columns of cells, and what was left out while it was read."""
+"""A table: named columns of cells, and what was left out while it was read.
+
+Every reader of files, DataFrames and JSON returns a `Table`. Its cells stay as they were written, and `Table.numbers`
+parses a column when it is first needed. A `place` is the position of a column. Each row keeps its line in the file, so
+that messages can name a cell after other rows have been dropped.
+"""
 
 import math
 import re
@@ -44,12 +49,17 @@ MAX_HELD_CELLS: Final = 2**23
 
 @dataclass(frozen=True)
 class Table:
-    """`columns` has the cells for each of `names`, which are empty where a column has none, and 1, 2, ...
-    without a header.
+    """Columns of cells. Its fields are frozen, but readers add to its `notes`.
 
-    `where` is the beginning of error messages, and `name` the table's name in notes.
-    `lines` are the rows' numbers in the file, which counts in this `unit`.
-    `missing` are further texts for gaps, in lower case. `notes` are pairs of a remark and what it concerns.
+    Attributes:
+        where: the beginning of error messages, such as the file's path.
+        name: the table's name in notes.
+        names: the columns' names. One is empty if its column has none. Without a header they are 1, 2, and so on.
+        columns: the cells of each column.
+        lines: each row's number in the file.
+        unit: what these numbers count: lines or rows.
+        missing: further texts for gaps, in lower case.
+        notes: pairs of a remark and what it concerns.
     """
 
     where: str
@@ -76,6 +86,7 @@ class Table:
     is_typed_csv: bool = False
     #: If it is set, it collects the `lines` that have a category which the task lacks.
     unknown_lines: set[int] | None = None
+    #: The results of `numbers`, by place. A copy with other cells or options has to start with an empty one.
     _read: dict[int, Numbers] = field(default_factory=dict)
 
     def __len__(self) -> int:
@@ -90,19 +101,19 @@ class Table:
 
         Small groups are read together, because their rows may alternate.
         """
-        most = MAX_HELD_CELLS // len(self.columns)
+        max_rows = MAX_HELD_CELLS // len(self.columns)
         ends = np.cumsum([*map(len, groups)])
         begin = 0
         while begin < len(groups):
-            end = max(begin + 1, int(np.searchsorted(ends, ends[begin] - len(groups[begin]) + most)))
+            end = max(begin + 1, int(np.searchsorted(ends, ends[begin] - len(groups[begin]) + max_rows)))
             if end == begin + 1:
                 yield self.rows(groups[begin])
             else:
                 rows = np.sort(np.concatenate(groups[begin:end]))
                 part = self.rows(rows)
-                loaded = [one.load() if isinstance(one, PackedColumn) else one for one in part.columns]
+                loaded = [column.load() if isinstance(column, PackedColumn) else column for column in part.columns]
                 part = replace(part, columns=loaded)
-                yield from (part.rows(np.searchsorted(rows, own)) for own in groups[begin:end])
+                yield from (part.rows(np.searchsorted(rows, group)) for group in groups[begin:end])
             begin = end
 
     def name_column(self, place: int) -> str:
@@ -137,38 +148,36 @@ class Table:
 
     @cached_property
     def _unnamed_places(self) -> dict[str, int]:
-        return {str(at + 1): at for at, name in enumerate(self.names) if not name}
+        return {str(place + 1): place for place, name in enumerate(self.names) if not name}
 
     @cached_property
     def _places_by_name(self) -> dict[str, list[int]]:
         """The positions of each name. Searching all names for each column would take minutes for a wide table."""
         places: dict[str, list[int]] = {}
-        for at, name in enumerate(self.names):
-            places.setdefault(name, []).append(at)
+        for place, name in enumerate(self.names):
+            places.setdefault(name, []).append(place)
         return places
 
     @cached_property
     def _places_by_plain_name(self) -> dict[str, list[int]]:
         places: dict[str, list[int]] = {}
-        for at, name in enumerate(self.names):
+        for place, name in enumerate(self.names):
             if name:
-                places.setdefault(plain(name), []).append(at)
+                places.setdefault(plain(name), []).append(place)
         return places
 
     def place(self, name: str, remedy: str) -> int:
-        """Return the result of `find`.
+        """Return the position of a column that has to exist (see `find`).
 
         Raises:
             DataFileInvalid: there is no such column; the message has the `remedy`.
         """
         place = self.find(name)
         if place is None:
-            found = f"found {listed([own for own in self.names if own]) or 'no names'}"
-            found = (
-                found
-                if self.has_header
-                else f"the file has no header, so its columns are called 1 to {len(self.names)}"
-            )
+            if self.has_header:
+                found = f"found {listed([*filter(None, self.names)]) or 'no names'}"
+            else:
+                found = f"the file has no header, so its columns are called 1 to {len(self.names)}"
             raise DataFileInvalid(f"{self.where}: there is no column {name}: expected {remedy}; {found}{self.doubt}")
         return place
 
@@ -230,29 +239,33 @@ class Table:
         return replace(self, columns=select_cells(self.columns, ~rows), lines=self.lines[~rows], _read=read)
 
     def _with_a_mark(self, place: int) -> Numbers:
+        """Parse a column whose decimal mark has to be found first. If that is uncertain, the result has a `doubt`."""
         if self.decimal is not None:
             return parse_numbers(self.columns[place], self.decimal, self.missing)
         if get_content(self.columns[place]) in ("unmarked", "codes"):
             return parse_numbers(self.columns[place], ".", self.missing)
         name = self.describe_column(place)
-        own = find_proven_marks(self.columns[place])
-        if own:
-            doubt = f"{name} has {own['.']!r} and {own[',']!r}: expected one decimal mark" if len(own) > 1 else ""
+        proven = find_proven_marks(self.columns[place])
+        if proven:
+            doubt = (
+                f"{name} has {proven['.']!r} and {proven[',']!r}: expected one decimal mark" if len(proven) > 1 else ""
+            )
             return replace(
-                parse_numbers(self.columns[place], next(iter(own)), self.missing),
+                parse_numbers(self.columns[place], next(iter(proven)), self.missing),
                 doubt=doubt,
-                doubted=[*own.values()][-1],
+                doubted=[*proven.values()][-1],
             )
         cells = distinct(self.columns[place])[0]
         marked = next((cell for cell in cells if isinstance(cell, str) and THOUSANDS.fullmatch(cell.strip())), None)
         if marked is None or (self.separator == "," and "." in marked):
             return parse_numbers(self.columns[place], ".", self.missing)
+        # The column has only cells such as `1.250`, so the other columns have to decide.
         marks: set[Mark] = {mark for column in self.columns for mark in _proofs_of_numbers(column)}
         mark: Mark = "," if marks == {","} else "."
         numbers = parse_numbers(self.columns[place], mark, self.missing)
         doubt = ""
         if len(marks) != 1:
-            low, high = sorted(number_in(marked, one) or 0 for one in (".", ","))
+            low, high = sorted(number_in(marked, candidate) or 0 for candidate in (".", ","))
             doubt = (
                 f"{marked!r} may be {low:.10g} or {high:.10g}, and no other number decides which: "
                 f"expected '{marked}0' or '{high:.10g}'{or_decimal_mark()}"
@@ -269,18 +282,18 @@ class Table:
 
 def table_of_frame(name: str, frame: Any) -> Table:
     """Return a DataFrame of pandas as a table, whose rows count from 0."""
-    series = [frame.iloc[:, at] for at in range(frame.shape[1])]
+    series = [frame.iloc[:, place] for place in range(frame.shape[1])]
     columns = [
-        one.to_numpy(np.float64, na_value=np.nan)
-        if one.dtype.kind in "fiu"
-        else one.astype(object).to_numpy(na_value=None)
-        for one in series
+        column.to_numpy(np.float64, na_value=np.nan)
+        if column.dtype.kind in "fiu"
+        else column.astype(object).to_numpy(na_value=None)
+        for column in series
     ]
-    is_typed = any(one.dtype.kind in "fiu" for one in series)  # otherwise it may have been read as text
+    is_typed = any(column.dtype.kind in "fiu" for column in series)  # otherwise it may have been read as text
     categorical = {
-        at
-        for at, (one, cells) in enumerate(zip(series, columns, strict=True))
-        if one.dtype.name == "category" or (is_typed and cells.dtype == object and _are_codes(cells))
+        place
+        for place, (column, cells) in enumerate(zip(series, columns, strict=True))
+        if column.dtype.name == "category" or (is_typed and cells.dtype == object and _are_codes(cells))
     }
     return Table(name, name, tuple(map(str, frame.columns)), columns, np.arange(len(frame)), categorical=categorical)
 
@@ -314,11 +327,10 @@ def count_words(table: Table, place: int, rows: npt.NDArray[np.bool_]) -> Counte
 
 
 def find_twins(cells: Sequence[Cell], values: Sequence[float], *, has_words: bool) -> set[Cell]:
-    """Return the codes among a column's different cells that are equal as numbers, such as `007` and `7`,
-    or `250.1` and `250.10`.
+    """Return the cells that are different codes, although they are equal as numbers.
 
-    Programs write whole numbers in both ways, so `250` and `250.0` count only in a column that `has_words`,
-    and fractions such as `250.1`.
+    Examples are `007` and `7`, or `250.1` and `250.10`. Programs write whole numbers both as `250` and as `250.0`, so
+    these differ only in a column that `has_words` and also fractions such as `250.1`.
     """
     spellings: dict[float, list[str]] = {}
     for cell, value in zip(cells, values, strict=True):
@@ -344,6 +356,7 @@ def describe_rows(table_name: str, unit: str, lines: Sequence[int]) -> Note:
 
 def format_lines(unit: str, lines: Sequence[int]) -> str:
     """Format rising numbers of lines, such as `lines 4, 7-9`."""
+    # Within a run of consecutive lines, a line minus its index is constant.
     runs = ([line for _, line in run] for _, run in groupby(enumerate(lines), lambda pair: pair[1] - pair[0]))
     noun = f"{unit}s" if len(lines) > 1 else unit
     return f"{noun} " + ", ".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else str(run[0]) for run in runs)

@@ -1,5 +1,7 @@
-"""Find rows of totals. A word such as `Total` or `average` makes a row a candidate,
-and only its numbers can prove it.
+"""Find the rows of totals that people add to spreadsheets, which are not examples.
+
+A word such as `Total` or `average` makes a row a candidate. It may also be a class, so only the row's numbers can prove
+that it is a total. If they do not, the user has to choose with `--totals` (ADR 54).
 """
 
 import re
@@ -46,14 +48,15 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
         return table
     columns = _NumberColumns(table)
     totals = np.zeros(len(table), np.bool_)
+    # For each row with such a word, the number of rows that have this word in that column.
     counts = np.zeros(len(table), np.int32)
     for rows in _rows_by_word(table):
         counts[rows] = len(rows)
         totals[rows] = len(rows) > 1 and _are_subtotals(columns, rows)
-    first = len(table) - next(
-        (count for count in range(min(MAX_TOTAL_ROWS, len(table))) if not counts[-1 - count]),
-        min(MAX_TOTAL_ROWS, len(table)),
-    )
+    # The candidates for other statistics are the last rows, as far back as each has such a word.
+    max_candidates = min(MAX_TOTAL_ROWS, len(table))
+    candidates = next((count for count in range(max_candidates) if not counts[-1 - count]), max_candidates)
+    first = len(table) - candidates
     for row in range(max(first, 1), len(table)):
         above = np.flatnonzero(~totals[:row])
         totals[row] |= counts[row] <= 2 and _is_statistic(columns, row, above)  # a name, a total
@@ -97,8 +100,8 @@ def _rows_by_word(table: Table) -> Iterator[Array]:
         if get_content(column) is None and table.numbers(place).words.any():
             cells, codes = distinct(column)
             yield from (
-                np.flatnonzero(codes == at)
-                for at, cell in enumerate(cells)
+                np.flatnonzero(codes == code)
+                for code, cell in enumerate(cells)
                 if isinstance(cell, str) and WORDS.fullmatch(cell.strip())
             )
 
@@ -130,11 +133,13 @@ def _is_statistic(columns: _NumberColumns, row: int, above: Array) -> bool:
     ]
     has_number = False
     for column in columns:
-        if not np.isnan(own := column[row]):
+        if not np.isnan(written := column[row]):
             part = column[above]
             part = part[~np.isnan(part)]
-            candidates = [one for one in candidates if len(part) > 1 and _is_rounded(own, float(one(part)))]
-            has_number |= bool(own)
+            candidates = [
+                statistic for statistic in candidates if len(part) > 1 and _is_rounded(written, float(statistic(part)))
+            ]
+            has_number |= bool(written)
     return has_number and bool(candidates)
 
 
@@ -146,6 +151,7 @@ def _is_rounded(written: float, exact: float) -> bool:
 
 
 def _require_choice(table: Table, row: int, choice: Totals | None, why: str) -> bool:
+    """Return True, which skips a doubtful row, or raise `DataFileInvalid` if the user has made no `choice`."""
     if choice is None:
         raise DataFileInvalid(
             f"{table.where}, {table.unit} {table.lines[row]} {why}: expected "

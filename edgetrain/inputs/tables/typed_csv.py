@@ -1,5 +1,7 @@
-"""Write a program's rows as CSV, and recognise such a file, so that none of its rows is taken for a title,
-a unit or a total.
+"""Write a program's rows as CSV, and recognise such a "typed" file when it is read.
+
+A device stores the rows that a program gives it as CSV, so that its owner can open and correct them. None of these rows
+may be taken for a title, a unit or a total, as it might be in a spreadsheet (ADR 54).
 
 A typed file is ordinary CSV in UTF-8 with a byte order mark. Its name has a tag, which is the hash of its header and a
 dash. A spreadsheet that saves it with another header, separator or encoding makes it an ordinary table.

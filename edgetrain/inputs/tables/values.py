@@ -1,5 +1,8 @@
-"""Read a column's cells as the numbers, categories or dates that a task expects,
-by what is known from its training data.
+"""Read a column's cells as the numbers, categories, words or dates that a task expects.
+
+The classes of `columns.py` call these readers with what the task knows from its training data. A reader mostly parses
+each different cell once (`_read_each`), and `codes` then maps the rows to these cells. For a prediction, cells are read
+`alone`: no other row may influence the result, so that it is the same in any batch (ADR 54).
 """
 
 import math
@@ -75,8 +78,10 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
     """
     column = table.columns[place]
     codes_of_gaps = gap_numbers(table.missing)
-    certain = "." if column.dtype.kind == "f" or rule.has_points else rule.given or rule.decimal
-    if (quick := plain_numbers(column, table.missing, certain)) is not None:
+    certain_mark = rule.given or rule.decimal
+    if column.dtype.kind == "f" or rule.has_points:
+        certain_mark = "."
+    if (quick := plain_numbers(column, table.missing, certain_mark)) is not None:
         return quick
 
     def read(cell: Cell) -> float:
@@ -113,11 +118,11 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
     Raises:
         DataFileInvalid: a cell is a number that several of the values are.
     """
-    by_text = {plain(value): at for at, value in enumerate(values)}
+    by_text = {plain(value): position for position, value in enumerate(values)}
     by_number = dict[str, list[int]]()
-    for at, value in enumerate(values):
+    for position, value in enumerate(values):
         for number in find_readings(value)[:1]:
-            by_number.setdefault(read_cell_text(number), []).append(at)
+            by_number.setdefault(read_cell_text(number), []).append(position)
     cells, codes = distinct(table.columns[place])
     codes_of_gaps = gap_numbers(table.missing)
     answers = place_answers(values) if alone else _answers_together(table, place, values)
@@ -131,17 +136,22 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
             return GAP
         if (word := plain(text)) in by_text:
             return by_text[word]
-        same = [at for number in numbers for at in by_number.get(read_cell_text(number), ())]
+        same = [position for number in numbers for position in by_number.get(read_cell_text(number), ())]
         if len(same) > 1:
-            raise _CellInvalid(f": expected one of {listed([values[at] for at in same])}, spelled like this")
+            raise _CellInvalid(
+                f": expected one of {listed([values[position] for position in same])}, spelled like this"
+            )
         if same:
             return same[0]
         if is_gap(cell) or (are_numbers and word in NO_NUMBER):
             return GAP
-        return answers.get(word, answers.get(spell_number(numbers[0]), UNKNOWN) if numbers else UNKNOWN)
+        # What is left may be another spelling of yes or no, such as `true` or `1.0`.
+        if word in answers:
+            return answers[word]
+        return answers.get(spell_number(numbers[0]), UNKNOWN) if numbers else UNKNOWN
 
     places = _read_each(table, place, cells, codes, read).astype(np.int64)
-    names = listed([read_cell_text(cells[at]) for at in np.flatnonzero(places == UNKNOWN)[: SHOWN + 1]])
+    names = listed([read_cell_text(cells[position]) for position in np.flatnonzero(places == UNKNOWN)[: SHOWN + 1]])
     column = table.describe_column(place)
     remark = Note(f"Categories of {column} {UNKNOWN_CATEGORIES} ({names})", "unknown_categories", subject=column)
     table.note(remark, places[codes] == UNKNOWN)
@@ -151,15 +161,16 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
 
 
 def read_words(table: Table, place: int, buckets: int) -> tuple[Array, Array]:
-    """Return the hashed words of each cell as a row of length 1, or of zeros if it has none,
-    and which cells are gaps.
+    """Return the hashed words of each cell, [rows, buckets], and which cells are gaps.
+
+    Each row has the Euclidean length 1, or is all zeros if its cell has no words.
     """
     x = np.zeros((len(table), buckets), np.float32)
     gaps = np.zeros(len(table), np.bool_)
     for row, cell in enumerate(table.columns[place].tolist()):
         gaps[row] = _is_empty(cell, table)
-        if not gaps[row] and (found := hash_words(cell, buckets)):
-            x[row, [*found]] = 1 / math.sqrt(len(found))
+        if not gaps[row] and (set_buckets := hash_words(cell, buckets)):
+            x[row, [*set_buckets]] = 1 / math.sqrt(len(set_buckets))
     return x, gaps
 
 
@@ -241,14 +252,14 @@ def _read_moment(cell: Cell, order: bool | None, *, doubts_dots: bool) -> dateti
     if unordered and (order is None or (doubts_dots and unordered[2] == ".")):
         first = int(unordered[1])
         second = int(unordered[3])
-        is_open = first != second and max(first, second) <= MONTHS and (unordered[2] != "." or doubts_dots)
-        one, other = (parse_moment(text, day_first=day_first) for day_first in (True, False))
-        if is_open and one and other:
+        is_ambiguous = first != second and max(first, second) <= MONTHS and (unordered[2] != "." or doubts_dots)
+        as_day, as_month = (parse_moment(text, day_first=day_first) for day_first in (True, False))
+        if is_ambiguous and as_day and as_month:
             raise _CellInvalid(
-                f", which may begin with the day or the month: expected {one.date()} or {other.date()}"
+                f", which may begin with the day or the month: expected {as_day.date()} or {as_month.date()}"
                 + or_option("date_order", "day-first", "month-first")
             )
-        moment = one or other
+        moment = as_day or as_month
     else:
         moment = parse_moment(cell, day_first=bool(order))
     if moment is None:
@@ -270,21 +281,19 @@ def _read_each(
 ) -> npt.NDArray[np.float64]:
     """Read each of a column's different cells, and name the first row of one that is refused."""
     values = np.empty(len(cells))
-    for at, cell in enumerate(cells):
+    for code, cell in enumerate(cells):
         try:
-            values[at] = read(cell)
+            values[code] = read(cell)
         except _CellInvalid as error:
             ending = ": remove this row if it is a total" if TOTALS.fullmatch(read_cell_text(cell)) else error
-            raise DataFileInvalid(f"{table.cell(int((codes == at).argmax()), place)}{ending}") from None
+            raise DataFileInvalid(f"{table.cell(int((codes == code).argmax()), place)}{ending}") from None
     return values
 
 
 def _note_other_marks(
     table: Table, place: int, rule: MarkRule, cells: Sequence[Cell], codes: Array, values: Array
 ) -> None:
-    """Add a note if cells with two readings were read with another decimal mark than further cells of
-    the column have.
-    """
+    """Add a note if cells such as `1.250` were read with another decimal mark than other cells of the column prove."""
     for mark in proofs(cells) if rule.given is None else ():
         proven = replace(rule, given=mark)
         differs = np.array(

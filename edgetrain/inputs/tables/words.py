@@ -1,6 +1,7 @@
-"""Split free text into tokens, and hash them (ADR 54).
+"""Split free text into tokens, and hash them to the inputs of a `Text` column (ADR 54).
 
-Published models and web/src/tables/words.ts rely on every detail.
+Hashing needs no vocabulary, which would have to be collected from the clients and published with the model. Published
+models and web/src/tables/words.ts rely on every detail, so the tokens must never change.
 """
 
 import math
@@ -55,6 +56,7 @@ def split_words(text: str) -> Iterator[str]:
     text = unicodedata.normalize("NFC", text)
     last_begin = 0
     last_end = -1
+    # Each character is replaced by the letter of its class, so a match has the same span in the text itself.
     for match in TOKEN.finditer("".join(map(_classify, text))):
         begin, end = match.span()
         yield text[begin:end]
@@ -69,10 +71,14 @@ def split_words(text: str) -> Iterator[str]:
 
 @lru_cache(maxsize=2**14)
 def _classify(character: str) -> str:
-    """Return `w` for part of a word, `u` for an unspaced letter, `m` for a mark, a space, or `s`,
-    also for emoji newer than Python.
+    """Return the letter of a character's class.
+
+    It is `w` for part of a word, `u` for a letter of a script without spaces, `m` for a combining mark, and a space for
+    a space. Anything else is a symbol, `s`, including emoji that are newer than Python.
     """
     group = unicodedata.category(character)[0]
     if group in "LN":
         return "u" if UNSPACED.match(character) else "w"
-    return "m" if group == "M" else " " if character == " " else "s"
+    if group == "M":
+        return "m"
+    return " " if character == " " else "s"

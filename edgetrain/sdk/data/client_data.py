@@ -1,5 +1,11 @@
-"""Imports data with one part per client: reads it as a stream, uploads it in several threads,
-and activates the complete data set.
+"""Import data that come with one part for each client, such as a folder of tables.
+
+The source is read as a stream, and its parts are uploaded in several threads. A data set is immutable, and its id is a
+hash of the files and the settings, so an interrupted import continues where it stopped. Runs see a data set only when
+the task's pointer names it, which is written last.
+
+`store_clients` decides which data set is needed: examples keep the sides (training or test) that they had in the task's
+earlier data (`side_history.py`). `_store_dataset` then stores it.
 """
 
 import hashlib
@@ -147,12 +153,18 @@ def store_clients(
 ) -> DataIndex:
     """Store each client's training and test examples and their index. Runs use them only after `make_current`.
 
-    The id of the data set is a hash of its files and of the task's settings for examples.
-    So a second call stores only what is missing.
-    Examples keep the sides that they had in the task's earlier data, which are then part of the id.
-    Each round's model is evaluated on a random sample of at most `test_examples` test examples of all clients,
-    drawn with `seed`.
-    `progress` receives the number of stored parts and the total.
+    The id of the data set is a hash of its files and of the task's settings for examples, so a second call stores only
+    what is missing. Examples keep the sides that they had in the task's earlier data, which are then part of the id.
+
+    Args:
+        federation: the deployment's stores.
+        task: the task that gets the data.
+        source: yields the clients' parts.
+        seed: draws the common test set.
+        test_examples: the most examples in that set. It is a random sample of all clients' test examples, on which each
+            round's model is evaluated.
+        progress: receives the number of stored parts and the total.
+        check: raises an error if a part's examples do not fit the model.
 
     Raises:
         DataFileInvalid: a file does not have the expected layout.
@@ -163,7 +175,9 @@ def store_clients(
     current = _find_current(federation.data, task.name)
     source.choose_default_test(current)
     settings = {**source.description(), "test_examples": test_examples, "seed": seed}
-    settings |= {"test_clients": sorted(source.test_clients)} if source.test_clients else {}
+    if source.test_clients:
+        settings["test_clients"] = sorted(source.test_clients)
+    # The id that these data have in a task without a history.
     first_id = compute_dataset_id(
         task.name, {**settings, **serialise_data_settings(task, derive_encoding(task, source.labels))}, []
     )
@@ -171,11 +185,10 @@ def store_clients(
         return current
     history = update_history(federation, task.name)
     store = partial(_store_dataset, federation, task, source, progress=progress, check=check)
-    kept = (
-        history.sides_to_keep(data, current, task.name, settings["hold_out"])
-        if _draws(task, settings)
-        else NOTHING_KNOWN
-    )
+    kept = NOTHING_KNOWN
+    if _draws(task, settings):
+        kept = history.sides_to_keep(data, current, task.name, settings["hold_out"])
+    # Earlier sides are imposed, unless the data set without them exists and tests on nothing that was trained on.
     if len(kept) and not history.allows(data, find_record(data, keys.dataset_index(task.name, first_id), DataIndex)):
         source.earlier_sides = kept
         source.earlier_settings = history.list_other_settings(data, task.name, describe_encoding(task))
@@ -183,9 +196,8 @@ def store_clients(
         dataset_id = compute_dataset_id(
             task.name, about, [hashlib.sha256(one.tobytes()).hexdigest() for one in (kept.entries, kept.owned)]
         )
-        is_apart = settings["hold_out"].get(
-            "is_apart", False
-        )  # equal rows then keep their sides only at the same client
+        # If clients are divided apart, equal rows keep their sides only at the same client.
+        is_apart = settings["hold_out"].get("is_apart", False)
         is_excluded = kept.excludes_overlap(by_owner=is_apart) and (source.has_owners or not is_apart)
         with suppress(_SideEmpty):  # all were trained on: the rule alone chooses, and the overlap is counted
             return history.mark_overlap(
@@ -196,16 +208,12 @@ def store_clients(
     try:
         return history.mark_overlap(data, store(first_id, settings))
     except _SideEmpty as side:
-        remedy = f"; if each client has only one example, test on whole clients with {option('test_clients', '0.2')}"
-        raise DataFileInvalid(
-            ". ".join(
-                [
-                    f"task {task.name}: the {source.kind} data have no {side} examples: expected at least one"
-                    + (remedy if str(side) == "test" and source.has_owners else ""),
-                    *source.notes,
-                ]
+        fault = f"task {task.name}: the {source.kind} data have no {side} examples: expected at least one"
+        if str(side) == "test" and source.has_owners:
+            fault += (
+                f"; if each client has only one example, test on whole clients with {option('test_clients', '0.2')}"
             )
-        ) from None
+        raise DataFileInvalid(". ".join([fault, *source.notes])) from None
 
 
 class _SideEmpty(Exception):
@@ -230,6 +238,11 @@ def _store_dataset(
     progress: Callable[[int, int], None] | None,
     check: Check | None,
 ) -> DataIndex:
+    """Store the source's parts, the common test set and the index under this id, unless that data set exists.
+
+    Raises:
+        _SideEmpty: there are no training examples, or no test examples.
+    """
     data = federation.data
     encoding = derive_encoding(task, source.labels)
     seed = settings["seed"]
@@ -240,26 +253,27 @@ def _store_dataset(
     existing = frozenset(data.keys(keys.dataset_prefix(task.name, dataset_id)))
     bucket = federation.outputs.data_bucket
     images = StoredImages(data, bucket, task.name, source.labels) if task.kind == "detection" else None
-    done = _Import(data, task.name, dataset_id, existing, encoding, images)
+    state = _Import(data, task.name, dataset_id, existing, encoding, images)
     if images is not None or source.kind == IMAGE_FOLDERS:  # a function holds them in memory
         test_examples = min(test_examples, max(1, limits.MEASURED_IMAGES_BYTES // task.x.size))
     elif source.kind != GENERATED and not is_forecast(task):
-        done.trained = []
+        state.trained = []
     tests = HeldOutSample(test_examples, seed, are_forecasts=is_forecast(task))
     validations = HeldOutSample(test_examples, seed)
-    for number, held_out in enumerate(_store_parts(done, source, check)):
+    for number, held_out in enumerate(_store_parts(state, source, check)):
         if held_out is not None and (held_out.client == NO_CLIENT or not source.has_common_test):
             (validations if held_out.validation else tests).add(held_out.client, held_out.x, held_out.y)
         if progress is not None:
             progress(number + 1, len(source))
-    parts: tuple[tuple[str, Sized], ...] = (("training", done.clients), ("test", tests))
+    parts: tuple[tuple[str, Sized], ...] = (("training", state.clients), ("test", tests))
     for part, entries in parts:
         if not entries:
             raise _SideEmpty(part)
     shared = 0
     recurring_share = 0.0
-    if done.trained:
-        trained = np.concatenate(done.trained)
+    if state.trained:
+        trained = np.concatenate(state.trained)
+        # Equal inputs that were recorded at different times are not copies.
         is_recurring = np.isin(trained, source.recurring_inputs)
         shared = count_shared_rows([trained[~is_recurring]], tests.arrays()[0])
         recurring_share = float(is_recurring.mean())
@@ -267,13 +281,13 @@ def _store_dataset(
     index = DataIndex(
         task=task.name,
         dataset_id=dataset_id,
-        clients=tuple(done.clients[name] for name in sorted(done.clients)),
-        client_tests=tuple(done.client_tests[name] for name in sorted(done.client_tests)),
+        clients=tuple(state.clients[name] for name in sorted(state.clients)),
+        client_tests=tuple(state.client_tests[name] for name in sorted(state.client_tests)),
         test=_store_sample(data, keys.test_data(task.name, dataset_id), tests),
         test_examples=len(tests),
         test_row_clients=tests.list_clients() if source.test_clients else (),
         test_row_owners=tests.list_owners(),
-        labels_by_client=select_client_counts(done.labels),
+        labels_by_client=select_client_counts(state.labels),
         validation=_store_sample(data, keys.validation_data(task.name, dataset_id), validations)
         if validations
         else None,
@@ -291,7 +305,7 @@ def _store_dataset(
             **({MODEL_REASON: source.model_reason} if source.model_reason else {}),
         },
         encoding=encoding,
-        examples_per_label=tuple(np.sum(list(done.labels.values()), axis=0).tolist()),
+        examples_per_label=tuple(np.sum(list(state.labels.values()), axis=0).tolist()),
         caveats=(*source.caveats, *caveats),
         columns=source.columns,
     )
@@ -320,7 +334,7 @@ def _find_current(data: ObjectStore, task: str) -> DataIndex | None:
     return None if pointer is None else find_record(data, pointer.index_key, DataIndex)
 
 
-def _store_parts(done: _Import, source: ClientSource, check: Check | None) -> Iterator[ClientPart | None]:
+def _store_parts(state: _Import, source: ClientSource, check: Check | None) -> Iterator[ClientPart | None]:
     """Store the parts in parallel, and yield the result of each in order (None for a training part)."""
     waiting: deque[Future[ClientPart | None]] = deque()
     pool = ThreadPoolExecutor(UPLOADS, thread_name_prefix="import")
@@ -328,10 +342,11 @@ def _store_parts(done: _Import, source: ClientSource, check: Check | None) -> It
         for part in source.read_parts():
             if check is not None:
                 check(f"client {part.client}" if part.client else "the test set", part.x)
-            if is_small(part.x) and not (waiting or done.data.ahead):  # sooner than a thread could take it over
-                yield done.put(part)
+            if is_small(part.x) and not (waiting or state.data.ahead):  # sooner than a thread could take it over
+                yield state.put(part)
                 continue
-            waiting.append(pool.submit(done.put, part))
+            waiting.append(pool.submit(state.put, part))
+            # Waiting here keeps the reader from running ahead of the uploads, and so bounds the memory.
             if len(waiting) == 2 * UPLOADS:
                 yield waiting.popleft().result()
         while waiting:

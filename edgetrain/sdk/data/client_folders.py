@@ -1,8 +1,7 @@
-"""The clients of a simulation whose trainer has its own `read`:
-one folder each (docs/own_trainer.md#read-your-own-files).
+"""The clients of a simulation whose trainer has its own `read`, with one folder each.
 
-The data stay where they are.
-In their place, the data set has the calls of `read` and the numbers of the items that are held out.
+The data stay where they are. In their place, the data set has the calls of `read` and the numbers of the items that are
+held out (docs/own_trainer.md#read-your-own-files).
 """
 
 import os
@@ -66,16 +65,16 @@ def client_folders(data: Any, test: Any, test_share: float | None) -> ClientFold
         DataFileInvalid: a folder cannot be listed, or two names give the same id.
     """
     remarks = Remarks()
-    tested = None if test is None else _folder("test", test, "the folder of a common test set")
+    test_folder = None if test is None else _folder("test", test, "the folder of a common test set")
     if isinstance(data, Mapping):
-        named = {str(name): _folder(f"client {name}", one, "the client's folder") for name, one in data.items()}
+        named = {str(name): _folder(f"client {name}", path, "the client's folder") for name, path in data.items()}
         if not named or len(named) < len(data):
             raise UsageError(f"data has {'a name twice' if named else 'no clients'}: expected {RIGHT_FOLDERS}")
     else:
-        named = _subfolders(_folder("data", data, RIGHT_FOLDERS), tested, remarks)
+        named = _subfolders(_folder("data", data, RIGHT_FOLDERS), test_folder, remarks)
     ids = client_ids(named, remarks)
     clients = dict(sorted((ids[name], folder) for name, folder in named.items()))
-    return ClientFolders(clients, tested, test_share, tuple(remarks.sentences()))
+    return ClientFolders(clients, test_folder, test_share, tuple(remarks.sentences()))
 
 
 def _folder(what: str, given: Any, expected: str) -> Path:
@@ -90,7 +89,7 @@ def _folder(what: str, given: Any, expected: str) -> Path:
 
 def _subfolders(root: Path, test: Path | None, remarks: Remarks) -> dict[str, Path]:
     """Return the clients' folders by their names, and name all else in the remarks."""
-    found = {}
+    folders = {}
     try:
         for path in sorted(root.iterdir()):
             if not path.is_dir() or path.name.startswith(HIDDEN) or path.name in METADATA:
@@ -98,19 +97,19 @@ def _subfolders(root: Path, test: Path | None, remarks: Remarks) -> dict[str, Pa
             elif test is not None and path.samefile(test):
                 remarks.name("Not a client, because it is the test set", path.name)
             else:
-                found[path.name] = path
+                folders[path.name] = path
     except OSError as error:
         raise DataFileInvalid(f"{error.filename or root} cannot be read: {error.strerror or error}") from error
-    if not found:
+    if not folders:
         raise UsageError(f"{root} has no subfolders of clients: expected {RIGHT_FOLDERS}")
-    splits = {SPLIT_NAMES.get(name.lower()) for name in found}
+    splits = {SPLIT_NAMES.get(name.lower()) for name in folders}
     if Split.TRAINING in splits and len(splits - {None}) > 1:
-        names = " and ".join(name for name in found if name.lower() in SPLIT_NAMES)
+        names = " and ".join(name for name in folders if name.lower() in SPLIT_NAMES)
         raise UsageError(
             f"{root} has the subfolders {names}, which are splits and not clients: expected {RIGHT_FOLDERS}. "
             "Each client's folder may have such splits"
         )
-    return found
+    return folders
 
 
 def store_folders(
@@ -129,12 +128,14 @@ def store_folders(
     program = _load_trainer_program(built)
     remarks = Remarks()
     examples = _read_clients(program, folders, remarks, progress)
-    common = None if folders.test is None else _read_test(program, folders.test, examples, remarks).encoded()
+    common_test = None if folders.test is None else _read_test(program, folders.test, examples, remarks).encoded()
     training = _not_empty({client: one.x for client, one in examples.items()})
     testing = _not_empty({client: one.test_x for client, one in examples.items()})
     source: dict[str, Any] = {"kind": folders.kind}
-    source |= {} if folders.test_share is None else {"hold_out": {"share": folders.test_share}}
-    source |= {} if common is None else {"test_sha256": compute_sha256(common)}
+    if folders.test_share is not None:
+        source["hold_out"] = {"share": folders.test_share}
+    if common_test is not None:
+        source["test_sha256"] = compute_sha256(common_test)
     digests = [compute_sha256(part.encoded()) for part in (*training.values(), *testing.values())]
     dataset_id = compute_dataset_id(task, source, digests)
 
@@ -148,15 +149,19 @@ def store_folders(
 
     clients = store_parts(keys.client_data, training)
     tests = store_parts(keys.client_test_data, testing)
-    if common is None:
+    if common_test is None:
         _remark_on_tests(clients, tests, remarks)
     index = DataIndex(
         task=task,
         dataset_id=dataset_id,
         clients=clients,
         client_tests=tests,
-        test=DataIndex.without_data(task).test if common is None else store_test(data, task, dataset_id, common),
-        test_examples=sum(one.num_examples for one in tests) if common is None else len(OwnData.decoded(common)),
+        test=DataIndex.without_data(task).test
+        if common_test is None
+        else store_test(data, task, dataset_id, common_test),
+        test_examples=sum(one.num_examples for one in tests)
+        if common_test is None
+        else len(OwnData.decoded(common_test)),
         source={**source, "imported_with": __version__},
         notes=(*folders.notes, *remarks.sentences()),
     )
@@ -179,7 +184,7 @@ def _read_clients(
     program: SelfTrainingProgram, folders: ClientFolders, remarks: Remarks, progress: Callable[[int, int], None] | None
 ) -> dict[str, ClientExamples]:
     """Return the examples of the clients that have any to train on."""
-    found = {}
+    by_client = {}
     total = len(folders.clients)
     has_share = folders.test_share is not None
     for number, (client, folder) in enumerate(folders.clients.items()):
@@ -188,17 +193,17 @@ def _read_clients(
         for note in examples.notes:
             remarks.add(note.replace(str(folder), "CLIENT").removesuffix(".") + ". Clients", client)
         if len(examples.x):
-            found[client] = examples
+            by_client[client] = examples
         else:
             remarks.add("Clients for which read returns no examples to train on, left out", client)
         if progress is not None:
             progress(number + 1, total)
-    if not found:
+    if not by_client:
         first = next(iter(folders.clients.values()))
         raise DataFileInvalid(
             f"the trainer's read returns no examples for any client's folder, such as {first}: expected {RIGHT_FOLDERS}"
         )
-    return found
+    return by_client
 
 
 def _read_test(

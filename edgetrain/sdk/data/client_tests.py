@@ -1,4 +1,8 @@
-"""Gives each client its own test set, in a new data set made from the current one."""
+"""Give each client its own test set (`edgetrain data hold-out`).
+
+Evaluation on clients and personal models need examples that stay with a client and are not trained on. Data sets are
+immutable, so the result is a new data set, made from the current one.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -95,9 +99,9 @@ def hold_out(
     changes = {"dataset_id": dataset_id, "clients": tuple(clients), "client_tests": tuple(tests), "source": source}
     changes |= {"examples_per_label": counts, "earlier_caveats": (*index.earlier_caveats, *caveats)}
     changes |= {"labels_by_client": select_client_counts({part.client: part.counts for part in parts})}
-    made = store_index(federation.data, index.model_copy(update=changes))
-    make_current(federation.data, made)
-    return made
+    new_index = store_index(federation.data, index.model_copy(update=changes))
+    make_current(federation.data, new_index)
+    return new_index
 
 
 def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]) -> str | None:
@@ -140,11 +144,13 @@ def _tensors(federation: Federation, member: ClientData) -> dict[str, Array]:
 
 def _choose_tests(identities: Keys, trained: Array, share: float, rng: np.random.Generator) -> Array:
     """Return which examples are held out: at most the share, untrained ones first, and each with all its copies."""
+    # Shuffle, and move the trained examples to the end. Groups of copies are then taken in the order of their first
+    # members, for as long as they fit into the share.
     order = rng.permutation(len(identities))
     ordered = identities[order[np.argsort(trained[order], kind="stable")]]
-    found, firsts, counts = np.unique(ordered, return_index=True, return_counts=True)
+    unique_keys, firsts, counts = np.unique(ordered, return_index=True, return_counts=True)
     groups = np.argsort(firsts)
-    return np.isin(identities, found[groups][counts[groups].cumsum() <= int(share * len(identities))])
+    return np.isin(identities, unique_keys[groups][counts[groups].cumsum() <= int(share * len(identities))])
 
 
 def _split_examples(

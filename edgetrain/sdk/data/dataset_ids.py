@@ -1,4 +1,8 @@
-"""The ids of data sets."""
+"""Compute the ids of data sets.
+
+An id is a hash of everything that decides a data set's content. So importing the same data again finds the stored
+objects, and any change of these functions would give stored data another id.
+"""
 
 import hashlib
 import json

@@ -1,4 +1,8 @@
-"""Encoding of a data set's examples, which is part of its id and of its index."""
+"""Describe how a data set's examples are encoded, and count their labels.
+
+The `Encoding` is part of a data set's id and of its index. So a task whose shapes, classes or columns have changed gets
+a new data set, and a run can notice that stored data no longer fit the task.
+"""
 
 from collections.abc import Mapping
 from typing import Any

@@ -1,4 +1,9 @@
-"""Imports the data and the training program of a task into a deployment."""
+"""Import the data and the training program of a task into a deployment.
+
+`import_task` is behind `edgetrain data import`, `Deployment.import_data` and simulations. It builds the program first,
+because the examples are checked against the model. Storing the data is left to `task_data.py` (a task's own data),
+`client_data.py` (the user's files and arrays) or `client_folders.py` (a trainer that reads for itself).
+"""
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
@@ -46,14 +51,20 @@ def import_task(
 ) -> ImportDocument:
     """Build the program, store the data, and make both current when everything is stored.
 
-    `split` is a split of the task's own data, or a source of client data, whose test sample is drawn with `seed`,
-    or the folders of a simulation's clients. `model` defaults to the current one, or to the task's first;
-    for `detection`, to the one that was chosen by name, or else to that of its versions with such classes,
-    or else to the one that suits the data.
-    `stored` receives the number of stored objects and the total; or `counting` gives such a function,
-    and is entered after the build.
-    `built` is the result of `build_first_program`, if the caller has it. An interrupted
-    import does not affect runs.
+    An interrupted import does not affect runs.
+
+    Args:
+        federation: the deployment's stores.
+        task: the task that gets the data.
+        split: a split of the task's own data, a source of clients' data, or the folders of a simulation's clients.
+        seed: draws the common test set from a source of clients' data.
+        model: the task's model to build. It defaults to the current one, or to the task's first. For `detection`, it
+            defaults to the one that was chosen by name, or else to that of its versions with such classes, or else to
+            the one that suits the data.
+        progress: receives sentences for the user.
+        stored: receives the number of stored objects and the total.
+        counting: gives such a function in place of `stored`, and is entered after the build.
+        built: the result of `build_first_program`, if the caller has it.
 
     Raises:
         UsageError: the number of clients, alpha or the model is invalid.
@@ -81,12 +92,14 @@ def import_task(
             index = store_folders(federation.data, built, split, count)
         else:
             cost = find_frozen_cost(built)
-            most = TEST_EXAMPLES if cost is None else min(TEST_EXAMPLES, count_measurable(cost, built.spec))
+            max_tests = TEST_EXAMPLES if cost is None else min(TEST_EXAMPLES, count_measurable(cost, built.spec))
             index = store_clients(
-                federation, task, split, seed=seed, test_examples=most, progress=count, check=built.check_ids
+                federation, task, split, seed=seed, test_examples=max_tests, progress=count, check=built.check_ids
             )
-            if cost is not None and index.test_examples == most:
-                progress(f"This model is slow, so it is measured on at most {most:,} test examples, drawn at random.")
+            if cost is not None and index.test_examples == max_tests:
+                progress(
+                    f"This model is slow, so it is measured on at most {max_tests:,} test examples, drawn at random."
+                )
             if split.import_options:  # files that were imported before are not read again
                 split.notes = split.notes or index.read_notes()
     built = with_names(federation.models, task, built, index)
@@ -189,9 +202,7 @@ def program_in_use(federation: Federation, task: str) -> ProgramPointer | None:
 
 
 def model_in_use(federation: Federation, task: Task) -> str | None:
-    """Return the model of the task's current program,
-    or None if there is no program or the task no longer has this model.
-    """
+    """Return the model of the task's current program, or None if there is none or the task no longer has it."""
     pointer = current_program(federation.models, task.name)
     if pointer is None:
         return None

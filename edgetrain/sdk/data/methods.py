@@ -1,4 +1,8 @@
-"""The methods of `Deployment` for tasks and their stored data."""
+"""The methods of `Deployment` for tasks and their stored data.
+
+Each method checks its arguments, and calls the module that does the work. These modules are imported inside the
+methods, so that a command loads only what it uses.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
@@ -162,9 +166,12 @@ class DataMethods:
         )
 
     def hold_out(self, task: str | Path, share: float = 0.2, *, seed: int = 0) -> "HoldOutDocument":
-        """Give each client its own test set: this `share` of its imported examples.
+        """Give each client its own test set, which runs use with `evaluation_clients`.
 
-        Runs use them with `evaluation_clients`.
+        Args:
+            task: The task's name or file.
+            share: The fraction of each client's imported examples that becomes its test set.
+            seed: The seed of the draw.
 
         Raises:
             UsageError: The share is not between 0 and 1, or the clients have test sets already.
@@ -186,7 +193,12 @@ class DataMethods:
         )
 
     def examples(self, task: str | Path, client: str | None = None) -> "tuple[npt.NDArray[Any], npt.NDArray[Any]]":
-        """Return `(x, y)` of a task's imported test set, or of one client's training data, as the model gets them."""
+        """Return `(x, y)` of a task's imported test set, or of one client's training data, as the model gets them.
+
+        Args:
+            task: The task's name or file.
+            client: The client whose training data are wanted. Default: the common test set.
+        """
         from edgetrain.federated.weights import decode
         from edgetrain.server.state.current_task import read_index
         from edgetrain.storage.base import read_verified
@@ -261,7 +273,9 @@ class DataMethods:
 
         if not (isinstance(confirm, bool) or callable(confirm)):
             raise UsageError(f"confirm is {confirm!r}: expected True, False or a function")
-        kinds = KINDS if only is None else [only] if isinstance(only, str) else only
+        kinds = [only] if isinstance(only, str) else only
+        if kinds is None:
+            kinds = KINDS
         named = [runs] if isinstance(runs, str) else runs
         selection = Selection(datetime.now(UTC), older_than, keep, kinds, named)
         session = self._session

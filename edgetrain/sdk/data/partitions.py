@@ -65,17 +65,18 @@ def partition(
     count = count_examples(x)
     if (heads := list_head_labels(y, count)) and (isinstance(y, Mapping) or len(y) != count):
         for name, labels in heads.items():
-            if (own_count := count_examples(labels)) != count:
+            if (label_count := count_examples(labels)) != count:
                 raise UsageError(
-                    f"x has {count} examples, and y[{name!r}] {own_count}: expected a label for each example"
+                    f"x has {count} examples, and y[{name!r}] {label_count}: expected a label for each example"
                 )
+        # A model with several heads: the first head's labels divide the examples and the labels of every head alike.
         divide = partial(partition, y=next(iter(heads.values())), clients=clients, method=method)
         divide = partial(divide, alpha=alpha, shards_per_client=shards_per_client, seed=seed)
         by_head = {name: divide(labels) for name, labels in heads.items()}
         divided = {}
         for client, (examples, _) in divide(x).items():
-            own = {name: parts[client][0] for name, parts in by_head.items()}
-            divided[client] = examples, own if isinstance(y, Mapping) else type(y)(own.values())
+            client_labels = {name: parts[client][0] for name, parts in by_head.items()}
+            divided[client] = examples, client_labels if isinstance(y, Mapping) else type(y)(client_labels.values())
         return divided
     x, y = (
         values if hasattr(values, "iloc") else convert_to_array(name, values) for name, values in (("x", x), ("y", y))

@@ -1,4 +1,4 @@
-"""Random sample of examples that do not fit in memory together."""
+"""Draw the common test set of an import: a random sample of examples that do not fit in memory together."""
 
 import heapq
 from bisect import bisect_right
@@ -49,6 +49,8 @@ class HeldOutSample:
         draws = np.random.default_rng([self._seed, int.from_bytes(client.encode())]).random(len(y))
         if self._are_forecasts and not self._added:
             draws = _favour_latest(draws)
+        # The new rows that are kept -> their places in `_kept`. `heapq` has its smallest entry first, so draws are
+        # negated, and the largest draw is the one that is replaced.
         places: dict[int, int] = {}
         for row in np.argsort(draws, kind="stable")[: self._most].tolist():
             rank = -float(draws[row]), -(self._added + row)
@@ -59,7 +61,7 @@ class HeldOutSample:
                 places[row] = self._heap[0][2]
                 heapq.heapreplace(self._heap, (*rank, places[row]))
             else:
-                break
+                break  # the client's remaining draws are larger still
         self._added += len(y)
         self._ends.append(self._added)
         self._names.append(client)
@@ -87,6 +89,7 @@ class HeldOutSample:
         order = np.array([place for _, _, place in ranked], np.int64)
         _reorder(x, order)
         _reorder(y, order)
+        # The rows have moved, so the heap gets their new places. A sorted list is a valid heap.
         self._heap = sorted((draw, number, place) for place, (draw, number, _) in enumerate(ranked))
         return x, y
 
@@ -104,8 +107,9 @@ def _favour_latest(draws: Array) -> Array:
 
 
 def _reorder(array: Array, order: npt.NDArray[np.int64]) -> None:
-    """Move row `order[i]` to position i in place, along the cycles of the permutation:
-    a copy might not fit in memory.
+    """Move row `order[i]` to position i in place, because a copy might not fit in memory.
+
+    The rows move along the cycles of the permutation.
     """
     left = order.copy()
     for first in range(len(order)):

@@ -1,7 +1,10 @@
-"""Remembers the sides of all examples in the data sets that a task's runs and trainings have used (ADR 61).
+"""Remember the sides of all examples in the data sets that a task's runs and trainings have used (ADR 61).
 
-The record is only a summary of stored data sets, each of which is read once; a deleted one has left its sides.
-If it is lost, the next import makes it again.
+An example's side is training, validation or test. An import asks `SideHistory` which sides to keep, so that no model is
+tested on what it has trained on. Where that cannot be avoided or proved, the data set gets one of the caveats below.
+
+The record is only a summary of the stored data sets, each of which is read once. A deleted data set leaves its sides
+behind (`stored_sides.py`). If the record is lost, the next import makes it again.
 """
 
 import io
@@ -77,8 +80,12 @@ class _Use(NamedTuple):
 
 @dataclass(frozen=True)
 class SideHistory:
-    """The `known` sides, the `datasets` from which they were read, in order,
-    and the keys of the records of their `uses`.
+    """What a task's models have trained on.
+
+    Attributes:
+        known: the side of each example.
+        datasets: the ids of the data sets from which they were read, in the order of their use.
+        uses: the keys of the records of versions, runs and trainings that are already included.
     """
 
     known: KnownSides = NOTHING_KNOWN
@@ -98,6 +105,8 @@ class SideHistory:
         latest = find_dataset(data, task, self.datasets[-1]) if self.datasets else None
         if latest is not None:
             had = compute_test_share(latest)
+            # `together` is set only for the default share. Sides move if there was no test set, if the user names
+            # another share, or if the default follows a larger share than it would ever choose.
             if not had or not (wanted["together"] or _has_settings(latest, wanted, "share", "together")):
                 known = known.with_share(0 if latest.test_row_clients else had, wanted["share"])
             elif wanted["together"] and latest.source.get("hold_out", wanted)["share"] > MAX_OF_A_CLIENT:
@@ -153,9 +162,7 @@ class SideHistory:
         return others
 
     def _had_shorter_test(self, data: ObjectStore, index: DataIndex) -> bool:
-        """Return whether a model has trained on a larger share of a tested client's log than a data set of
-        forecasts does.
-        """
+        """Return whether a model has trained on a part of the logs that this data set of forecasts tests on."""
         tested_whole = set(index.source.get("test_clients", ()))
         for dataset_id in set(self.datasets):
             earlier = find_dataset(data, index.task, dataset_id)
@@ -166,8 +173,9 @@ class SideHistory:
         return False
 
     def _had_other_settings(self, data: ObjectStore, index: DataIndex) -> bool:
-        """Return whether a model has trained on a tested client's files with other input settings,
-        which give other examples.
+        """Return whether a model has trained on a tested client's files with other input settings.
+
+        Other settings cut other examples from the same files, so their keys do not reveal the overlap.
         """
         settings = index.encoding.input_settings if index.encoding else {}
         return bool(self.list_other_settings(data, index.task, settings, {one.client for one in index.client_tests}))
@@ -189,13 +197,15 @@ class SideHistory:
         if (counts := count_trained_tests(data, index, self.known)) is not None:
             return describe_trained(*counts, "test examples")
         earlier = (find_dataset(data, index.task, one) for one in others)
-        return (
-            [] if is_excluded or all(one and one.test.sha256 == index.test.sha256 for one in earlier) else [UNCOUNTED]
-        )
+        # The overlap cannot be counted. There is none if all data sets have the same test set.
+        if is_excluded or all(other and other.test.sha256 == index.test.sha256 for other in earlier):
+            return []
+        return [UNCOUNTED]
 
     def mark_overlap(self, data: ObjectStore, index: DataIndex, *, is_excluded: bool = False) -> DataIndex:
-        """Return a stored data set; or, if earlier models have trained on its test examples,
-        one with the same objects that says so.
+        """Return a stored data set, with caveats if earlier models have trained on its test examples.
+
+        An index never changes, so the caveats get a new one, with another id and the same objects.
         """
         if not (caveats := self.describe_overlap(data, index, is_excluded=is_excluded)):
             return index
@@ -280,8 +290,10 @@ def _has_settings(index: DataIndex, wanted: Mapping[str, Any], *names: str) -> b
 
 
 def _list_new_uses(federation: Federation, task: str, seen: Collection[str]) -> Iterator[_Use]:
-    """Yield versions, which outlive their runs' records, and runs and trainings,
-    which may publish later or without naming their data.
+    """Yield the versions, runs and trainings whose records are not among those `seen`.
+
+    Versions are needed because they outlive their runs' records. Runs and trainings are needed because they may publish
+    later, or without naming their data.
     """
     for key in federation.models.keys(keys.models_prefix(task)):
         if key.endswith(f"/{keys.MANIFEST_FILE}") and key not in seen:

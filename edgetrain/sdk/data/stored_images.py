@@ -1,5 +1,7 @@
-"""Stores original images in DataBucket for central training, named by their content,
-with COCO files for each data set.
+"""Store the original images of a detection task, for central training.
+
+Images are named by the hash of their content, so all data sets of a task share them in DataBucket. Each data set gets
+COCO files with its annotations, and manifests that list its images for a training job.
 """
 
 import hashlib
@@ -60,6 +62,7 @@ class StoredImages:
 
     def finish(self, dataset_id: str) -> PictureData:
         """Write the COCO files of the data set, and the manifests for training jobs."""
+        # Images that were already there were not uploaded again, and `edgetrain prune` may have deleted them since.
         shared = self._existing.intersection(self._prefix + name for names in self._names.values() for name in names)
         if shared and shared.difference(self._data.keys(self._prefix)):
             raise DataNotFound(PRUNED_MEANWHILE)

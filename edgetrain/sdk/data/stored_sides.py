@@ -1,4 +1,9 @@
-"""Reads from a stored data set on which side each of its examples is."""
+"""Read from a stored data set on which side (training, validation or test) each of its examples is (ADR 61).
+
+`side_history.py` merges the results. Examples are identified as an import identifies them: rows by their hashes, and
+photographs also by fingerprints, which their resized copies share. Before a data set is deleted, `store_sides` saves
+these, so that its sides outlive its examples.
+"""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -49,26 +54,31 @@ def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_tra
     owned = [KnownSides().owned]
     fingerprints = dict[int, bytes]()
     try:
-        for _, found, bound, sides, thumbnails in _read_parts(data, index, known):
-            entries.append(make_entries(found, sides, is_trained & (sides == TRAINING)))
-            owned.append(make_entries(bound, sides, entries[-1]["trained"]))
-            fingerprints.update(zip(found.tolist(), thumbnails, strict=False))
+        for _, example_keys, owned_keys, sides, thumbnails in _read_parts(data, index, known):
+            entries.append(make_entries(example_keys, sides, is_trained & (sides == TRAINING)))
+            owned.append(make_entries(owned_keys, sides, entries[-1]["trained"]))
+            fingerprints.update(zip(example_keys.tolist(), thumbnails, strict=False))
     except (ObjectNotFound, DataInvalid):
         return None
     return KnownSides(np.concatenate(entries), fingerprints, owned=np.concatenate(owned))
 
 
 def store_sides(data: ObjectStore, index: DataIndex) -> None:
-    """Store what `find_sides` needs after a data set's deletion, with an object for each client,
-    which an erasure can delete.
+    """Store what `find_sides` needs after a data set's deletion.
 
-    The object of the examples without a client is last. A damaged data set gets none, and so stays unreadable.
+    Each client gets its own object, so that an erasure can delete it. The object of the examples without a client is
+    written last. A damaged data set does not get that one, and so stays unreadable.
     """
     common = b""
     with suppress(ObjectNotFound, DataInvalid):
-        for client, found, bound, sides, thumbnails in _read_parts(data, index, KnownSides()):
+        for client, example_keys, owned_keys, sides, thumbnails in _read_parts(data, index, KnownSides()):
             fingerprints = np.array([np.frombuffer(one, np.uint8) for one in thumbnails], np.uint8)
-            tensors = {"keys": found, "bound": bound, "sides": sides.astype(np.uint8), "fingerprints": fingerprints}
+            tensors = {
+                "keys": example_keys,
+                "bound": owned_keys,
+                "sides": sides.astype(np.uint8),
+                "fingerprints": fingerprints,
+            }
             body = safetensors.numpy.save({name: np.ascontiguousarray(one) for name, one in tensors.items()})
             if client:
                 data.put_once(keys.dataset_sides(index.task, index.dataset_id, client), body)
@@ -83,8 +93,8 @@ def count_trained_tests(data: ObjectStore, index: DataIndex, known: KnownSides) 
     None: they cannot be counted.
     """
     if index.pictures is not None:
-        found, _, fingerprints = _identify_images(data, index, index.pictures.test, known)
-        return int(known.find(found, fingerprints)["trained"].sum()), len(found)
+        image_keys, _, fingerprints = _identify_images(data, index, index.pictures.test, known)
+        return int(known.find(image_keys, fingerprints)["trained"].sum()), len(image_keys)
     x = _read_tensors(data, index.test)["x"]
     if index.has_recurring_inputs or not len(list_telling_keys(x, count_examples(index))):
         return None
@@ -93,10 +103,10 @@ def count_trained_tests(data: ObjectStore, index: DataIndex, known: KnownSides) 
 
 def find_trained(known: KnownSides, x: Array, examples: int) -> Array:
     """Return which of these examples, from a data set of this size, a model has trained on."""
-    if not len(known) or not len(found := list_telling_keys(x, examples)):
+    if not len(known) or not len(row_keys := list_telling_keys(x, examples)):
         return np.zeros(len(x), np.bool_)
     are_images = bool(known.fingerprints) and is_like_image(x.shape[1:])
-    return known.find(found, [*map(fingerprint_pixels, x)] if are_images else [])["trained"]
+    return known.find(row_keys, [*map(fingerprint_pixels, x)] if are_images else [])["trained"]
 
 
 def count_examples(index: DataIndex) -> int:
@@ -116,14 +126,14 @@ def _read_parts(data: ObjectStore, index: DataIndex, known: KnownSides) -> Itera
 
 
 def _read_stored_sides(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
-    own = map(keys.CLIENT_DATA.fullmatch, data.keys(keys.dataset_sides_prefix(index.task, index.dataset_id)))
-    for client in (*(key["client"] for key in own if key and key["client"] not in index.erased), ""):
+    matches = map(keys.CLIENT_DATA.fullmatch, data.keys(keys.dataset_sides_prefix(index.task, index.dataset_id)))
+    for client in (*(key["client"] for key in matches if key and key["client"] not in index.erased), ""):
         if body := data.get(key := keys.dataset_sides(index.task, index.dataset_id, client)):
             try:
-                found = safetensors.numpy.load(body)
+                tensors = safetensors.numpy.load(body)
             except SafetensorError as error:
                 raise DataInvalid(f"{key} is damaged") from error
-            yield client, found["keys"], found["bound"], found["sides"], [*map(bytes, found["fingerprints"])]
+            yield client, tensors["keys"], tensors["bound"], tensors["sides"], [*map(bytes, tensors["fingerprints"])]
 
 
 def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
@@ -137,12 +147,18 @@ def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
         files[""] = [(index.test, TEST)]
     identifier = RowIdentifier()
     examples = count_examples(index)
-    for client, own in files.items():
-        parts = [_read_tensors(data, file) for file, _ in own]
+    for client, client_files in files.items():
+        parts = [_read_tensors(data, file) for file, _ in client_files]
         x, y = (np.concatenate([part[name] for part in parts]) for name in "xy")
-        sides = np.repeat([side for _, side in own], [len(part["y"]) for part in parts])
+        sides = np.repeat([side for _, side in client_files], [len(part["y"]) for part in parts])
         if index.source.get("kind") == IMAGE_FOLDERS:
-            yield client, (found := hash_rows(x)), bind_keys(found, [client]), sides, [*map(fingerprint_pixels, x)]
+            yield (
+                client,
+                (image_keys := hash_rows(x)),
+                bind_keys(image_keys, [client]),
+                sides,
+                [*map(fingerprint_pixels, x)],
+            )
         else:
             apart = RowIdentifier(client).identify(x, y, len(x) * len(index.clients)).keys
             yield client, identifier.identify(x, y, examples).keys, bind_keys(apart, [client]), sides, []
@@ -152,15 +168,15 @@ def _read_images(data: ObjectStore, index: DataIndex, known: KnownSides) -> Iter
     clients: dict[str, list[tuple[int, int, bytes | None]]] = {}
     for part, side in (("train", TRAINING), ("validation", VALIDATION), ("test", TEST)):
         if (file := getattr(index.pictures, part)) is not None and not index.erased:
-            found, owners, fingerprints = _identify_images(data, index, file, known)
+            image_keys, owners, fingerprints = _identify_images(data, index, file, known)
             for row, owner in enumerate(owners):
                 clients.setdefault(owner, []).append(
-                    (int(found[row]), side, fingerprints[row] if fingerprints else None)
+                    (int(image_keys[row]), side, fingerprints[row] if fingerprints else None)
                 )
     for client, images in clients.items():
         numbers, sides, thumbnails = zip(*images, strict=True)
-        found = np.array(numbers, np.uint64)
-        yield client, found, bind_keys(found, [client]), np.array(sides), [*filter(None, thumbnails)]
+        image_keys = np.array(numbers, np.uint64)
+        yield client, image_keys, bind_keys(image_keys, [client]), np.array(sides), [*filter(None, thumbnails)]
 
 
 def _identify_images(
@@ -169,14 +185,18 @@ def _identify_images(
     """Return the keys, clients and fingerprints of a COCO file's images, which are named by their SHA-256."""
     images = json.loads(read_verified(data, coco.key, coco.sha256))["images"]
     names, owners = ([str(image[field]) for image in images] for field in ("file_name", "camera"))
-    found = [int(name.rpartition("/")[2][:16], 16) for name in names]
+    image_keys = [int(name.rpartition("/")[2][:16], 16) for name in names]
 
     def fingerprint(key: int, name: str) -> bytes:
         return known.fingerprints.get(key) or identify_file(data.get(keys.images_prefix(index.task) + name))[1]
 
     with ThreadPoolExecutor(DOWNLOADS, thread_name_prefix="sides") as pool:
         is_generated = index.source.get("kind") == GENERATED
-        return np.array(found, np.uint64), owners, [] if is_generated else [*pool.map(fingerprint, found, names)]
+        return (
+            np.array(image_keys, np.uint64),
+            owners,
+            [] if is_generated else [*pool.map(fingerprint, image_keys, names)],
+        )
 
 
 def _read_tensors(data: ObjectStore, file: ClientData | FileEntry) -> Mapping[str, Array]:

@@ -1,4 +1,8 @@
-"""Imports a task's own data: splits it over clients, and stores the objects first and the pointer last."""
+"""Import the data that a task brings itself, and the steps for storing that all imports share.
+
+A task's own examples are divided among made-up clients. Every import writes the objects first, then the index that
+lists them, and last the task's pointer to that index, so a run never sees a partial data set.
+"""
 
 import hashlib
 from collections.abc import Callable, Iterator
@@ -134,10 +138,10 @@ def _keep_sides(examples: Examples, known: KnownSides) -> Examples:
 
 
 def encode_examples(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None) -> bytes:
-    """Encode examples for DataBucket: safetensors `x` [n, ...], float32 or uint8 for images, and `y` [n, ...],
-    int32 or float32.
+    """Encode examples for DataBucket, as safetensors.
 
-    The examples' weights, if they have any, follow as float32.
+    `x` [n, ...] is float32, or uint8 for images. `y` [n, ...] is int32 or float32. The examples' weights, if they have
+    any, follow as float32.
     """
     return b"".join(encode_in_pieces(x, y, sample_weight))
 
@@ -149,11 +153,9 @@ def encode_in_pieces(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = 
         Y: "float32" if y.dtype.kind == "f" else "int32",
         SAMPLE_WEIGHT: "float32",
     }
-    arrays: tuple[tuple[str, Rows], ...] = (
-        (X, x),
-        (Y, y),
-        *([] if sample_weight is None else [(SAMPLE_WEIGHT, sample_weight)]),
-    )
+    arrays: list[tuple[str, Rows]] = [(X, x), (Y, y)]
+    if sample_weight is not None:
+        arrays.append((SAMPLE_WEIGHT, sample_weight))
     yield _encode_header(tuple((name, tuple(array.shape), kinds[name]) for name, array in arrays))
     for name, array in arrays:
         kind = np.dtype(kinds[name]).newbyteorder("<")
@@ -198,9 +200,7 @@ def store_examples(
 
 
 def is_small(x: Rows) -> bool:
-    """Return whether examples are in memory, and so few that the effort for each object counts more
-    than their bytes.
-    """
+    """Return whether examples are in memory, and so few that the overhead of an object outweighs their bytes."""
     return isinstance(x, np.ndarray) and x.nbytes < SMALL_BYTES
 
 

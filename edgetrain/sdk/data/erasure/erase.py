@@ -1,5 +1,8 @@
-"""Erases one client from a task: checks that this is possible, deletes its examples and updates,
-and reports what was learned from them.
+"""Erase one client from a task (docs/privacy.md#erase-a-client).
+
+`erase_client` checks that no run or training is in progress. It replaces the data sets that have the client, deletes
+its examples, updates and states, and removes single examples from results and versions. Models keep what they have
+learned, so the result lists the rounds and trainings that the client took part in. Every step can be repeated.
 """
 
 import time
@@ -46,7 +49,7 @@ def erase_client(
     _check_known(federation, task, client)
     _check_idle(federation, task)
     confirm()
-    _check_idle(federation, task)
+    _check_idle(federation, task)  # one may have started while the user was asked
     indexes = read_indexes(federation.data, task)
     retired = retire_datasets(federation, indexes, client)
     _check_idle(federation, task)  # one may have started on a data set before that was retired
@@ -141,8 +144,8 @@ def _list_runs(federation: Federation, task: str) -> list[RunRow]:
 
 def _list_trainings(federation: Federation, task: str) -> Iterator[TrainingRecord]:
     runs = federation.runs
-    found = (keys.training_file(training_id, keys.TRAINING_FILE) for training_id in training_ids(runs))
-    return (training for key in found if (training := read_record(runs, key, TrainingRecord)).task == task)
+    record_keys = (keys.training_file(training_id, keys.TRAINING_FILE) for training_id in training_ids(runs))
+    return (training for key in record_keys if (training := read_record(runs, key, TrainingRecord)).task == task)
 
 
 def _erase_results(
@@ -150,7 +153,8 @@ def _erase_results(
 ) -> tuple[int, list[int]]:
     """Erase the single examples in all results whose data set is retired or gone.
 
-    Returns the deleted objects' number, and the versions.
+    Returns:
+        The number of deleted objects, and the numbers of the changed versions.
     """
     indexes = read_indexes(federation.data, task)
     spared = {AT_SITES, *(index.dataset_id for index in indexes if not index.erased)}

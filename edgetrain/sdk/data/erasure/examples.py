@@ -1,6 +1,8 @@
-"""Erases a client's examples from all data sets of a task.
+"""Erase a client's examples from all data sets of a task.
 
-Each step can be repeated, and a new run can start after any of them.
+Data sets are immutable. So each one that has the client is "retired", and gets a successor without it
+(`successors.py`). Only then are the objects deleted. Each step can be repeated, and a new run can start after any of
+them.
 """
 
 import json
@@ -21,8 +23,8 @@ from edgetrain.storage.base import ObjectStore, read_record
 
 def read_indexes(data: ObjectStore, task: str) -> list[DataIndex]:
     """Return the indexes of all data sets of a task."""
-    found = (key for key in data.keys(keys.datasets_prefix(task)) if key.endswith(f"/{keys.INDEX_FILE}"))
-    return [read_record(data, key, DataIndex) for key in found]
+    index_keys = (key for key in data.keys(keys.datasets_prefix(task)) if key.endswith(f"/{keys.INDEX_FILE}"))
+    return [read_record(data, key, DataIndex) for key in index_keys]
 
 
 def own_keys(data: ObjectStore, task: str, client: str) -> list[str]:
@@ -31,11 +33,10 @@ def own_keys(data: ObjectStore, task: str, client: str) -> list[str]:
 
 
 def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client: str) -> list[str]:
-    """Replace each of these data sets that has the client by its successor,
-    and return the ids of all from which it is erased.
+    """Replace each data set that has the client by its successor, and return the ids of all that it is erased from.
 
-    The replaced index stays for the reports of earlier runs.
-    It loses its counts of labels, whose difference would be the client's.
+    The replaced index stays for the reports of earlier runs. It loses its counts of labels, because their difference
+    from the successor's would be the client's.
     """
     data = federation.data
     retired = []
@@ -57,9 +58,9 @@ def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client
 
 
 def delete_notes(data: ObjectStore, task: str, client: str) -> None:
-    """Remove an import's notes, which quote cells and file names, if it had the client or they name it.
+    """Remove the notes of each import that had the client or names it, because they quote cells and file names.
 
-    Earlier versions of indexes go.
+    The bucket's earlier versions of all indexes are deleted, too.
     """
     for index in read_indexes(data, task):
         named = {*index.erased, *index.source.get("erased", ()), *re.findall(r"[\w-]+", " ".join(index.notes))}
@@ -82,10 +83,15 @@ def delete_examples(data: ObjectStore, task: str, client: str) -> int:
     images = list_images(data, task, unused)
     if images:
         images -= list_images(data, task, used)
-    own = {version.key for version in stored if _parse_owner(version.key) == client}
-    for doomed in (images, unused, own, {keys.known_sides(task)}):  # images first, because only COCO files name them
+    client_keys = {version.key for version in stored if _parse_owner(version.key) == client}
+    for doomed in (
+        images,
+        unused,
+        client_keys,
+        {keys.known_sides(task)},
+    ):  # images first, because only COCO files name them
         data.delete([version for version in stored if version.key in doomed])
-    return len((images | unused | own) & {version.key for version in stored})
+    return len((images | unused | client_keys) & {version.key for version in stored})
 
 
 def _parse_owner(key: str) -> str | None:

@@ -1,6 +1,6 @@
-"""Erases the single examples in the results of runs and central trainings.
+"""Erase the single examples that the results of runs and central trainings quote.
 
-These do not record whose an example is, so all go.
+These results do not record which client an example came from, so all of their examples are removed.
 """
 
 from collections.abc import Callable
@@ -23,8 +23,8 @@ def erase_run_results(runs: ObjectStore, run_id: str) -> None:
 
     One that was extended has several.
     """
-    found = map(keys.ROUND_RESULT.match, runs.keys(keys.rounds_prefix(run_id)))
-    for key in sorted({match[0] for match in found if match}):
+    matches = map(keys.ROUND_RESULT.match, runs.keys(keys.rounds_prefix(run_id)))
+    for key in sorted({match[0] for match in matches if match}):
         if key.endswith(keys.REFERENCE_FILE):
             _rewrite_record(runs, key, Reference, renew_ranges)
         else:
@@ -49,9 +49,10 @@ def delete_prefix(store: ObjectStore, prefix: str) -> int:
 
 
 def _rewrite_record(runs: ObjectStore, key: str, kind: type[Record], clean: Callable[[Record], Record]) -> None:
-    """Replace a write-once record by one without single examples.
+    """Replace a write-once record by the result of `clean`.
 
-    It has to be deleted first, so a copy outlasts an interruption.
+    The record has to be deleted before it can be written again. So the cleaned one is first stored under another key,
+    where the next call finds it if this one is interrupted.
     """
     copy = keys.replacement(key)
     cleaned = find_record(runs, copy, kind)

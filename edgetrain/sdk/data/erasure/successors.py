@@ -1,4 +1,8 @@
-"""Makes a data set's successor without one client. It shares all objects in which that client has no part."""
+"""Makes a data set's successor without one client. It shares all objects in which that client has no part.
+
+The other clients' objects are only listed again in the new index. The common test set, the validation sample and the
+lists of images mix clients, so they are stored again without this client's rows.
+"""
 
 import json
 from collections import Counter
@@ -77,21 +81,22 @@ def _other_test_rows(data: ObjectStore, index: DataIndex, client: str, test: Ten
 
     `data hold-out` adds none to it.
     """
-    own = next((member for member in index.client_tests if member.client == client), None)
+    client_test = next((member for member in index.client_tests if member.client == client), None)
     kept = np.ones(index.test_examples, np.bool_)
-    if own is None or has_public_test(index) or "held_out" in index.source:
+    if client_test is None or has_public_test(index) or "held_out" in index.source:
         return kept
     if index.test_row_owners:
         return np.array([owner != client for owner in index.test_row_owners])
 
+    # The index does not name the rows' owners, so the client's rows are found by their content.
     def digests(tensors: Tensors) -> list[str]:
         columns = [tensors[name] for name in sorted(test)]
         return [compute_sha256(b"".join(cell.tobytes() for cell in row)) for row in zip(*columns, strict=True)]
 
-    left = Counter(digests(weights.decode(read_verified(data, own.key, own.sha256))))
+    unmatched = Counter(digests(weights.decode(read_verified(data, client_test.key, client_test.sha256))))
     for row, digest in enumerate(digests(test)):
-        if left[digest]:
-            left[digest] -= 1
+        if unmatched[digest]:
+            unmatched[digest] -= 1
             kept[row] = False
     return kept
 
@@ -109,10 +114,10 @@ def _other_validation_rows(data: ObjectStore, index: DataIndex, client: str) -> 
 
 
 def _subtract_labels(data: ObjectStore, index: DataIndex, client: str) -> tuple[int, ...]:
-    own = next((member for member in index.clients if member.client == client), None)
-    if own is None or index.encoding is None or not index.examples_per_label:
+    entry = next((member for member in index.clients if member.client == client), None)
+    if entry is None or index.encoding is None or not index.examples_per_label:
         return index.examples_per_label
-    counts = count_labels(weights.decode(read_verified(data, own.key, own.sha256))[Y], index.encoding)
+    counts = count_labels(weights.decode(read_verified(data, entry.key, entry.sha256))[Y], index.encoding)
     return tuple(np.subtract(index.examples_per_label, counts).tolist())
 
 

@@ -7,19 +7,20 @@ from edgetrain.storage.base import ObjectStore, StoredVersion, find_record
 
 
 def _find_updates(runs: ObjectStore, run_id: str, client: str) -> dict[int, RoundContent]:
-    """Return what is left of the client in each round.
+    """Return what is left of the client in each round, by the round's number.
 
-    A partial sum minus the other updates would be the client's update.
+    That includes the partial sums that contain its update, because such a sum minus the other updates would reveal it.
     """
-    found = {}
+    by_round = {}
+    # An interrupted erasure may have deleted a round's updates, but not yet its sums.
     begun = list_erased_rounds(runs, run_id, client)
     for number, content in content_of(runs, run_id).items():
-        own = [version for version in content.updates if keys.sender_of(version.key) == client]
-        if own or (number in begun and content.sums):
+        client_updates = [version for version in content.updates if keys.sender_of(version.key) == client]
+        if client_updates or (number in begun and content.sums):
             sealed = find_record(runs, keys.sealed_round(run_id, number), SealedRound)
             is_summed = sealed is not None and any(receipt.client == client for receipt in sealed.accepted)
-            found[number] = RoundContent(own, content.sums if is_summed else [])
-    return found
+            by_round[number] = RoundContent(client_updates, content.sums if is_summed else [])
+    return by_round
 
 
 def _find_parts(runs: ObjectStore, run_id: str, client: str) -> list[StoredVersion]:
