@@ -38,7 +38,7 @@ IMAGE_FORMATS: Final = (
 )
 UNUSED_POWERTOOLS: Final = (
     *("auth_alpha", "batch", "circuit_breaker", "data_classes", "data_masking", "feature_flags"),
-    *("idempotency", "kafka", "parameters", "parser", "streaming", "validation"),
+    *("idempotency", "kafka", "parser", "streaming"),
 )
 #: Files that no import needs. Licences are kept, and so is WHEEL, which names the platform tags.
 DROPPED: Final = (
