@@ -31,6 +31,10 @@ NoteCode = Literal[
     "option_of_new_task",  # a refusal: the subject is its reason, without the advice
     "deletion_unconfirmed",
     "own_model",
+    # Messages that their reader may show differently. No record stores these.
+    "routine_step",  # of a deployment or a setup
+    "unnamed_input",  # it begins with "the input": the subject is the rest of the sentence
+    "unnamed_example",  # it begins with an example's position, which is the amount: the subject is the rest
 ]
 
 
@@ -67,6 +71,33 @@ def find_note(text: object, *codes: NoteCode) -> Note | None:
 def has_code(text: object, *codes: NoteCode) -> bool:
     """Return whether a text is a note with one of these codes."""
     return find_note(text, *codes) is not None
+
+
+def mark_routine(step: str) -> Note:
+    """Return the report of a step that is not worth showing among many others, as those of `edgetrain up`."""
+    return Note(step, "routine_step")
+
+
+def describe_fault(name: str, fault: str, *, position: str = "") -> str:
+    """Return the sentence that an input or an example has a fault.
+
+    If `name` is only a stand-in, the sentence is a note with the fault as its subject. A caller that knows the input's
+    file can then word the sentence with a better name.
+
+    Args:
+        name: what the sentence is about.
+        fault: the rest of the sentence, with the space or colon that follows the name.
+        position: a place within the input, which the better name replaces, too.
+    """
+    text = f"{name}{position}{fault}"
+    if stand_in := find_note(name, "unnamed_input", "unnamed_example"):
+        return Note(text, stand_in.code, subject=fault, amount=stand_in.amount)
+    return text
+
+
+def read_message(error: BaseException) -> str:
+    """Return an error's message with its code, which `str(error)` would lose."""
+    return error.args[0] if error.args and isinstance(error.args[0], Note) else str(error)
 
 
 def keep_code(text: str, origin: str) -> str:

@@ -1,7 +1,7 @@
-"""Recognise the sentences that releases up to 0.7 have stored without a code (ADR 28).
+"""Recognise the sentences that releases up to 0.7 have stored or sent without a code (ADR 28).
 
-These wordings are frozen: they describe records that exist. Do not change one when you reword today's sentence, and
-do not build today's sentence from it.
+These wordings are frozen: they describe records and deployments that exist. Do not change one when you reword
+today's sentence, and do not build today's sentence from it.
 """
 
 import re
@@ -29,6 +29,20 @@ def recognise_earlier_note(sentence: str) -> str:
         if found := re.search(pattern, sentence, re.DOTALL):
             return Note(sentence, code, subject=found.groupdict().get("subject", ""))
     return sentence
+
+
+def recognise_earlier_example(message: str) -> str:
+    """Return an endpoint's error that has no `row` with its code, if it is about one example; otherwise unchanged."""
+    if found := re.fullmatch(r"the input, row (\d+)(.*)", message, re.DOTALL):
+        return Note(message, "unnamed_example", subject=found[2], amount=int(found[1]))
+    return message
+
+
+def advise_site_after_earlier_refusal(refusal: str) -> str:
+    """Return a refused enrolment with a site's advice, if an API that ignores `X-Enrolling` has given a device's."""
+    return refusal.replace(
+        "create a new code with `edgetrain devices enrol NAME`", "ask the operator for a new invitation"
+    )
 
 
 def anonymize_earlier_audience(audience: str | None) -> str | None:

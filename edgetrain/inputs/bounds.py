@@ -13,7 +13,7 @@ from edgetrain.inputs.declarations import (
     find_served_kind,
 )
 from edgetrain.inputs.images.structure import essence
-from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_instances
+from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_instances, name_unnamed_example
 from edgetrain.inputs.tables.line_limits import TooWide
 from edgetrain.inputs.tables.positions import are_positions
 
@@ -109,7 +109,7 @@ def check_pixels(images: Sequence[Any]) -> None:
     """
     pixels = 0
     for row, body in enumerate(images if len(images) > 1 else ()):
-        with as_input_invalid(f"the input, row {row}"):
+        with as_input_invalid(name_unnamed_example(row)):
             header = essence(body)
         pixels += header.width * header.height
     if pixels > limits.PREDICTION_PIXELS:

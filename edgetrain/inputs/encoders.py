@@ -23,12 +23,15 @@ from edgetrain.inputs.declarations import (
 from edgetrain.inputs.examples import InputOrigin, Span, describe_start
 from edgetrain.inputs.images.examples import ImageLike, TrustedImage
 from edgetrain.inputs.refusals import (
+    UNNAMED_INPUT,
     as_input_invalid,
     describe_expected_instance,
     make_wrong_input_error,
+    name_unnamed_example,
 )
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.table import Table
+from edgetrain.notes import describe_fault
 
 CSV: Final = "text/csv"
 ARRAY_ENDINGS: Final = (".npy", ".npz")
@@ -76,7 +79,9 @@ class EncodedInputs:
             return f"the window from {describe_start(self.spans[at])}" + (f" of {file}" if file else "")
         if (table := self.table) is not None:
             return f"{table.where}, {table.unit} {table.lines[at]}"
-        return file if file and len(self.files) == len(self) else f"{file or 'the input'}, row {at}"
+        if not file:
+            return name_unnamed_example(at)
+        return file if len(self.files) == len(self) else f"{file}, row {at}"
 
 
 @dataclass(frozen=True)
@@ -152,10 +157,10 @@ class InputEncoder:
         """Return the input in the bytes of files that the caller trusts."""
         return [*map(TrustedImage, bodies)]
 
-    def parse_objects(self, _instances: Sequence[Any], where: str, first: int, /) -> Inputs:
-        """Return the input in objects of JSON. Messages call their list `where`, and count from `first`."""
+    def parse_objects(self, _instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
+        """Return the input in objects of JSON. Messages call their list `where`, and count `unit`s from `first`."""
         raise InputInvalid(
-            f"{where}, row {first} has something that is not a number: "
+            f"{where}, {unit} {first} has something that is not a number: "
             f"expected {describe_expected_instance(self.interface)}"
         )
 
@@ -175,8 +180,8 @@ class InputEncoder:
         `words` spells options in messages.
         """
         if not len(inputs):
-            where = inputs.where if isinstance(inputs, Table) else "the input"
-            raise InputInvalid(f"{where} has no rows: expected at least one")
+            where = inputs.where if isinstance(inputs, Table) else UNNAMED_INPUT
+            raise InputInvalid(describe_fault(where, " has no rows: expected at least one"))
         if isinstance(inputs, EncodedInputs):
             return iter([inputs])
         if not isinstance(inputs, np.ndarray):
@@ -184,7 +189,7 @@ class InputEncoder:
         if inputs.dtype.kind not in "fiub":
             raise InputInvalid(f"the array has the type {inputs.dtype}: expected numbers")
         with as_input_invalid():
-            x = checked_inputs("the input", inputs, self.interface.shape, self.interface.x_range)
+            x = checked_inputs(UNNAMED_INPUT, inputs, self.interface.shape, self.interface.x_range)
         return iter([EncodedInputs(x.round().astype(np.uint8) if self.interface.kind == "detection" else x)])
 
     def encode_raw(self, inputs: Inputs, _words: Words, /) -> Iterator[EncodedInputs]:

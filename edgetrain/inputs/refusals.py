@@ -14,6 +14,7 @@ from edgetrain.inputs.declarations import (
 )
 from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.inputs.tables.line_limits import TooWide
+from edgetrain.notes import Note, describe_fault, read_message
 
 TOO_LARGE: Final = "input_too_large"
 WRONG_INPUT_TYPE: Final = "input_type"
@@ -21,6 +22,8 @@ WRONG_INPUT_TYPE: Final = "input_type"
 LOG_OPTIONS: Final = ("rate", "time_column")
 #: What a request uses in place of reading options that its query lacks.
 REQUEST_ALTERNATIVES: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
+#: What messages call an input that has no file's name.
+UNNAMED_INPUT: Final = Note("the input", "unnamed_input")
 IMAGE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TOO_LARGE}
 
 
@@ -34,9 +37,16 @@ def as_input_invalid(image: str = "the image") -> Iterator[None]:
     except TooWide as error:
         raise InputInvalid(str(error), code=TOO_LARGE) from error
     except DataFileInvalid as error:
-        raise InputInvalid(str(error)) from error
+        raise InputInvalid(read_message(error)) from error
     except PictureInvalid as error:
-        raise InputInvalid(f"{image}: {error}", code=IMAGE_CODES.get(error.code, "input_invalid")) from error
+        raise InputInvalid(
+            describe_fault(image, f": {error}"), code=IMAGE_CODES.get(error.code, "input_invalid")
+        ) from error
+
+
+def name_unnamed_example(row: int) -> Note:
+    """Return what messages call an example of which only the position in the input is known."""
+    return Note(f"{UNNAMED_INPUT}, row {row}", "unnamed_example", amount=row)
 
 
 def name_request_option(name: str, value: str) -> str:

@@ -23,6 +23,7 @@ from edgetrain.inputs.images.decoding import read_image
 from edgetrain.inputs.refusals import IMAGE_CODES, TOO_LARGE, WRONG_INPUT_TYPE
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_body
+from edgetrain.notes import find_note, read_message
 from training_jobs.serve.counts import CountsWriter
 from training_jobs.serve.models import Log, Models, NotLoaded
 from training_jobs.serve.pool import Busy
@@ -116,7 +117,7 @@ class ServingApplication:
         except Refused as refused:
             answer = _make_error_response(refused.status, refused.code, str(refused))
         except (PictureInvalid, InputInvalid) as error:
-            answer = _make_error_response(STATUSES.get(error.code, 400), error.code, str(error))
+            answer = _make_error_response(STATUSES.get(error.code, 400), error.code, read_message(error))
         except SelfTestFailed as error:
             answer = _make_error_response(422, "self_test_failed", str(error))
         except Busy as error:
@@ -216,7 +217,11 @@ def _predict(
 
 
 def _make_error_response(status: int, code: str, message: str) -> Response:
-    return _make_json_response(status, {"error": {"code": code, "message": message}})
+    """Return an error. One about a single example also has its `row` and `fault`, so that a caller can rename it."""
+    problem: dict[str, Any] = {"code": code, "message": message}
+    if example := find_note(message, "unnamed_example"):
+        problem |= {"row": example.amount, "fault": example.subject}
+    return _make_json_response(status, {"error": problem})
 
 
 def _make_json_response(status: int, document: dict[str, Any]) -> Response:

@@ -6,7 +6,6 @@ predecessor can answer, the version is at fault, and the predecessor takes over.
 """
 
 import math
-import re
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from datetime import UTC, datetime
@@ -27,6 +26,7 @@ from edgetrain.federated.fleet.health import describe_cause
 from edgetrain.inputs.examples import describe_start, name_times
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.answers import Answers
+from edgetrain.notes import find_note, read_message
 
 Result = TypeVar("Result")
 #: The most instances that are answered at once.
@@ -35,8 +35,6 @@ BATCH: Final = 256
 NOTES: Final = 100
 #: The time between two notes on the outliers of one column.
 OUTLIER_SECONDS: Final = 3_600
-#: How a predictor's message names an instance that is not a table's row.
-UNNAMED: Final = re.compile(r"^the input(, \w+ 0)?")
 
 
 class Answerer:
@@ -230,8 +228,8 @@ def _locate_outlier(part: InputImage | Instances, named: str) -> str:
     """Return the place in its file of an instance that a predictor has `named` by its position in a part."""
     if isinstance(part, InputImage):
         return _name_place(part)
-    match = re.fullmatch(r"the input, \w+ (\d+)", named)
-    return named if match is None else _name_place(part.part(int(match[1]), int(match[1]) + 1))
+    example = find_note(named, "unnamed_example")
+    return named if example is None else _name_place(part.part(example.amount, example.amount + 1))
 
 
 def _name_place(part: InputImage | Instances) -> str:
@@ -270,7 +268,9 @@ def _make_refusal(
     where = _name_place(part)
     if isinstance(part, InputImage):
         return classify_unanswered(f"{where}: {error}", error, interface)
-    message = UNNAMED.sub(lambda _: where, str(error))
+    # A predictor knows the place of a table's row, but not that of an array's example or of an image.
+    unnamed = find_note(read_message(error), "unnamed_input", "unnamed_example")
+    message = str(error) if unnamed is None else where + unnamed.subject
     header = part.inputs.names if isinstance(part.inputs, Table) else None
     return classify_unanswered(
         message if message.startswith(part.file) else f"{where}: {message}", error, interface, header

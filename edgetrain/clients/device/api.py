@@ -406,15 +406,21 @@ class DeviceApi:
         return True
 
 
-def enrol(http: Http, api: str, code: str, key: PrivateKey, wake: str | None = None) -> Enrolment:
+def enrol(
+    http: Http, api: str, code: str, key: PrivateKey, wake: str | None = None, *, is_site: bool = False
+) -> Enrolment:
     """Send the public key and return the API's enrolment of this device. `wake` is the function that wakes a site.
+
+    With `is_site`, a refusal has the advice for a site's owner.
 
     Raises:
         ApiRefused: the code is not valid.
         ApiUnavailable: there is no answer now.
     """
     body = EnrolmentRequest(code=code, public_key=public_pem(key.public_key()), wake=wake).model_dump_json().encode()
-    reply = _require_success(http.request("POST", f"{api}/device/enrolment", JSON, body))
+    # This is a header, because earlier APIs refuse an unknown field.
+    headers = {**JSON, "X-Enrolling": "site"} if is_site else JSON
+    reply = _require_success(http.request("POST", f"{api}/device/enrolment", headers, body))
     try:
         return Enrolment.model_validate_json(reply.body)
     except ValidationError as error:

@@ -37,9 +37,11 @@ def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
     return identity
 
 
-def enrol_key(http: Http, address: str, code: str, key: PrivateKey, wake: str | None = None) -> Identity:
+def enrol_key(
+    http: Http, address: str, code: str, key: PrivateKey, wake: str | None = None, *, is_site: bool = False
+) -> Identity:
     """Enrol a key, and check that the API is the one that made the code. Raises as `join` does."""
-    enrolment = enrol(http, address, secret_of(code), key, wake)
+    enrolment = enrol(http, address, secret_of(code), key, wake, is_site=is_site)
     if not is_publisher(code, read_public(enrolment.publisher_key)):
         raise ApiRefused(
             f"{address} returned a publisher key that does not match the code: the connection may be intercepted"

@@ -49,11 +49,10 @@ def parse_instance(
 ) -> Instances | InputInvalid:
     """Read one instance of parsed JSON, or return what is wrong with it."""
     try:
-        inputs = read_instances(predictor, [instance], where=file, first=number)
+        inputs = read_instances(predictor, [instance], where=file, first=number, unit=unit)
     except InputInvalid as error:
-        message = str(error).replace(f"{file}, row ", f"{file}, {unit} ", 1)
         header = instance if isinstance(instance, dict) else None
-        refusal = classify_unanswered(message, error, predictor.interface, header)
+        refusal = classify_unanswered(str(error), error, predictor.interface, header)
         refusal.number = number
         return refusal
     if isinstance(inputs, Recordings | TableFile | EncodedInputs):

@@ -15,6 +15,7 @@ from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.common.p256 import new_key, private_pem, read_private
 from edgetrain.contracts import AuditRecord, SitePolicy
+from edgetrain.contracts.earlier_wordings import advise_site_after_earlier_refusal
 from edgetrain.errors import ApiRefused, DeviceRefused, SiteInvalid
 from edgetrain.storage.base import ObjectStore, find_record
 
@@ -31,14 +32,10 @@ def join(store: ObjectStore, http: Http, policy: SitePolicy, code: str, wake: st
     store.put_once(layout.KEY_FILE, private_pem(new_key()))
     try:
         identity = enrol_key(
-            http, check_api_url(policy.api or ""), code, read_private(store.get(layout.KEY_FILE)), wake
+            http, check_api_url(policy.api or ""), code, read_private(store.get(layout.KEY_FILE)), wake, is_site=True
         )
     except ApiRefused as error:
-        raise SiteInvalid(
-            str(error).replace(
-                "create a new code with `edgetrain devices enrol NAME`", "ask the operator for a new invitation"
-            )
-        ) from error
+        raise SiteInvalid(advise_site_after_earlier_refusal(str(error))) from error
     AuditLog(store).append(
         AuditRecord(event="joined", policy=policy.sha256, reason=f"as {identity.name} at {identity.api}")
     )

@@ -13,6 +13,7 @@ from edgetrain.contracts import Kind
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.files import ArrayInvalid, open_npz
 from edgetrain.inputs.arrays.label_arrays import classes_of_steps, numbers, several_labels
+from edgetrain.notes import describe_fault
 
 FloatArray = npt.NDArray[np.float32]
 IntArray = npt.NDArray[np.int32]
@@ -96,9 +97,8 @@ def checked_inputs(
     if wrong is not None:
         sample, number = wrong
         value = values[sample].flat[number]
-        raise DataFileInvalid(
-            f"{where}, sample {sample}: number {number} is {value:g}: expected {expected_number(x_range)}"
-        )
+        fault = f": number {number} is {value:g}: expected {expected_number(x_range)}"
+        raise DataFileInvalid(describe_fault(where, fault, position=f", sample {sample}"))
     return values
 
 
@@ -142,27 +142,26 @@ def _shaped(where: str, x: Array, shape: tuple[int, ...]) -> FloatArray:
     """Reshape `x` to the program's shape, if the result is unambiguous."""
     size = int(np.prod(shape))
     if x[0].size != size:
-        raise DataFileInvalid(
-            f"{where}, sample 0 has {x[0].size} numbers: expected {size} ({' x '.join(map(str, shape))})"
-        )
+        fault = f" has {x[0].size} numbers: expected {size} ({' x '.join(map(str, shape))})"
+        raise DataFileInvalid(describe_fault(where, fault, position=", sample 0"))
     sides_found, wanted = ([side for side in sides if side != 1] for sides in (x.shape[1:], shape))
     if sides_found not in (wanted, [size]):
         other = sorted(sides_found) == sorted(wanted)
-        raise DataFileInvalid(
-            f"{where}: x has the shape {list(x.shape)}: expected {[len(x), *shape]}"
-            + (", the same sides in another order (numpy.moveaxis)" if other else "")
-        )
+        hint = ", the same sides in another order (numpy.moveaxis)" if other else ""
+        fault = f": x has the shape {list(x.shape)}: expected {[len(x), *shape]}{hint}"
+        raise DataFileInvalid(describe_fault(where, fault))
     with np.errstate(over="ignore"):  # values too large for float32 become infinite and are found later
         values = x.astype(np.float32, copy=False)
     if x.dtype.kind in "iu" and x.size and max(int(x.max()), -int(x.min())) > EXACT:
         with np.errstate(invalid="ignore"):
             rounded = np.argwhere(values.astype(x.dtype) != x)
         if len(rounded):
-            raise DataFileInvalid(
-                f"{where}, sample {rounded[0][0]} has {x[tuple(rounded[0])]}, which float32 would round: "
+            fault = (
+                f" has {x[tuple(rounded[0])]}, which float32 would round: "
                 "expected whole numbers up to "
                 f'{EXACT:,}. Number ids from 0, or convert x with astype("float32") if the last digits do not matter'
             )
+            raise DataFileInvalid(describe_fault(where, fault, position=f", sample {rounded[0][0]}"))
     return values.reshape(len(x), *shape)
 
 

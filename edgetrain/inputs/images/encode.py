@@ -20,7 +20,7 @@ from edgetrain.inputs.encoders import (
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import ImageLike, TrustedImage, image_to_example, is_image_file
 from edgetrain.inputs.images.spec import IMAGES
-from edgetrain.inputs.refusals import as_input_invalid, make_wrong_input_error
+from edgetrain.inputs.refusals import as_input_invalid, make_wrong_input_error, name_unnamed_example
 
 
 class Encoder(InputEncoder):
@@ -39,10 +39,10 @@ class Encoder(InputEncoder):
             raise make_wrong_input_error(self.interface, "a table, nor an image that is neither JPEG nor PNG")
         return super().read_body(body, media_type, origin)
 
-    def parse_objects(self, instances: Sequence[Any], where: str, first: int, /) -> Inputs:
+    def parse_objects(self, instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
         """Return the bytes of images in base64."""
         return [
-            decode_base64_file(self.interface, one, f"{where}, row {at}") for at, one in enumerate(instances, first)
+            decode_base64_file(self.interface, one, f"{where}, {unit} {at}") for at, one in enumerate(instances, first)
         ]
 
     def limit_request(self, inputs: Inputs, /) -> Inputs:
@@ -78,4 +78,4 @@ class LazyImageExamples:
 
 def _name_image(image: ImageLike, row: int) -> str:
     """Return what messages call an image: its path, or else its row in the input."""
-    return str(image) if isinstance(image, Path) else f"the input, row {row}"
+    return str(image) if isinstance(image, Path) else name_unnamed_example(row)

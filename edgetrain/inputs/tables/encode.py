@@ -73,10 +73,10 @@ class Encoder(InputEncoder):
         bounds.check_count(self.interface, len(table), "rows")
         return table
 
-    def parse_objects(self, instances: Sequence[Any], where: str, first: int, /) -> Inputs:
+    def parse_objects(self, instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
         """Return objects by column name as a table."""
         return build_table(
-            self.interface, tuple(column.name for column in self.interface.columns), instances, where, first
+            self.interface, tuple(column.name for column in self.interface.columns), instances, where, first, unit
         )
 
     def open_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
@@ -144,17 +144,17 @@ class Encoder(InputEncoder):
 
 
 def build_table(
-    interface: ModelInterface, names: tuple[str, ...], instances: Sequence[Any], where: str, first: int
+    interface: ModelInterface, names: tuple[str, ...], instances: Sequence[Any], where: str, first: int, unit: str
 ) -> Table:
     """Return JSON objects as a table with these columns, matching names as in a file.
 
-    Messages count the rows from `first`.
+    Messages call each object a `unit`, and count from `first`.
     """
     cells = np.empty((len(names), len(instances)), object)
     wanted = {*names}
     unused_keys = dict[str, None]()
     for number, instance in enumerate(instances):
-        row = f"{where}, row {first + number}"
+        row = f"{where}, {unit} {first + number}"
         if not isinstance(instance, Mapping):
             raise InputInvalid(f"{row} is not an object: expected {describe_expected_instance(interface)}")
         keys = names if instance.keys() == wanted else _match_column_keys(instance, names, row)

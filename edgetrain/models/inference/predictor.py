@@ -41,6 +41,7 @@ from edgetrain.models.inference.recordings import RecordingEncoder
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
 from edgetrain.models.runtime.row_batches import RowBatches
+from edgetrain.notes import describe_fault
 
 Spec = TypeVar("Spec", bound=Contract)
 #: If an input has a number above this, an answer that is not finite is blamed on the input, not on the model.
@@ -224,7 +225,7 @@ class Predictor:
             try:
                 outputs.append(self.model.run(x[row], self.output))
             except DataInvalid as error:
-                raise InputInvalid(f"{examples.name_row(row)}: {error}") from error
+                raise InputInvalid(describe_fault(examples.name_row(row), f": {error}")) from error
         return np.stack(outputs)
 
     def _compute_answers(self, examples: EncodedInputs) -> Answers:
@@ -240,7 +241,8 @@ class Predictor:
         if not is_finite.all():
             row = int(is_finite.argmin())
             if np.abs(x[row]).max() > MAX_PLAUSIBLE_INPUT:
-                raise InputInvalid(f"{examples.name_row(row)} has a number that is too large for the model")
+                fault = " has a number that is too large for the model"
+                raise InputInvalid(describe_fault(examples.name_row(row), fault))
             raise ModelDiverged(f"the model's answer for {examples.name_row(row)} is not finite")
         values = convert_outputs(interface, raw, are_probabilities=bool(onnx and onnx.are_probabilities))
         if interface.labels and values.shape[-1] != len(interface.labels):

@@ -109,28 +109,30 @@ def takes_option(encoder: InputEncoder, inputs: Inputs, name: str) -> bool:
     return isinstance(inputs, Table | TableFile | Recordings) and name in encoder.kind.reading_options
 
 
-def read_instances(predictor: Predictor, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0) -> Inputs:
+def read_instances(
+    predictor: Predictor, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0, unit: str = "row"
+) -> Inputs:
     """Convert parsed JSON into the predictor's input: objects by column name, lists of numbers, or files in base64.
 
-    Error messages call the list `where`, and count its rows from `first`.
+    Error messages call the list `where`, and each instance a `unit`, which they count from `first`.
     """
-    return parse_instances(predictor.interface, instances, where=where, first=first)
+    return parse_instances(predictor.interface, instances, where=where, first=first, unit=unit)
 
 
 def parse_instances(
-    interface: ModelInterface, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0
+    interface: ModelInterface, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0, unit: str = "row"
 ) -> Inputs:
     """Convert parsed JSON into a model's input. Unlike `read_instances`, it needs only the model's interface.
 
-    Error messages call the list `where`, and count its rows from `first`.
+    Error messages call the list `where`, and each instance a `unit`, which they count from `first`.
     """
     if not instances:
         raise InputInvalid(f"{where} is empty: expected at least {describe_expected_instance(interface)}")
-    rows = [f"{where}, row {first + at}" for at in range(len(instances))]
+    rows = [f"{where}, {unit} {first + at}" for at in range(len(instances))]
     if are_positions(column.name for column in interface.columns):
         instances = [name_by_position(one) if isinstance(one, list) else one for one in instances]
     if isinstance(instances[0], Mapping):
-        return open_encoder(interface).parse_objects(instances, where, first)
+        return open_encoder(interface).parse_objects(instances, where, first, unit)
     if any(column.kind != "number" for column in interface.columns):
         raise InputInvalid(f"{rows[0]} is not an object: expected {describe_expected_instance(interface)}")
     return np.stack([parse_numbers(interface, instance, row) for instance, row in zip(instances, rows, strict=True)])

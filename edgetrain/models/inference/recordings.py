@@ -88,10 +88,10 @@ class RecordingEncoder(InputEncoder):
         """Return each file's bytes as a recording."""
         return Recordings([Recording(body, InputOrigin(f"recording {at}")) for at, body in enumerate(bodies)])
 
-    def parse_objects(self, instances: Sequence[Any], where: str, first: int, /) -> Inputs:
+    def parse_objects(self, instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
         """Return files in base64; or the rows of one table, in which an absent key is a missing value."""
         if not self.kind.reads_tables:
-            named = {f"{where}, row {at}": one for at, one in enumerate(instances, first)}
+            named = {f"{where}, {unit} {at}": one for at, one in enumerate(instances, first)}
             return Recordings(
                 [
                     Recording(decode_base64_file(self.interface, one, row), InputOrigin(row))
@@ -104,7 +104,7 @@ class RecordingEncoder(InputEncoder):
             str(key): None for key, count in counts.items() if count >= MIN_KEY_SHARE * len(instances) or key in known
         }
         rows = [{**gaps, **one} if isinstance(one, Mapping) else one for one in instances]
-        return build_table(self.interface, tuple(gaps), rows, where, first)
+        return build_table(self.interface, tuple(gaps), rows, where, first, unit)
 
     def apply_options(self, inputs: Inputs, origin: InputOrigin, /) -> Inputs:
         """Return rows as one recording that is read with the caller's options."""

@@ -6,7 +6,6 @@ takes. So a file is read in one way however it is divided, and messages name its
 
 import io
 import json
-import re
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
@@ -28,6 +27,7 @@ from edgetrain.models.inference.counting import MeasuredExamples, Monitor
 from edgetrain.models.inference.interfaces import read_served_interface
 from edgetrain.models.inference.predictor import open_encoder
 from edgetrain.models.inference.reading import NPY
+from edgetrain.notes import find_note, read_message
 from edgetrain.sdk.models.predictions import (
     Predictions,
     answer_in_batches,
@@ -43,8 +43,6 @@ from edgetrain.tasks.builtin import objects
 ATTEMPTS: Final = 3
 #: More than the header of an `.npy` file needs.
 HEADER_BYTES: Final = 1_024
-#: How the endpoint names an example of a request.
-ROW: Final = re.compile(r"the input, row (\d+)")
 
 
 class _OtherVersion(Exception):
@@ -122,7 +120,7 @@ def _answers(
         except RequestRefused as error:
             if error.code == "task_not_found":
                 raise ModelNotFound(str(error)) from error
-            raise InputInvalid(_in_whole(str(error), examples, len(documents)), code=error.code) from None
+            raise InputInvalid(_in_whole(read_message(error), examples, len(documents)), code=error.code) from None
         if reply.version is not None and int(reply.version) != version:
             raise _OtherVersion(int(reply.version))
         documents += json.loads(reply.body)["predictions"]
@@ -135,7 +133,8 @@ def _in_whole(message: str, examples: EncodedInputs, first: int) -> str:
     """Return the endpoint's message about a request that began with example `first`,
     with the row's name in the whole input.
     """
-    return ROW.sub(lambda row: examples.name_row(first + int(row[1])), message)
+    example = find_note(message, "unnamed_example")
+    return message if example is None else examples.name_row(first + example.amount) + example.subject
 
 
 def _batches(examples: EncodedInputs, most: int) -> Iterator[Array]:

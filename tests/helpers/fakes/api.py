@@ -13,6 +13,7 @@ from edgetrain.errors import InputInvalid, RequestRefused
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_body
+from edgetrain.notes import read_message
 from edgetrain.server.state.central.endpoints import EndpointAnswer, EndpointReply, not_a_detector, not_promoted
 from tests.helpers.fakes.stores import MemoryStore
 from training_jobs.serve.reading import parse_options
@@ -81,7 +82,7 @@ class FakeEndpoints:
                 answers = predictor.predict(inputs, min_score=min_score, max_detections=max_detections)
                 reply = answers.reply()
         except InputInvalid as error:
-            raise RequestRefused(str(error), code=error.code) from None
+            raise RequestRefused(read_message(error), code=error.code) from None
         self.asked.append((task, body, media_type, min_score, max_detections))
         return EndpointReply(json.dumps(reply).encode(), self.version)
 

@@ -44,7 +44,7 @@ def enrol_device(
     try:
         code = devices.codes.use(digest, device, now().timestamp(), partial(_check_wake, wake, enrolment.wake))
     except CodeRefused as error:
-        raise _refused(str(error)) from error
+        raise _refused(request, str(error)) from error
     row = DeviceRow(
         device=device,
         name=code.name_device(device),
@@ -62,9 +62,9 @@ def enrol_device(
     elif code.count is not None and devices.codes.is_cancelled(digest, code):
         # Its fleet may have been suspended or revoked since it used the code, without finding its row.
         devices.revoke(device, row.enrolled_at)
-        raise _refused(CANCELLED)
+        raise _refused(request, CANCELLED)
     if row.revoked_at is not None:
-        raise _refused("the device's key was revoked: expected a new key")
+        raise _refused(request, "the device's key was revoked: expected a new key")
     reply = Enrolment(device=device, name=row.name, audience=code.audience, publisher_key=code.publisher_key)
     return Response(200, reply, {"Cache-Control": NO_STORE})
 
@@ -96,5 +96,11 @@ def _joined(fresh: SiteRow, stored: SiteRow | None) -> SiteRow:
     return fresh
 
 
-def _refused(why: str) -> RequestRefused:
-    return RequestRefused(f"{why} (create a new code with `edgetrain devices enrol NAME`)", code="enrolment_refused")
+def _refused(request: Request, why: str) -> RequestRefused:
+    """Return the refusal of a code, with the advice for a site's owner or for a device's."""
+    # An unknown code does not show whom it was for, so the caller says what it is.
+    if request.headers.get("x-enrolling") == "site":
+        advice = "ask the operator for a new invitation"
+    else:
+        advice = "create a new code with `edgetrain devices enrol NAME`"
+    return RequestRefused(f"{why} ({advice})", code="enrolment_refused")

@@ -83,6 +83,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Repeating the request with the same code and key returns the same response.",
         scopes=(),
         body=contracts.EnrolmentRequest,
+        headers={"X-Enrolling": "`site` if a refusal is to have the advice for a site's owner"},
         records=Records(body=("wake",), reply=("name", "device")),
         function=Function(
             variables=(DATA, STATE_TABLE),

@@ -13,8 +13,10 @@ from botocore.exceptions import ClientError, ConnectionError, HTTPClientError, R
 from pydantic import BaseModel, Field, TypeAdapter, ValidationError
 
 from edgetrain.contracts.detectors import COCO_TASK, PRETRAINED_TASK
+from edgetrain.contracts.earlier_wordings import recognise_earlier_example
 from edgetrain.errors import RequestRefused, SelfTestFailed, ServiceBusy
 from edgetrain.ids import is_id
+from edgetrain.notes import Note
 from edgetrain.storage.failures import TRANSIENT, code_of
 
 if TYPE_CHECKING:
@@ -57,6 +59,9 @@ class _Answer(BaseModel):
 class _Problem(BaseModel):
     code: str
     message: str
+    #: If the error is about one example: its position in the request, and the message without its name.
+    row: int | None = None
+    fault: str | None = None
 
 
 class _Failure(BaseModel):
@@ -286,7 +291,9 @@ def _mistake(error: ClientError) -> tuple[str, str]:
         return code, message
     if problem.code == "not_a_detector":
         code = problem.code
-    return code, problem.message
+    if problem.row is None or problem.fault is None:
+        return code, recognise_earlier_example(problem.message)
+    return code, Note(problem.message, "unnamed_example", subject=problem.fault, amount=problem.row)
 
 
 def _refused(error: ClientError, remedy: str = "") -> ServiceBusy:
