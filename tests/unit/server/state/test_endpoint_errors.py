@@ -1,6 +1,7 @@
 """An endpoint's error about one example reaches the caller with its row, also from an earlier release."""
 
 import json
+from typing import Any
 
 import pytest
 from botocore.exceptions import ClientError
@@ -13,7 +14,7 @@ from training_jobs.serve.app import _make_error_response
 
 def receive(body: str) -> str:
     """Return the message that the caller gets for the container's error."""
-    response = {"Error": {"Code": "ModelError"}, "OriginalStatusCode": 400, "OriginalMessage": body}
+    response: Any = {"Error": {"Code": "ModelError"}, "OriginalStatusCode": 400, "OriginalMessage": body}
     return _mistake(ClientError(response, "InvokeEndpoint"))[1]
 
 
@@ -30,13 +31,13 @@ def send(message: str) -> str:
     ],
     ids=["today", "reworded", "release 0.7"],
 )
-def test_the_row_and_the_fault_arrive(body):
+def test_the_row_and_the_fault_arrive(body: str) -> None:
     example = find_note(receive(body), "unnamed_example")
     assert example is not None
     assert (example.amount, example.subject) == (12, " is wrong")
 
 
-def test_another_error_has_no_row():
+def test_another_error_has_no_row() -> None:
     body = send("the body is empty")
     assert json.loads(body) == {"error": {"code": "input_invalid", "message": "the body is empty"}}
     assert find_note(receive(body), "unnamed_example") is None
