@@ -1,5 +1,7 @@
-"""Completes the commands that messages advise, so that they reach the cloud,
-site or device of the command that is running.
+"""Complete the commands that messages advise, so that they reach the same cloud, site or device as the running one.
+
+Messages are written without knowing the command line. If the user has typed `--cloud aws`, the advice `edgetrain runs
+list` would go to the embedded cloud, so the console prints `edgetrain runs list --cloud aws`.
 """
 
 import re
@@ -23,29 +25,30 @@ RUNNING: ContextVar[Any] = ContextVar("command", default=None)
 
 
 def completed(text: str) -> str:
-    """Add to each advised command the options of `PLACES` that it takes and that the running command's line has."""
+    """Return the text with each advised command completed by the options of `PLACES` that the user has typed."""
     context = RUNNING.get()
-    return text if context is None else ADVICE.sub(lambda found: _with_places(found[0], context), text)
+    return text if context is None else ADVICE.sub(lambda match: _add_places(match[0], context), text)
 
 
-def _with_places(advice: str, context: Any) -> str:
+def _add_places(advice: str, context: Any) -> str:
+    """Append to one advised command the typed options that it accepts, and does not have yet."""
     words = advice.split()
     command = context.find_root().command
-    for word in words[1:]:
+    for word in words[1:]:  # descend through the groups; arguments and options name no subcommand
         command = getattr(command, "commands", {}).get(word, command)
-    taken = {(parameter.name, parameter.opts[0]) for parameter in command.params}
+    accepted = {(parameter.name, parameter.opts[0]) for parameter in command.params}
     added = [
         shlex.join([option, str(context.params[name])])
         for name, option in PLACES.items()
-        if (name, option) in taken and option not in words and is_typed(name, context)
+        if (name, option) in accepted and option not in words and is_typed(name, context)
     ]
     return " ".join([advice, *added])
 
 
 def is_typed(name: str, context: Any) -> bool:
-    """Return whether an option is on the command line.
+    """Return whether the user has typed an option on the command line.
 
-    The environment and the defaults also apply to the next command.
+    A value from the environment, or a default, need not be repeated: it also applies to the next command.
     """
     source = context.get_parameter_source(name)
     return source is not None and source.name == "COMMANDLINE"

@@ -1,4 +1,8 @@
-"""`edgetrain`: all commands, in the order of the table of contents."""
+"""Assemble the program `edgetrain` from its commands.
+
+`CONTENTS` is the table of contents that `edgetrain --help` prints, and the loop at the end registers the commands from
+the same table. Every start imports all command modules, so these import heavy libraries only inside their functions.
+"""
 
 from typing import Annotated, Any
 
@@ -153,8 +157,9 @@ for _commands in CONTENTS.values():
     for _name, (_command, _line) in _commands.items():
         if isinstance(_command, typer.Typer):
             app.add_typer(_command, name=_name, short_help=_line)
-        elif " " not in _name:  # otherwise its group has it
+        elif " " not in _name:  # a name such as `tasks new` is only listed here, and its group registers it
             app.command(_name, short_help=_line, context_settings=CONTEXT)(_command)
+# `edgetrain demo-see` is a hidden second name of `edgetrain demo see`.
 for _name, _command in demo.WITH_HYPHEN.items():
     app.command(f"demo-{_name}", hidden=True, context_settings=CONTEXT)(_command)
 Application.contents = CONTENTS

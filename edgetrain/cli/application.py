@@ -26,8 +26,10 @@ class Application(Group):
     contents: ClassVar[Mapping[str, Mapping[str, tuple[Any, str]]]] = {}
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
-        """Print the table of contents, which may also name a command of a group,
-        and leave the options to the epilogue.
+        """Print the table of contents, and below it the epilogue, which names the options.
+
+        Typer lists only a group's own commands, but the contents also have entries such as `tasks new`. So Typer gets a
+        copy of this group with a placeholder for each entry.
         """
         shown = copy.copy(self)
         shown.params = []
@@ -42,9 +44,11 @@ class Application(Group):
         print_paragraph(self.epilog or "")
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
-        """Find a command. For a slip of the keyboard, no hidden name is suggested."""
+        """Find a command. Hidden commands are left out unless one is named, so that none is suggested for a typo."""
         known = copy.copy(self)
-        known.commands = {name: one for name, one in self.commands.items() if not one.hidden or name == args[0]}
+        known.commands = {
+            name: command for name, command in self.commands.items() if not command.hidden or name == args[0]
+        }
         return Group.resolve_command(known, ctx, args)
 
     def main(
@@ -57,23 +61,24 @@ class Application(Group):
         **extra: Any,
     ) -> Any:
         """Run a command line, with `--verbose` at any position."""
+        # Both flags are read before Typer parses the line, because they also apply to the parser's own errors.
         words = list(sys.argv[1:] if args is None else args)
-        own = words[: words.index("--")] if "--" in words else words
-        verbose = VERBOSE in own
-        as_json = JSON in own
-        words = [word for word in own if word != VERBOSE] + words[len(own) :]
-        before = advice.RUNNING.set(None)
-        was_verbose = console.IS_VERBOSE.set(verbose)
+        before_separator = words[: words.index("--")] if "--" in words else words
+        verbose = VERBOSE in before_separator
+        as_json = JSON in before_separator
+        words = [word for word in before_separator if word != VERBOSE] + words[len(before_separator) :]
+        running_token = advice.RUNNING.set(None)
+        verbose_token = console.IS_VERBOSE.set(verbose)
         try:
-            with enter_command():
+            with enter_command():  # with `standalone_mode` false, Typer leaves errors and the exit to us
                 returned = super().main(words, prog_name, complete_var, False, windows_expand_args, **extra)
         except Exception as error:
             code = report(error, verbose=verbose, as_json=as_json)
         else:
             code = returned if isinstance(returned, int) else failures.DONE
         finally:
-            advice.RUNNING.reset(before)
-            console.IS_VERBOSE.reset(was_verbose)
+            advice.RUNNING.reset(running_token)
+            console.IS_VERBOSE.reset(verbose_token)
         if not standalone_mode:
             return code
         sys.exit(code)
@@ -99,6 +104,10 @@ def report(error: Exception, *, verbose: bool, as_json: bool) -> int:
 
 
 def give_up(error: Exception) -> typer.Exit:
-    """Print the error and return an exit for the command to raise, which has printed its JSON document already."""
+    """Print an error as text only, and return the `Exit` that the command should raise.
+
+    This is for a command that has already printed its JSON document. If it raised the error itself, `report` would
+    print a second document.
+    """
     console.error(failures.sentence_of(error))
     return typer.Exit(failures.exit_code(error))

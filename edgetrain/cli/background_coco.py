@@ -1,5 +1,7 @@
-"""Adds the detector `coco` to an embedded cloud in a separate process,
-so that `edgetrain up` does not wait for its download.
+"""Add the pretrained detector `coco` to an embedded cloud in the background.
+
+`edgetrain up` should not wait for the download, so `start_coco` runs this module as a separate process. That process
+(`main`) writes its progress to a log, and ends when the detector is live or the cloud stops.
 """
 
 import os
@@ -20,7 +22,12 @@ STOPPED: Final = "The cloud has stopped. The next `edgetrain up` continues."
 
 
 def start_coco(folder: Path, *, report_end: bool) -> None:
-    """Start the process for the cloud of a data directory. It ends with that cloud at the latest."""
+    """Start the process that adds the detector. It ends with the cloud at the latest.
+
+    Args:
+        folder: The data directory of the running cloud.
+        report_end: Print a note when the process ends, if this command is still running then.
+    """
     log = folder / LOG_FILE
     with log.open("wb") as output:
         child = subprocess.Popen(

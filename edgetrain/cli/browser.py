@@ -1,4 +1,7 @@
-"""Drives this machine's Chromium."""
+"""Drive this machine's Chromium through Playwright, so that demonstrations can use the web app as a person would.
+
+The browser has no screen. It can be given a fake camera that shows one still image.
+"""
 
 import io
 import os
@@ -90,17 +93,18 @@ def _camera(folder: Path, image: bytes | None) -> list[str]:
 
 
 def _film(image: bytes) -> bytes:
-    """Return two equal frames as a YUV4MPEG2 file, which the browser repeats.
+    """Turn an image into a video for the fake camera: two equal frames in YUV4MPEG2, which the browser repeats.
 
-    Few frames a second keep the machine free for the rest.
+    The frame rate is low, to leave the processor free for other work.
     """
     from PIL import Image
 
-    light, *colours = Image.open(io.BytesIO(image)).convert("YCbCr").split()
-    width, height = light.size
+    luma, *colours = Image.open(io.BytesIO(image)).convert("YCbCr").split()
+    width, height = luma.size
     # Films use 219 levels of light and 224 of each colour; photographs use 255.
-    planes = [light.point(lambda level: round(16 + level * 219 / 255))]
+    planes = [luma.point(lambda level: round(16 + level * 219 / 255))]
     for colour in colours:
+        # C420: each colour plane has half the width and half the height, which is why the sides must be even.
         half = colour.resize((width // 2, height // 2))
         planes.append(half.point(lambda level: round(128 + (level - 128) * 224 / 255)))
     frame = b"FRAME\n" + b"".join(plane.tobytes() for plane in planes)

@@ -30,8 +30,9 @@ def deploy_application(
     *,
     context: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
-    """Deploy the application into an embedded cloud, as `edgetrain.sdk.cloud.clouds.deploy_embedded` does,
-    with notes in the console.
+    """Deploy the application into an embedded cloud, with progress in the console by default.
+
+    The arguments and the result are those of `edgetrain.sdk.cloud.clouds.deploy_embedded`.
     """
     return deploy_embedded(endpoint, progress, only, context=context)
 

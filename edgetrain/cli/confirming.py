@@ -1,4 +1,9 @@
-"""Ask before a version replaces a better one, or one with another interface, and before a policy shares more."""
+"""Ask the person at the terminal before a step that is easy to regret.
+
+Such steps are replacing a version by a worse one, or by one with another *interface* (other inputs or outputs), and
+letting a site's policy share more. The Python API decides when to ask, and gets these functions as callbacks. A script
+cannot answer, so each function says what happens without a terminal.
+"""
 
 import sys
 from typing import TYPE_CHECKING, Annotated
@@ -20,7 +25,9 @@ InterfaceOption = Annotated[
 
 
 def confirm_worse(comparison: "Comparison") -> None:
-    """Ask the person at the terminal. If there is none, or the question would not be seen, the command goes on.
+    """Ask whether to replace a version although it is better, or has another interface.
+
+    Without a terminal, nothing is asked and the command continues.
 
     Raises:
         UsageError: the answer is no.
@@ -34,12 +41,15 @@ def confirm_worse(comparison: "Comparison") -> None:
 
 
 def confirm_change(change: "InterfaceChange", *, yes: bool) -> bool | None:
-    """Ask whether the result of a run or a training may go live with this change.
+    """Ask whether the result of a run or a training may go live with another interface.
 
-    None: there is no terminal to ask in.
+    Returns:
+        The answer, or True for `--yes`. None if there is no terminal to ask in.
     """
-    if yes or not _has_terminal():
-        return yes or None
+    if yes:
+        return True
+    if not _has_terminal():
+        return None
     return typer.confirm(f"Replace version {change.other_version} if the result is good enough?", err=True)
 
 

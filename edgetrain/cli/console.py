@@ -2,6 +2,9 @@
 
 With `--json`, a command prints only one JSON document to standard output.
 If a stream is not a terminal, there are no colours and no live updates.
+
+This module is itself a `Reporter` (`edgetrain.common.reporter`): commands pass it to the Python API as `progress`,
+which then calls `note` and `counting`.
 """
 
 import json

@@ -104,15 +104,27 @@ class Permissions(NamedTuple):
 
 
 def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str) -> tuple[Path, "Terms"]:
-    """Return the folder with the examples, and what the options for training allow.
+    """Turn the options into a device's *terms*: what its owner allows a run to do with the examples.
 
-    `option` is the one that gives `data`.
+    The terms come either from single options, or from the file of `--policy`.
+
+    Args:
+        task: The name of the task to train.
+        data: The folder with the examples. A policy may name it instead.
+        allowed: The owner's options.
+        option: The name of the command's option for `data`, for messages.
+
+    Returns:
+        The folder with the examples, and the terms.
+
+    Raises:
+        UsageError: the folder is missing, or a setting that belongs in the policy is given as an option.
     """
     from edgetrain.clients.device.allowed_code import identify_code
     from edgetrain.clients.device.terms import terms_of_options
 
     policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent = allowed
-    codes = [identify_code(given) for given in allow_code or ()]
+    codes = [identify_code(file_or_hash) for file_or_hash in allow_code or ()]
     terms = terms_of_options(
         task,
         mask_keeper=mask_keeper,

@@ -18,11 +18,15 @@ from edgetrain.cli.failures import DONE, FAILED
 def safe_ending() -> Iterator[None]:
     """Skip the interpreter's shutdown if threads still run then. Exit handlers that the block registers run first."""
     code = FAILED
+    # Exit handlers run in reverse order, so this one comes last. It reads `code` only then.
     atexit.register(lambda: _leave_if_threads_run(code))
     try:
         yield
     except SystemExit as ending:
-        code = ending.code if isinstance(ending.code, int) else DONE if ending.code is None else FAILED
+        if isinstance(ending.code, int):
+            code = ending.code
+        else:  # as in Python itself, a message in place of a code is a failure
+            code = DONE if ending.code is None else FAILED
         _forget_interrupt()
         raise
     _forget_interrupt()

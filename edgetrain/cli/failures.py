@@ -1,4 +1,8 @@
-"""Turns exceptions into exit codes and messages."""
+"""Turn any exception of a command into one sentence and an exit code.
+
+The code is 2 if the user can fix the command, its input or the AWS credentials, and 1 for any other failure. Errors of
+botocore are recognised by the name of their module, because a device's installation has no botocore to import.
+"""
 
 import re
 
@@ -60,8 +64,9 @@ def explained(error: Exception) -> Exception:
 
 
 def _explain_throttling(error: Exception) -> Exception | None:
-    """Return an error with a remedy if this is AWS's error for a throttled request,
-    or a transient one that it has caused.
+    """Return an error with a remedy if AWS has throttled a request, and otherwise None.
+
+    `error` may be botocore's own, or the transient error into which Edgetrain has translated it.
     """
     is_translated = type(error) in (errors.TransientError, errors.FunctionUnavailable)
     cause = error.__cause__ if is_translated else error

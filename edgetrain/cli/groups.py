@@ -1,4 +1,9 @@
-"""Groups of commands, which print their help if no command is given."""
+"""Extend Typer with what all of Edgetrain's commands have in common.
+
+Typer builds a command's options from its function's signature. `Commands` rewrites that signature, so that a command
+declares `as_json: bool` and gets `--json`, or declares `deployment` and gets the Python API for `--cloud`, `--stack`
+and `--data-dir`. The classes of groups and commands print their parameters with `edgetrain.cli.layout`.
+"""
 
 import copy
 import inspect
@@ -42,6 +47,7 @@ class _PlainHelp:
         return parameters
 
     def format_help(self: Any, ctx: Any, formatter: Any) -> None:
+        """Let Typer print the usage, the description and any subcommands, and then print the parameters ourselves."""
         head = copy.copy(self)
         head.params = [_hide(parameter) for parameter in self.params]  # the line of usage still needs the arguments
         head.add_help_option = False
@@ -68,7 +74,7 @@ class _Command(_PlainHelp, TyperCommand):
             self.params = layout.arranged(self.params)
 
     def invoke(self, ctx: Any) -> Any:
-        advice.RUNNING.set(ctx)
+        advice.RUNNING.set(ctx)  # `Application.main` resets it, after it has reported any error
         return super().invoke(ctx)
 
 
@@ -84,13 +90,13 @@ class Commands(typer.Typer):
         register = super().command(name, cls=_Command, **settings)
 
         def registered(command: Command) -> Command:
-            register(_completed(command))
+            register(_add_shared_options(command))
             return command
 
         return registered
 
 
-def _completed(command: Callable[..., Any]) -> Callable[..., Any]:
+def _add_shared_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Return a command as Typer has to see it, with the shared options in place of the parameters that they fill."""
     signature = inspect.signature(command)
 
@@ -104,15 +110,16 @@ def _completed(command: Callable[..., Any]) -> Callable[..., Any]:
         return command(**{name: values[name] for name in signature.parameters})
 
     shown: dict[str, inspect.Parameter] = {}
-    for own in signature.parameters.values():
-        for name in OF_DEPLOYMENT if own.name == "deployment" else (own.name,):
-            shown[name] = _shared(name) if name in SHARED else own
+    for declared in signature.parameters.values():
+        names = OF_DEPLOYMENT if declared.name == "deployment" else (declared.name,)
+        for name in names:
+            shown[name] = _make_shared_parameter(name) if name in SHARED else declared
     run.__signature__ = signature.replace(parameters=list(shown.values()))  # type: ignore[attr-defined]  # Typer reads it
     run.__annotations__ = {name: parameter.annotation for name, parameter in shown.items()}
     return run
 
 
-def _shared(name: str) -> inspect.Parameter:
+def _make_shared_parameter(name: str) -> inspect.Parameter:
     annotation, default = SHARED[name]
     return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=annotation)
 

@@ -1,4 +1,8 @@
-"""The help of a command: examples and the usual options first, then the others by topic."""
+"""Print the parameters in a command's help: examples and the usual options first, then the others by topic.
+
+A command with many options is decorated with a `Layout`. `edgetrain.cli.groups` calls `print_parameters` for every
+command, and the generated reference of the commands uses `describe_parameter`, too.
+"""
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -17,10 +21,14 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 @dataclass(frozen=True, kw_only=True)
 class Layout:
     """A decorator that arranges a command's help.
-    `usual` and `hidden` name parameters, and `topics` are the panels in their order.
 
-    A command with very many options has `examples` and a `summary` in place of `usual`. It maps the usual parameters to
-    a few words each, so that the beginning of the help fits on one screen. Their whole texts follow under their topics.
+    Attributes:
+        topics: The titles of the panels, in their order. Each option names its own panel.
+        usual: The parameters that are moved into the first panel.
+        examples: Command lines to show first. A command with very many options has these and a `summary` in place of
+            `usual`, so that the beginning of its help fits on one screen.
+        summary: A few words for each usual parameter. Its whole text follows under its topic.
+        hidden: The parameters that the help leaves out.
     """
 
     topics: tuple[str, ...]
@@ -61,10 +69,9 @@ class Described(NamedTuple):
 
 
 def describe_parameter(parameter: Any, context: Any) -> Described:
-    """Return a parameter's texts without Typer's notation, such as `<int range>`,
-    `x>=1` and a default in parentheses.
-    """
+    """Return a parameter's texts without Typer's notation, such as `<int range>` and `x>=1`."""
     names, text = parameter.get_help_record(context)
+    # Typer appends a bracket such as `[env var: NAME; default: 3; x>=1]`. A default in words is in parentheses.
     added = text.removeprefix(parameter.help or "")
     default = re.search(r"default: (?:\((.*)\)|(.*?))(?:; [^()]*)?\]$", added)
     variable = re.search(r"env var: (\w+)", added)

@@ -1,4 +1,4 @@
-"""Parsers for options that take a share or a percentage."""
+"""Parse the values of options that take a share, a percentage or a version, as people type them."""
 
 from typing import Literal
 
@@ -13,10 +13,10 @@ def share(typed: str | float) -> float:
     Raises:
         typer.BadParameter: the value is not a share.
     """
-    found = share_of(typed)
-    if found is None or not 0 <= found <= 1:
+    number = share_of(typed)
+    if number is None or not 0 <= number <= 1:
         raise typer.BadParameter(f"{typed!r} is not a share: expected a number from 0 to 1, such as 0.2, or 20%")
-    return found
+    return number
 
 
 def parse_percent(typed: str | int) -> int:
@@ -25,10 +25,10 @@ def parse_percent(typed: str | int) -> int:
     Raises:
         typer.BadParameter: the value is not a percentage.
     """
-    found = whole_of(str(typed).strip().removesuffix("%"))
-    if found is None or not 1 <= found <= 100:
+    number = whole_of(str(typed).strip().removesuffix("%"))
+    if number is None or not 1 <= number <= 100:
         raise typer.BadParameter(f"{typed!r} is not a percentage: expected a whole number from 1 to 100")
-    return found
+    return number
 
 
 def parse_version(text: str) -> int | Literal["live"]:

@@ -129,7 +129,10 @@ ModelArgument = Annotated[
 
 
 def is_model_folder(model: str) -> bool:
-    """Return whether a `ModelArgument` is a folder. A task may have the name of a folder with its data.
+    """Return whether a `ModelArgument` names a model's folder, and not a task.
+
+    A task may have the same name as the folder with its data. So a name without a slash counts as a folder only if that
+    folder contains a model.
 
     Raises:
         UsageError: it is a path, but neither a folder nor a task's file.
@@ -143,8 +146,10 @@ def is_model_folder(model: str) -> bool:
 
 @contextmanager
 def naming_missing_folder(model: str) -> Iterator[None]:
-    """If a `ModelArgument` is taken for a task and leads nowhere,
-    add to the error that it is no model's folder either.
+    """Add to the errors of the block that `model` is not a model's folder either.
+
+    The block treats a `ModelArgument` as a task. A user who has mistyped a folder would otherwise read only that no
+    cloud is running, or that there is no such task.
     """
     try:
         yield

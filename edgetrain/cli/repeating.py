@@ -1,4 +1,4 @@
-"""Write the running simulation's command again, with other options."""
+"""Repeat the user's `edgetrain simulate` command with some options changed, for advice that can be pasted."""
 
 import json
 import shlex
@@ -11,27 +11,34 @@ from edgetrain.cli.advice import is_typed
 
 
 def format_changed(context: Any, document: Mapping[str, Any], changes: Mapping[str, Any]) -> str:
-    """Return the command of Click's `context` with these changes; None removes an option.
+    """Return the running command as a line for a shell, with some options changed.
 
-    `document` is what `--input` had.
+    Args:
+        context: Click's context of the running command. Only the options that the user has typed are repeated.
+        document: The JSON document of `--input`. Its unchanged fields are passed on standard input.
+        changes: The new values, by the options' names in Python. None removes an option.
     """
     values = {name: value for name, value in context.params.items() if is_typed(name, context)} | dict(changes)
     if "test_clients" in changes:  # it replaces the other ways to choose the test set
         values |= dict.fromkeys(("test_share", "test_last"))
-    kept = "out" if values.get("save") is None else "save"
-    if (out := values.get(kept)) is not None and kept not in changes:  # it has to be a new folder
-        named = Path(out) if Path(out).name else Path(out).resolve()
+    folder_option = "out" if values.get("save") is None else "save"
+    folder = values.get(folder_option)
+    if folder is not None and folder_option not in changes:
+        # The next simulation needs a new folder. It is named after the last change: `trial` becomes `trial-rounds`.
+        named = Path(folder) if Path(folder).name else Path(folder).resolve()
         stem = f"{named}-{[*changes][-1].replace('_', '-')}"
         candidates = (f"{stem}-{number}" if number > 1 else stem for number in count(1))
-        values[kept] = next(one for one in candidates if not Path(one).exists())
+        values[folder_option] = next(candidate for candidate in candidates if not Path(candidate).exists())
     rest = {name: value for name, value in document.items() if name not in changes}
     values["input_file"] = "-" if rest else None
     options = {option.name: option for option in context.command.params}
     words = ["edgetrain", context.info_name]
     for name, value in values.items():
         if isinstance(value, bool):
-            words += (options[name].opts if value else options[name].secondary_opts)[:1]
+            flags = options[name].opts if value else options[name].secondary_opts
+            words += flags[:1]  # none for a false flag that has no `--no-...` form
         elif value is not None:
-            for one in value if isinstance(value, list | tuple) else [value]:
-                words += [options[name].opts[0], str(getattr(one, "value", one))]
+            items = value if isinstance(value, list | tuple) else [value]
+            for item in items:
+                words += [options[name].opts[0], str(getattr(item, "value", item))]  # an enum is typed as its value
     return shlex.join(words) + (f" <<< {shlex.quote(json.dumps(rest))}" if rest else "")

@@ -21,28 +21,33 @@ WHY: Final = (
 
 
 def chosen_budget(typed: str | None) -> float | Literal[False] | Callable[[float | None], float | None] | None:
-    """Return the `epsilon` of `edgetrain.new_site` for the option's text.
+    """Turn the text of `--epsilon` into the argument `epsilon` of `edgetrain.new_site`.
+
+    Returns:
+        The budget, or False for `none`. Without the option: a function that asks the owner, or None if there is no
+            terminal to ask in.
 
     Raises:
         SiteInvalid: it is neither a budget nor `none`.
     """
     if typed is not None:
-        return _parsed(typed) or False
-    return _asked if sys.stdin.isatty() and sys.stderr.isatty() else None
+        return _parse_budget(typed) or False
+    return _ask_for_budget if sys.stdin.isatty() and sys.stderr.isatty() else None
 
 
-def _asked(proposed: float | None) -> float | None:
+def _ask_for_budget(proposed: float | None) -> float | None:
+    """Ask until the answer is valid, and return the epsilon, or None for `none`. The operator may propose one."""
     console.note(WHY if proposed is None else f"{WHY} The operator proposes {proposed:g}.")
     while True:
         try:
-            return _parsed(typer.prompt("Epsilon for each example, or none", f"{proposed or USUAL:g}", err=True))
+            return _parse_budget(typer.prompt("Epsilon for each example, or none", f"{proposed or USUAL:g}", err=True))
         except SiteInvalid as error:
             console.note(str(error))
         except typer.Abort as error:
             raise Interrupted("interrupted: no policy was written") from error
 
 
-def _parsed(typed: str) -> float | None:
+def _parse_budget(typed: str) -> float | None:
     if typed.strip().lower() == "none":
         return None
     epsilon = number_of(typed)

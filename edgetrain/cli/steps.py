@@ -28,6 +28,7 @@ class Steps:
         where = console.stderr()
         began = self._clock()
         where.print(f"[{self._number}/{self._total}] {title}", style="bold", soft_wrap=True)
-        with where.status(where.render_str(f"{title} ...")) if where.is_interactive and not draws else nullcontext():
+        has_spinner = where.is_interactive and not draws
+        with where.status(where.render_str(f"{title} ...")) if has_spinner else nullcontext():
             yield lambda text: where.print(f"{INDENT}{text}", soft_wrap=True)
         where.print(f"{INDENT}{self._clock() - began:.1f} s", style="dim")

@@ -1,4 +1,4 @@
-"""`edgetrain data`: import training data."""
+"""`edgetrain data`: import training data. `hold_out.py` and `erase.py` have the group's other commands."""
 
 import shlex
 from collections.abc import Mapping
@@ -58,7 +58,7 @@ def import_(
         _show(document, task)
 
 
-def _listed(counts: Mapping[str, int]) -> str:
+def _format_counts(counts: Mapping[str, int]) -> str:
     """Format counts by name, and shorten a long list."""
     shown = [f"{name}: {count:,}" for name, count in islice(counts.items(), LISTED)]
     more = len(counts) - len(shown)
@@ -66,13 +66,14 @@ def _listed(counts: Mapping[str, int]) -> str:
 
 
 def _show(document: "ImportDocument", task: str) -> None:
+    """Print the sizes of an imported data set, its classes without examples, and the next command."""
     from edgetrain.common.text.names import listed
 
     is_text = document.is_text
     console.result(document.describe_sizes())
     for group, counts in (("class", document.examples_per_label), ("client", document.examples_per_client)):
         if counts and not (is_text and group == "class"):
-            console.result(f"examples per {group}: {_listed(counts)}")
+            console.result(f"examples per {group}: {_format_counts(counts)}")
     if document.source != "split":
         console.result(f"source: {document.source}")
     console.result(f"data set {document.dataset_id}, program {document.program_id}")

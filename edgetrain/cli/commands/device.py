@@ -1,4 +1,8 @@
-"""`edgetrain device`: run this machine as a device. Needs the core install and no AWS permissions."""
+"""`edgetrain device`: run this machine as a device. Needs the core install and no AWS permissions.
+
+`run`, which answers with the newest model, is in `device_run.py`. The logic of all three commands is in
+`edgetrain.clients.device`.
+"""
 
 import shlex
 from contextlib import suppress
@@ -106,9 +110,8 @@ def train(
 
     if once and every is not None:
         raise UsageError("--once asks for work only once: leave out --every")
-    data, terms = choose_terms(
-        task, data, Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent), "--data"
-    )
+    permissions = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent)
+    data, terms = choose_terms(task, data, permissions, "--data")
     with (
         signals_interrupt(),
         suppress(KeyboardInterrupt),  # a device may leave at any time: the round continues without it

@@ -1,4 +1,7 @@
-"""`edgetrain federate`: start a federated run and follow it."""
+"""`edgetrain federate`: start a federated run and follow it.
+
+`with_run_options` adds an option for each of `RunOptions`, and passes those that are set as `run_options`.
+"""
 
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any

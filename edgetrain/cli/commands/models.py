@@ -1,4 +1,8 @@
-"""`edgetrain models`: list, show, download, verify and promote published models."""
+"""`edgetrain models`: list, show, download, verify and promote published models.
+
+The group's other commands have their own modules, and are registered at the end of this one. A version's *lineage* is
+the part of its manifest that records where it came from.
+"""
 
 from enum import StrEnum
 from pathlib import Path
@@ -74,6 +78,7 @@ def list_(
 
 
 def _name_origin(version: "ModelVersion") -> str | None:
+    """Return where a version came from, for the column `from`: another version, a simulation, a run or a source."""
     if "weights_of" in version.lineage:
         return f"version {version.lineage['weights_of']}, with other thresholds"
     if "simulation" in version.lineage:
@@ -93,6 +98,7 @@ def _describe_state(version: "ModelVersion") -> str:
 
 
 def _lineage_value(name: str, value: object) -> object:
+    """Format one entry of a version's lineage for the table of `models show`."""
     if name == "metrics_deviation":
         return f"{value:.4f}, the noise that sites have added to the metrics"
     if name == "cohort_epsilon":
@@ -119,23 +125,38 @@ def show(
     if as_json:
         console.emit(document)
         return
-    facts = [
+    facts: list[tuple[str, object]] = [
         ("model", f"{document.task} version {document.version}"),
         ("published", document.created_at),
-        *([("takes", document.takes)] if document.takes else []),
-        *([("deleted", document.deleted_at)] if document.deleted_at else []),
-        *((heading_of(name, document.client_means), scores.decimal(value)) for name, value in document.metrics.items()),
-        *(
-            (name, _lineage_value(name, value))
-            for name, value in document.lineage.items()
-            if name not in ("privacy", "example_uses", "quality", "assessment", "probabilities", "heads", CLIENT_MEANS)
-            and name != SOLVED_LAYER
-        ),
     ]
+    if document.takes:
+        facts.append(("takes", document.takes))
+    if document.deleted_at:
+        facts.append(("deleted", document.deleted_at))
+    for name, score in document.metrics.items():
+        facts.append((heading_of(name, document.client_means), scores.decimal(score)))
+    unlisted = (
+        "privacy",
+        "example_uses",
+        "quality",
+        "assessment",
+        "probabilities",
+        "heads",
+        CLIENT_MEANS,
+        SOLVED_LAYER,
+    )
+    for name, value in document.lineage.items():
+        if name not in unlisted:
+            facts.append((name, _lineage_value(name, value)))
     console.table(("", ""), facts)
     if document.privacy:
-        console.table(("privacy of", "state", "why"), [(one.name, one.state, one.why) for one in document.privacy])
-    console.table(("file", "bytes", "SHA-256"), [(f.name, f.size, f.sha256) for f in document.files], right=("bytes",))
+        console.table(
+            ("privacy of", "state", "why"),
+            [(condition.name, condition.state, condition.why) for condition in document.privacy],
+        )
+    console.table(
+        ("file", "bytes", "SHA-256"), [(file.name, file.size, file.sha256) for file in document.files], right=("bytes",)
+    )
     note_verdict(document.verdict)
     note_trades(document.verdict)
     if document.monitoring is not None:
@@ -219,28 +240,31 @@ def download(
                 f"--version and --client are for a task, and {model} is a folder: "
                 "leave them out, or name its subfolder clients/CLIENT"
             )
-        done = export(model, out, format=format_.value, columns=columns, images=pictures, task=task, progress=console)
+        document = export(
+            model, out, format=format_.value, columns=columns, images=pictures, task=task, progress=console
+        )
     elif task is not None:
         raise UsageError(f"--task is for a saved folder, and {model} is a task: give the task's file in its place")
     else:
         with naming_missing_folder(model):
-            done = deployment.models.download(
+            document = deployment.models.download(
                 model, out, version=version, format=format_.value, client=client, pictures=pictures, columns=columns
             )
     if as_json:
-        console.emit(done)
+        console.emit(document)
         return
-    place = Path(done.folder)
+    place = Path(document.folder)
     if place.is_relative_to(Path.cwd()):
         place = place.relative_to(Path.cwd())
-    console.result(f"{done.task} version {done.version} is in {out or place}")
-    if done.int8 is not None:
-        int8.show(done.int8)
+    console.result(f"{document.task} version {document.version} is in {out or place}")
+    if document.int8 is not None:
+        int8.show(document.int8)
 
 
 def _names_saved_folder(model: str) -> bool:
-    """Return whether a `ModelArgument` is a saved folder.
-    A name means the task if its folder has that task's earlier download.
+    """Return whether a `ModelArgument` names a saved folder, and not a task.
+
+    If a folder has the name of a task and contains a download of that task, the name still means the task.
     """
     from edgetrain.sdk.models.saved_files import read_task_name
 
@@ -287,13 +311,13 @@ def access(
 
     A version that sites or devices have trained without noise is closed until it is opened or rolled out.
     """
-    done = deployment.models.access(task, version, is_open=is_open)
+    document = deployment.models.access(task, version, is_open=is_open)
     if as_json:
-        console.emit(done)
+        console.emit(document)
         return
-    who = "Everybody who can sign in" if done.is_open else "Only operators"
-    risk = " Its weights can reveal the data of sites or devices." if done.reveals_data else ""
-    console.result(f"{who} may download version {done.version} of task {done.task}.{risk}")
+    who = "Everybody who can sign in" if document.is_open else "Only operators"
+    risk = " Its weights can reveal the data of sites or devices." if document.reveals_data else ""
+    console.result(f"{who} may download version {document.version} of task {document.task}.{risk}")
 
 
 group.command("import-pretrained")(import_pretrained.import_pretrained)

@@ -5,17 +5,9 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.display.following import (
-    absence_remarks,
-    cells_of,
-    columns_of,
-    follow_started,
-    means_remarks,
-    measured_words,
-    note_privacy,
-    personal_words,
-    spent_privacy,
-)
+from edgetrain.cli.display.following import follow_started
+from edgetrain.cli.display.rounds import absence_remarks, cells_of, columns_of, means_remarks
+from edgetrain.cli.display.run_result import measured_words, note_privacy, personal_words, spent_privacy
 from edgetrain.cli.display.verdicts import note_verdict, show_evaluation
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import RunArgument
@@ -73,14 +65,14 @@ def follow(run: RunArgument, *, deployment: "Deployment", as_json: bool) -> None
 @group.command()
 def stop(run: RunArgument, *, deployment: "Deployment", as_json: bool) -> None:
     """Stop a run. It keeps its finished rounds and can be resumed."""
-    found = deployment.run(run)
-    if not found.stop():
+    running = deployment.run(run)
+    if not running.stop():
         raise UsageError(f"run {run!r} is not running: its status is SUCCEEDED")
     if as_json:
         try:
-            console.emit(found.read())
+            console.emit(running.read())
         except RunNotFound:  # it was stopped before it stored anything
-            console.emit({"run_id": run, "execution_arn": found.execution_arn, "status": "ABORTED"})
+            console.emit({"run_id": run, "execution_arn": running.execution_arn, "status": "ABORTED"})
         return
     console.result(f"run {run} is stopped")
     console.note(f"Resume it with `edgetrain runs resume {run}`.")
@@ -106,6 +98,7 @@ def resume(
 
 
 def _show(document: "RunDocument") -> None:
+    """Print a run for people: a table of facts, notes, a table of rounds, the verdict, and the refused updates."""
     from edgetrain.server.reports.work import describe_trainer_settings
 
     run_input = document.input
@@ -133,8 +126,11 @@ def _show(document: "RunDocument") -> None:
         ("execution", document.execution_arn),
     ]
     console.table(("", ""), [fact for fact in facts if fact[1] is not None])
-    for sentence in (*document.carried, *(() if document.site_needs is None else document.site_needs.sentences())):
+    for sentence in document.carried:
         console.note(sentence)
+    if document.site_needs is not None:
+        for sentence in document.site_needs.sentences():
+            console.note(sentence)
     if document.masks_note is not None:
         console.note(document.masks_note)
     note_privacy(document)
@@ -149,7 +145,9 @@ def _show(document: "RunDocument") -> None:
     if document.evaluation is not None:
         show_evaluation(document.evaluation)
     refused = [
-        (round_.round, one.client, one.error, one.message) for round_ in document.rounds for one in round_.refused
+        (round_.round, refusal.client, refusal.error, refusal.message)
+        for round_ in document.rounds
+        for refusal in round_.refused
     ]
     if refused:
         console.table(("round", "refused", "error", "why"), refused, right=("round",))

@@ -1,4 +1,8 @@
-"""`edgetrain simulate`: run a federation on this machine, without a cloud."""
+"""`edgetrain simulate`: run a federation on this machine, without a cloud.
+
+The command only translates its options for `edgetrain.simulate`, and prints the result. Most of them are declared once
+for Python and the command line, and the decorators of `edgetrain.cli.option_tables` add them here.
+"""
 
 import shlex
 from contextvars import copy_context
@@ -12,7 +16,7 @@ import typer
 from edgetrain import keys
 from edgetrain.cli import console
 from edgetrain.cli.advice import RUNNING
-from edgetrain.cli.display.following import closing_words, note_privacy
+from edgetrain.cli.display.run_result import closing_words, note_privacy
 from edgetrain.cli.display.simulation import SimulationProgress
 from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_data_options, with_run_options

@@ -1,4 +1,7 @@
-"""`edgetrain tasks`: list, show, create, update and build tasks."""
+"""`edgetrain tasks`: list, show, create, update and build tasks.
+
+Only `build` uses a deployment. The other commands work on a task's Python file, or on a built-in task.
+"""
 
 import shlex
 from dataclasses import replace
@@ -51,13 +54,13 @@ def list_(*, as_json: bool) -> None:
     from edgetrain.sdk.documents import TasksDocument
     from edgetrain.tasks.registry import get_task, task_names
 
-    found = []
+    valid = []
     for name in task_names():
         try:
-            found.append(describe(get_task(name)))
+            valid.append(describe(get_task(name)))
         except TaskInvalid as error:  # an invalid task in an installed package does not hide the others
             console.note(f"Skipped an invalid task: {error}.")
-    documents = tuple(found)
+    documents = tuple(valid)
     if as_json:
         console.emit(TasksDocument(tasks=documents))
         return
@@ -84,39 +87,46 @@ def show(
     chosen = get_task_lazily(task, console.note)
     chosen = chosen.with_model(chosen_model(chosen, model))
     chosen, spec = described(chosen, model, console.note)
-    if spec is not None and spec.trainer is not None:
-        document = describe(chosen).model_copy(
+    document = describe(chosen)
+    if spec is None:
+        document = document.model_copy(update={"engine": None})
+    elif spec.trainer is not None:
+        document = document.model_copy(
             update={"engine": "trainer", "sent": spec.parameters, "frozen": spec.constants or None}
         )
-    elif spec is not None and spec.is_standalone:
-        document = describe(chosen).model_copy(update={"engine": "trees"})
+    elif spec.is_standalone:
+        document = document.model_copy(update={"engine": "trees"})
     else:
-        document = describe(chosen).model_copy(update={"engine": spec and engine_of(spec)})
+        document = document.model_copy(update={"engine": engine_of(spec)})
     if as_json:
         console.emit(document)
         return
-    for_own = chosen.model_for(is_generated=False)
+    model_for_real_data = chosen.model_for(is_generated=False)
     by_data = f" (your images decide the default; this table shows {document.models[0]}, and --model another)"
     rows = [
         ("task", document.name),
         ("title", document.title),
         ("example shape", " x ".join(map(str, document.example_shape)) or "whatever the task's read returns"),
         ("labels", ", ".join(document.labels) or "none"),
-        ("models", ", ".join(document.models) + (" (the first is the default)" if for_own is None else by_data)),
+        (
+            "models",
+            ", ".join(document.models) + (" (the first is the default)" if model_for_real_data is None else by_data),
+        ),
         ("training engine", ENGINES[document.engine]),
     ]
     if (declared := find_settings(chosen)) is not None:
         rows.insert(2, ("input", declared.describe()))
+    # A learner's sums are int64, and a network's parameters float32.
     if spec is not None and spec.learner is not None:
         rows.append(("update size", f"{spec.learner.sums:,} sums (at most {numbers.size(8 * spec.learner.sums)})"))
     elif document.sent is not None:
         rows.append(("update size", f"{document.sent:,} parameters ({numbers.size(4 * document.sent)})"))
     if document.frozen:
         rows.append(("not sent", f"{document.frozen:,} parameters of frozen layers"))
-    own = chosen.client.tunable or {}  # spelled as `--set` takes them
+    tunable = chosen.client.tunable or {}  # spelled as `--set` takes them
     settings = [
-        (one.name if one.name in own else one.name.replace("_", " "), one.value, one.origin)
-        for one in document.settings
+        (setting.name if setting.name in tunable else setting.name.replace("_", " "), setting.value, setting.origin)
+        for setting in document.settings
     ]
     console.table(("", "value", "from"), [*((*row, "") for row in rows), *settings])
 
@@ -202,9 +212,11 @@ def new(
     if is_generated:
         from edgetrain.sdk.tasks.creating import new_task
 
-        given = {option: getattr(options, option) for option in options.given()}
+        data_options = {option: getattr(options, option) for option in options.given()}
         kind = "images" if images else kind
-        file = new_task(name, sample=sample, public=public, model=model, input=kind, out=out, progress=console, **given)
+        file = new_task(
+            name, sample=sample, public=public, model=model, input=kind, out=out, progress=console, **data_options
+        )
     else:
         file = write_task(name, out, full=full)
         note_hidden_module(file, console.note)
@@ -279,8 +291,10 @@ def update(
     if options.files is None and find_format(options) is None:
         step = f"import the data again, or train on sites or devices with --task {shlex.quote(document.file)}."
     else:
-        same = replace(options, **dict.fromkeys(WRITTEN_TO_TASK))
-        step = f"`edgetrain data import {shlex.join(['--task', task, *format_options(same, with_paths=True)])}`"
+        import_options = replace(options, **dict.fromkeys(WRITTEN_TO_TASK))
+        step = (
+            f"`edgetrain data import {shlex.join(['--task', task, *format_options(import_options, with_paths=True)])}`"
+        )
         if (table := options.path("csv")) and table.is_file() and not (options.clients or options.client_column):
             step += " with --client-column NAME or --clients N"
         step += ", or simulate."
@@ -330,6 +344,7 @@ def build(
     try:
         document = deployment.build(task, out, model=model, classes=classes, max_objects=max_objects, fresh=fresh)
     except (CloudNotRunning, NotDeployed):
+        # Without an embedded cloud, the program is still built, and only the upload is left out.
         if cloud is CloudName.AWS:
             raise
         document = build_task(

@@ -1,4 +1,8 @@
-"""`edgetrain train`: central training on SageMaker or on this machine."""
+"""`edgetrain train`: central training on SageMaker or on this machine.
+
+Without `--local`, the command starts the state machine CentralTraining on the imported data, and follows it. With
+`--local`, it runs the same training job's code in this process, on data that the options name.
+"""
 
 import shlex
 from functools import partial
@@ -180,9 +184,9 @@ def train(
             raise UsageError(f"{flag(conflicting[0])} cannot be combined with --local")
         _train_here(task, options, settings, out, as_json=as_json)
         return
-    if given := " and ".join(map(flag, options.given())):
+    if data_flags := " and ".join(map(flag, options.given())):
         raise UsageError(
-            f"{given} can only be used with --local: add --local to train on this machine, "
+            f"{data_flags} can only be used with --local: add --local to train on this machine, "
             f"or import the data first with `edgetrain data import --task {shlex.quote(task)}` and the same options, "
             "and then train without them"
         )
@@ -194,7 +198,18 @@ def train(
 def start_and_follow(
     training_input: dict[str, Any], deployment: "Deployment", *, detach: bool, yes: bool, as_json: bool
 ) -> None:
-    """Start a central training with this input (None: the default) and follow it."""
+    """Start a central training in the deployment, wait for it, and print its result.
+
+    Args:
+        training_input: The keywords of `Deployment.train`. A value of None means the default.
+        deployment: The deployment that trains.
+        detach: Only print the training's id, and do not wait.
+        yes: Accept a change of the model's interface without asking.
+        as_json: Print a JSON document in place of sentences.
+
+    Raises:
+        Interrupted: Ctrl-C; the training continues.
+    """
     from edgetrain.sdk.documents import StartedTrainingDocument
 
     training = deployment.train(**training_input, confirm=partial(confirm_change, yes=yes))
@@ -217,10 +232,10 @@ def start_and_follow(
     if as_json:
         console.emit(document)
         return
-    _tell(document)
+    _show_training(document)
 
 
-def _tell(document: "TrainingDocument") -> None:
+def _show_training(document: "TrainingDocument") -> None:
     verb = "is live" if document.status == "PROMOTED" else "is published but not live"
     console.result(f"{document.task} version {document.version} {verb} ({scores.listed(document.metrics)})")
     console.result(str(document.why))
@@ -228,6 +243,7 @@ def _tell(document: "TrainingDocument") -> None:
 
 
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
+    """Train in this process for `--local`, and print the result. Nothing is published."""
     from edgetrain.common.phases import showing_progress
     from edgetrain.datasets.sources import ClientSource
     from edgetrain.inputs.tables.parsed_files import keep_parsed_files
@@ -236,7 +252,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     from edgetrain.sdk.tasks.growth_advice import TaskData
     from edgetrain.sdk.tasks.proposals import open_or_generate_task
 
-    make_importable()
+    make_importable()  # `training_jobs` belongs to the application's folder, not to the installed package
     from training_jobs.local import train_locally
 
     with (
@@ -247,7 +263,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
         name = chosen.name  # `task` may be a file
         data = options.data(chosen, settings["seed"] or 0, console) if options.given() else None
         source = data if isinstance(data, ClientSource) else None
-        if data is not source:
+        if data is not None and source is None:
             console.note("--clients and --alpha have no effect: central training uses all of the task's own data.")
         folder = out or project_dir() / "build" / "train" / name
         result = train_locally(task, folder, source=source, progress=console.note, **settings)

@@ -1,4 +1,7 @@
-"""Plot of a comparison: the score by epoch, and bars for time, data transfer and cost."""
+"""Plot the result of `edgetrain compare`: the score by epoch, and bars for time, data transfer and cost.
+
+The comparison trains one model in three *ways*: centrally, centrally with a larger batch, and federated.
+"""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -35,12 +38,12 @@ def draw_comparison(document: "ComparisonDocument", folder: Path) -> tuple[Path,
         generated = " (generated data)" if document.generated else ""
         figure.suptitle(f"{document.task}/{document.model}{generated}: one model, three ways", fontsize=13)
         axes: dict[str, Any] = figure.subplot_mosaic([["curves", bar] for bar in BARS], width_ratios=(1.7, 1))
-        _curves(axes["curves"], document)
-        _bars([axes[bar] for bar in BARS], document)
+        _draw_curves(axes["curves"], document)
+        _draw_bars([axes[bar] for bar in BARS], document)
         return save(figure, folder / "comparison")
 
 
-def _curves(axes: Any, document: "ComparisonDocument") -> None:
+def _draw_curves(axes: Any, document: "ComparisonDocument") -> None:
     from edgetrain.contracts import metric_of
 
     is_share = metric_of(document.metric).is_share
@@ -48,10 +51,11 @@ def _curves(axes: Any, document: "ComparisonDocument") -> None:
     for way in document.ways:
         colour, line, marker = STYLES[way.way]
         points = [(point.epochs, unit * point.score) for point in way.curve if point.score is not None]
-        label = name_of(way, document.times) + (
-            f": {scores.shown(document.metric, way.score)}" if way.score is not None else ""
-        )
-        label += " (failed)" if way.error else ""
+        label = name_of(way, document.times)
+        if way.score is not None:
+            label += f": {scores.shown(document.metric, way.score)}"
+        if way.error:
+            label += " (failed)"
         marked = {"marker": marker, "markersize": 4} if len(points) <= MAX_MARKED else {}
         axes.plot(*zip(*points, strict=True), color=colour, linestyle=line, linewidth=2, label=label, **marked)
     if is_share:
@@ -64,7 +68,7 @@ def _curves(axes: Any, document: "ComparisonDocument") -> None:
     axes.legend(loc="upper center", bbox_to_anchor=(0.5, -0.12), ncols=len(document.ways), frameon=False)
 
 
-def _bars(rows: Sequence[Any], document: "ComparisonDocument") -> None:
+def _draw_bars(rows: Sequence[Any], document: "ComparisonDocument") -> None:
     kinds: tuple[tuple[str, Callable[[Any], float], str], ...] = (
         ("seconds", lambda way: way.seconds, ",.0f"),
         ("MB sent by data owners", lambda way: way.bytes_from_owners / MEGABYTE, ",.1f"),

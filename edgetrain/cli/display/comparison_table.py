@@ -1,4 +1,8 @@
-"""Markdown table of a comparison, for the terminal and for a file."""
+"""Format the result of `edgetrain compare` as a Markdown table, for the terminal and for a file.
+
+The table has a row for each *way* in which the model was trained: centrally, centrally with a larger batch, and
+federated.
+"""
 
 from typing import TYPE_CHECKING, Final
 
@@ -23,7 +27,7 @@ MEGABYTE: Final = 1_000_000
 
 
 def name_of(way: "WayDocument", times: int) -> str:
-    """Return the displayed name of a way."""
+    """Return the displayed name of a way. The large batch is `times` as large as the usual one."""
     return {"central": "central", "large_batch": f"central, {times} x the batch", "federated": "federated"}[way.way]
 
 
@@ -31,13 +35,13 @@ def markdown(document: "ComparisonDocument") -> str:
     """Return the comparison as a summary, a table and notes."""
     generated = " generated" if document.generated else ""
     header = tuple(document.metric if name == SCORE else name for name in HEADER)
-    rows = [header, ("---", *("---:" for _ in HEADER[1:])), *(_cells(way, document) for way in document.ways)]
+    rows = [header, ("---", *("---:" for _ in HEADER[1:])), *(_format_cells(way, document) for way in document.ways)]
     lines = [
         f"Task {document.task}, model {document.model} ({document.parameters:,} parameters): "
         f"{document.examples:,}{generated} examples of {document.clients} clients, "
-        f"{document.test_examples:,} test examples. Federated: {_federation(document)}.",
+        f"{document.test_examples:,} test examples. Federated: {_describe_federation(document)}.",
         "",
-        *("| " + " | ".join(row) + " |" for row in _padded(rows)),
+        *("| " + " | ".join(row) + " |" for row in _pad_rows(rows)),
         "",
         (
             f"Cost: list prices in {document.prices_region}, {document.prices_date}; "
@@ -48,7 +52,7 @@ def markdown(document: "ComparisonDocument") -> str:
     return "\n".join([*lines, *broken]) + "\n"
 
 
-def _federation(document: "ComparisonDocument") -> str:
+def _describe_federation(document: "ComparisonDocument") -> str:
     local = "" if document.local_epochs is None else f", {document.local_epochs} local epochs"
     return (
         f"{document.rounds} rounds of {document.clients_per_round} clients{local}, {document.strategy.name}, "
@@ -56,7 +60,7 @@ def _federation(document: "ComparisonDocument") -> str:
     )
 
 
-def _cells(way: "WayDocument", document: "ComparisonDocument") -> tuple[str, ...]:
+def _format_cells(way: "WayDocument", document: "ComparisonDocument") -> tuple[str, ...]:
     return (
         name_of(way, document.times),
         str(way.batch_size),
@@ -70,15 +74,14 @@ def _cells(way: "WayDocument", document: "ComparisonDocument") -> tuple[str, ...
     )
 
 
-def _padded(rows: list[tuple[str, ...]]) -> list[tuple[str, ...]]:
+def _pad_rows(rows: list[tuple[str, ...]]) -> list[tuple[str, ...]]:
     """Pad cells to the width of their column, with text on the left and numbers on the right."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return [
-        tuple(
-            cell.rjust(width, "-" if cell.startswith("--") else " ")
-            if i
-            else cell.ljust(width, "-" if cell == "---" else " ")
-            for i, (cell, width) in enumerate(zip(row, widths, strict=True))
-        )
-        for row in rows
-    ]
+    padded = []
+    for name, *numbers in rows:
+        # The row below the header is filled with dashes, as Markdown needs it.
+        cells = [name.ljust(widths[0], "-" if name == "---" else " ")]
+        for number, width in zip(numbers, widths[1:], strict=True):
+            cells.append(number.rjust(width, "-" if number.startswith("--") else " "))
+        padded.append(tuple(cells))
+    return padded

@@ -34,6 +34,7 @@ def _row(column: ColumnDescription, sites: int) -> tuple[str, ...]:
         kind += f" ({column.unit})"
     if column.sites < sites:
         kind += f", at {column.sites} of {sites} sites"
+    # Mean and deviation get the same decimals: enough for `DIGITS` significant digits of the deviation.
     decimals = max(0, DIGITS - 1 - math.floor(math.log10(column.deviation or abs(column.mean or 1))))
     grouped = "" if column.kind == "dates" else ","
     scale = ("" if value is None else f"{value:{grouped}.{decimals}f}" for value in (column.mean, column.deviation))
@@ -42,15 +43,17 @@ def _row(column: ColumnDescription, sites: int) -> tuple[str, ...]:
 
 
 def _distribution(column: ColumnDescription) -> str:
-    """Return a histogram between two of its edges, with a further bar for numbers beyond them;
-    or the most frequent words.
+    """Draw a column's histogram in one line, or list its most frequent words.
+
+    A histogram reads `▁ 10 ▂▅█▃ 50 ▁`: the bars of the bins between two edges. The first and the last bin are
+    open-ended, so they stand outside the edges, and only if they are not empty.
     """
     if any(column.bins):
         bars = "".join(BARS[math.ceil((len(BARS) - 1) * count / max(column.bins))] for count in column.bins)
-        filled = [at for at, count in enumerate(column.bins) if count]
+        filled = [index for index, count in enumerate(column.bins) if count]
         first = max(filled[0] - 1, 0)
         last = min(filled[-1], len(column.edges) - 1)
-        low, high = (f"{column.edges[at]:.12g}" for at in (first, last))
+        low, high = (f"{column.edges[index]:.12g}" for index in (first, last))
         return f"{bars[0].strip(BARS[0])} {low} {bars[first + 1 : last + 1]} {high} {bars[-1].strip(BARS[0])}"
     shown = [*column.words.items()][:WORDS]
     others = column.values - sum(count for _, count in shown)

@@ -20,13 +20,14 @@ def show(result: "Int8Document") -> None:
             "VOC or YOLO format."
         )
     else:
-        both = {"float": result.float_metrics, "int8": result.metrics}
-        rows = [(name, *(f"{metrics[metric]:.3f}" for metric in NAMES)) for name, metrics in both.items()]
+        metrics_by_model = {"float": result.float_metrics, "int8": result.metrics}
+        rows = [(name, *(f"{metrics[metric]:.3f}" for metric in NAMES)) for name, metrics in metrics_by_model.items()]
         console.table((f"{result.test_pictures:,} test images", *NAMES.values()), rows, right=(*NAMES.values(),))
         lost = {name: round(100 * (result.float_metrics[key] - result.metrics[key]), 1) for key, name in NAMES.items()}
-        if much := [f"{points} points of {name}" for name, points in lost.items() if points > USUAL_LOSS]:
+        large_losses = [f"{points} points of {name}" for name, points in lost.items() if points > USUAL_LOSS]
+        if large_losses:
             console.note(
-                f"Warning: int8 loses {' and '.join(much)}, more than {USUAL_LOSS}. "
+                f"Warning: int8 loses {' and '.join(large_losses)}, more than {USUAL_LOSS}. "
                 "Calibrate it on more typical images with --pictures DIR, or use the float model. "
                 "On few test images, the difference may be chance."
             )

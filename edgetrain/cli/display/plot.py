@@ -39,8 +39,13 @@ def draw_rounds(
 ) -> tuple[Path, Path]:
     """Write `rounds.png` and `rounds.svg`, and return their paths.
 
-    `aim` and `central["accuracy"]` are fractions of the `held_out` test examples, `central["loss"]` is in nats.
-    They are drawn as horizontal lines.
+    Args:
+        rounds: The run's finished rounds. At least one has an accuracy.
+        folder: Where the files are written.
+        title: The heading of the figure.
+        held_out: The number of test examples, for the label of the axis.
+        aim: The accuracy that the run should reach, from 0 to 1. It is drawn as a horizontal line.
+        central: The `accuracy` and the `loss` of central training, if they are known. They are horizontal lines, too.
     """
     import matplotlib as mpl
     from matplotlib.figure import Figure
@@ -49,9 +54,9 @@ def draw_rounds(
         figure = Figure(figsize=(10, 4.2), layout="constrained")
         figure.suptitle(title, fontsize=13)
         accuracy, loss = figure.subplots(1, 2)
-        _accuracy(accuracy, rounds, aim, central)
+        _draw_accuracy(accuracy, rounds, aim, central)
         accuracy.set_ylabel(f"accuracy on {held_out} test examples (%)")
-        _loss(loss, rounds, central)
+        _draw_loss(loss, rounds, central)
         return save(figure, folder / "rounds")
 
 
@@ -61,12 +66,13 @@ def save(figure: "Figure", path: Path) -> tuple[Path, Path]:
     svg = path.with_suffix(".svg")
     for file in (png, svg):
         kind = file.suffix.removeprefix(".")
-        figure.savefig(body := io.BytesIO(), format=kind, dpi=150, facecolor="white", metadata=METADATA[kind])
+        body = io.BytesIO()
+        figure.savefig(body, format=kind, dpi=150, facecolor="white", metadata=METADATA[kind])
         save_file(file, body.getvalue())
     return png, svg
 
 
-def _accuracy(axes: Any, rounds: "Sequence[RoundDocument]", aim: float, central: dict[str, float]) -> None:
+def _draw_accuracy(axes: Any, rounds: "Sequence[RoundDocument]", aim: float, central: dict[str, float]) -> None:
     known = [(round_.round, 100 * round_.accuracy) for round_ in rounds if round_.accuracy is not None]
     last, value = known[-1]
     label = f"federated ({value:.1f} % after round {last})"
@@ -76,10 +82,10 @@ def _accuracy(axes: Any, rounds: "Sequence[RoundDocument]", aim: float, central:
         axes.axhline(100 * central["accuracy"], color=CENTRAL, linestyle="--", label=label)
     axes.axhline(100 * aim, color=AIM, linestyle=":", label=f"target ({100 * aim:.0f} %)")
     axes.set_ylim(0, 102)
-    _finish(axes, "lower right")
+    _finish_axes(axes, "lower right")
 
 
-def _loss(axes: Any, rounds: "Sequence[RoundDocument]", central: dict[str, float]) -> None:
+def _draw_loss(axes: Any, rounds: "Sequence[RoundDocument]", central: dict[str, float]) -> None:
     known = [(round_.round, round_.loss) for round_ in rounds if round_.loss is not None]
     axes.plot(*zip(*known, strict=True), color=FEDERATED, marker="o", label="federated, test set", zorder=3)
     trained = [(round_.round, round_.train_loss) for round_ in rounds if round_.train_loss is not None]
@@ -90,10 +96,10 @@ def _loss(axes: Any, rounds: "Sequence[RoundDocument]", central: dict[str, float
         axes.axhline(central["loss"], color=CENTRAL, linestyle="--", label=f"central, test set ({central['loss']:.2f})")
     axes.set_ylim(bottom=0)
     axes.set_ylabel("cross-entropy loss (nats)")
-    _finish(axes, "upper right")
+    _finish_axes(axes, "upper right")
 
 
-def _finish(axes: Any, corner: str) -> None:
+def _finish_axes(axes: Any, corner: str) -> None:
     from matplotlib.ticker import MaxNLocator
 
     axes.set_xlabel("round")

@@ -11,6 +11,7 @@ def shown(name: str, value: float, deviation: float | None = None) -> str:
     """Return a metric's value with its unit: `95.0 %`, `3.21`. `deviation` is that of its noise."""
     from edgetrain.server.reports import numbers
 
+    # Reports use non-breaking spaces and hyphens. A terminal gets the plain ones.
     return numbers.metric(name, value, deviation).replace("\u00a0", " ").replace("\u2011", "-")
 
 
@@ -24,14 +25,16 @@ def decimal(value: float | None) -> str:
 def listed(metrics: Mapping[str, float], deviation: float | None = None, means: Collection[str] = ()) -> str:
     """Return metrics with their values: `loss 0.2526, accuracy 0.9500`.
 
-    `deviation` is that of their noise; some may be `means`.
+    Args:
+        metrics: The values by name.
+        deviation: The standard deviation of the noise that was added to them for privacy, if any.
+        means: The names of those that are means of the clients' values, which the text then says.
     """
     from edgetrain.contracts.metrics import means_words
 
     noise = "" if deviation is None else f" with noise of ± {decimal(deviation)}"
-    return ", ".join(f"{name} {decimal(value)}{noise}" for name, value in metrics.items()) + means_words(
-        metrics, means, "; {}"
-    )
+    values = ", ".join(f"{name} {decimal(value)}{noise}" for name, value in metrics.items())
+    return values + means_words(metrics, means, "; {}")
 
 
 def words_of(privacy: "PrivacyPlan") -> str:

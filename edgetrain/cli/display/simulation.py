@@ -1,11 +1,11 @@
-"""Shows a simulation's notes, some of its rounds, and on a terminal how far it is."""
+"""Show a simulation while it runs: its notes, a line for some of its rounds, and on a terminal its progress."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
-from edgetrain.cli.display.following import line_of, shows_round
+from edgetrain.cli.display.rounds import line_of, shows_round
 from edgetrain.common.phases import Display, on_standard_error
 from edgetrain.common.reporter import Counter
 
@@ -14,8 +14,10 @@ if TYPE_CHECKING:
 
 
 class SimulationProgress:
-    """A `Reporter`. Its `first` note waits until the simulation says anything,
-    so that a refusal of the options stands alone.
+    """The `Reporter` that `edgetrain simulate` passes to the Python API.
+
+    The note `first` is held back until the simulation reports something. If the options are refused before that, the
+    user sees only the error.
     """
 
     def __init__(self, first: str | None) -> None:
@@ -45,7 +47,7 @@ class SimulationProgress:
             self._display.clear()
 
     def show_round(self, round_: "RoundDocument") -> None:
-        """Print a round that has just been counted, unless it is one of many."""
+        """Print a round that has just finished, unless `shows_round` skips it."""
         if shows_round(round_.round, self._total):
             self._display.clear()
             console.result(line_of(round_, self._total))

@@ -1,4 +1,8 @@
-"""Show a site's log and the check of its data to its owner."""
+"""Print what a site's owner sees: the check of the data (`edgetrain site check`), and the log (`edgetrain site log`).
+
+A site keeps its data, and its owner has to be able to tell what *leaves* it for the operator. The check shows that
+before any work. The audit log has a record for each event, with what was sent.
+"""
 
 from collections import defaultdict
 from typing import TYPE_CHECKING
@@ -14,28 +18,29 @@ if TYPE_CHECKING:
 
 #: Digits of an update's SHA-256 that are shown.
 DIGITS = 12
+#: The kinds of column that need other words than "with KIND".
 KINDS = {"other": "whose values are not described", "empty": "with too few values"}
-#: What work has cost whose result has not left.
+#: Work can count against the policy's limits although its result was never sent: how the log says so.
 CHARGED = {"work": "counted for rounds_per_day", "budget": "charged as if its result had left"}
 
 
 def show_check(checked: "SiteCheckDocument") -> None:
-    """Print each task's examples, and what would leave."""
+    """Print how many examples each task has, and what the policy lets leave the site."""
     for task in checked.tasks:
-        found = (
-            ("tables" if task.program is None else "files")
-            if task.examples is None
-            else f"{task.examples:,} examples for training and {task.test_examples:,} for testing"
-        )
-        found += "" if task.people is None else f", of {task.people:,} and {task.test_people:,} people"
-        console.result(f"Task {task.task}: {task.data} has {found}. This can leave site {checked.site}:")
+        if task.examples is None:
+            contents = "tables" if task.program is None else "files"
+        else:
+            contents = f"{task.examples:,} examples for training and {task.test_examples:,} for testing"
+        if task.people is not None:
+            contents += f", of {task.people:,} and {task.test_people:,} people"
+        console.result(f"Task {task.task}: {task.data} has {contents}. This can leave site {checked.site}:")
         for sentence in task.leaves:
             console.result(f"  - {sentence}")
         for sentence in task.exposure:
             console.result(f"{sentence}.")
         if task.columns is not None:
             console.result("These are all the words that would leave:")
-            for line in _words_of(task.columns):
+            for line in _describe_columns(task.columns):
                 console.result(f"  - {line}")
         if task.program is not None:
             console.note(f"The {'check is' if task.examples is None else 'data were read'} for program {task.program}.")
@@ -45,19 +50,21 @@ def show_check(checked: "SiteCheckDocument") -> None:
     console.note(f"The site works on {cores}.")
 
 
-def _words_of(said: "SiteColumns") -> list[str]:
+def _describe_columns(description: "SiteColumns") -> list[str]:
     """Return a line for each column with words, a unit or a notation, and one for the other columns of each kind."""
     lines = []
     plain = defaultdict[str, list[str]](list)
-    for column in said.columns:
+    for column in description.columns:
         notation = {
             "unit": column.unit,
             "zone": None if column.zone == "local" else column.zone,
             "decimal mark": column.decimal,
             "thousands mark": column.thousands,
         }
-        if told := [*map(repr, column.words), *(f"the {name} {value!r}" for name, value in notation.items() if value)]:
-            lines.append(f"the column {column.name!r} with {', '.join(told)}")
+        disclosed = [repr(word) for word in column.words]
+        disclosed += [f"the {name} {value!r}" for name, value in notation.items() if value]
+        if disclosed:
+            lines.append(f"the column {column.name!r} with {', '.join(disclosed)}")
         else:
             plain[KINDS.get(column.kind, f"with {column.kind}")].append(repr(column.name))
     for kind, names in plain.items():
@@ -93,61 +100,64 @@ def show_log(document: "SiteLogDocument") -> None:
 def show_entry(entry: "LogEntry") -> None:
     """Print a record in one line, and its notes below."""
     record = entry.record
-    about = entry.record.about
-    work = (
-        ""
-        if about is None
-        else f" {about.run_id}" + (f", round {about.round}" if about.work == "train" else f", {about.work}")
-    )
-    details = "; ".join(
-        filter(
-            None,
-            [_sent(record), _declared(record), *_own_values(record), record.reason, CHARGED.get(record.charged or "")],
-        )
-    )
-    event = f"{record.at[:19].replace('T', ' ')}  {record.event}{work}"
+    event = f"{record.at[:19].replace('T', ' ')}  {record.event}"
+    if (about := record.about) is not None:
+        work = f"round {about.round}" if about.work == "train" else about.work
+        event += f" {about.run_id}, {work}"
+    facts = [
+        _describe_sent(record),
+        _describe_declared_noise(record),
+        *_describe_trainer_values(record),
+        record.reason,
+        CHARGED.get(record.charged or ""),
+    ]
+    details = "; ".join(filter(None, facts))
     console.result(f"{event}: {details}" if details else event)
-    for note in (*entry.notes, *([] if entry.comparison is None else [compared(entry.comparison)])):
+    notes = list(entry.notes)
+    if entry.comparison is not None:
+        notes.append(compared(entry.comparison))
+    for note in notes:
         for line in note.splitlines():
             console.result(f"    {line}")
 
 
 def compared(comparison: "SiteComparison") -> str:
-    """Return a sentence about the shared model and the site's own."""
+    """Return a sentence that compares the model trained together with the one that the site has trained alone."""
     names = [name for name in comparison.together if name in comparison.alone and name != "loss"] or ["loss"]
-    pairs = [
-        (
-            f"{name} {numbers.metric(name, comparison.together.get(name))} together, "
-            f"{numbers.metric(name, comparison.alone.get(name))} alone"
-        )
-        + (
-            ""
-            if comparison.personal is None
-            else f", {numbers.metric(name, comparison.personal.get(name))} personalised"
-        )
-        for name in names
-    ]
-    short = (
-        ""
-        if comparison.rounds_alone == comparison.rounds
-        else f" (alone, only {comparison.rounds_alone} of {comparison.rounds} rounds)"
-    )
+    pairs = []
+    for name in names:
+        together = numbers.metric(name, comparison.together.get(name))
+        alone = numbers.metric(name, comparison.alone.get(name))
+        pair = f"{name} {together} together, {alone} alone"
+        if comparison.personal is not None:
+            pair += f", {numbers.metric(name, comparison.personal.get(name))} personalised"
+        pairs.append(pair)
+    short = ""
+    if comparison.rounds_alone != comparison.rounds:
+        short = f" (alone, only {comparison.rounds_alone} of {comparison.rounds} rounds)"
     return f"On this site's {comparison.examples:,} test examples: {'; '.join(pairs)}{short}."
 
 
-def _own_values(record: "AuditRecord") -> list[str]:
+def _describe_trainer_values(record: "AuditRecord") -> list[str]:
     """Return the values of a trainer's own settings in this work, and its own figures that were sent."""
-    terms = record.about and record.about.training
-    update = record.output and record.output.update
-    values = {"settings": terms and terms.settings.tunable, "figures": update and update.train_metrics}
+    terms = None if record.about is None else record.about.training
+    update = None if record.output is None else record.output.update
+    groups = {
+        "settings": None if terms is None else terms.settings.tunable,
+        "figures": None if update is None else update.train_metrics,
+    }
     return [
-        f"{what} {', '.join(f'{name}={value}' for name, value in own.items())}" for what, own in values.items() if own
+        f"{title} {', '.join(f'{name}={value}' for name, value in values.items())}"
+        for title, values in groups.items()
+        if values
     ]
 
 
-def _declared(record: "AuditRecord") -> str:
-    """Return what an update by a trainer's own DP-SGD is charged for."""
-    terms = None if record.about is None or record.output is None or not record.output.update else record.about.training
+def _describe_declared_noise(record: "AuditRecord") -> str:
+    """Describe the DP-SGD that a trainer's code declares, by which its update is charged; otherwise return ""."""
+    if record.about is None or record.output is None or record.output.update is None:
+        return ""
+    terms = record.about.training
     if terms is None or terms.trainer is None or (privacy := terms.settings.example_privacy) is None:
         return ""
     return (
@@ -156,7 +166,8 @@ def _declared(record: "AuditRecord") -> str:
     )
 
 
-def _sent(record: "AuditRecord") -> str:
+def _describe_sent(record: "AuditRecord") -> str:
+    """List what has left the site with this record: the answer to some work, or counts of a model's predictions."""
     output = record.output
     if output is None:
         return "; ".join(
@@ -171,16 +182,21 @@ def _sent(record: "AuditRecord") -> str:
         kind = (
             f"{terms.learner.sums:,} {'masked' if terms.masks else 'unmasked'} sums for {terms.learner.name} in update"
         )
-    parts = {
-        f"code {result.refusal}": result.refusal,
-        f"{kind} {update.sha256[:DIGITS]} of {update.size:,} bytes, {update.examples:,} examples"
-        if update
-        else "": update,
-        "loss": None if update is None else update.loss,
-        "masked tally" if result.tally and (result.tally.seed or result.tally.context) else "tally": result.tally,
-        "counts of left-out examples": result.tally and result.tally.omissions,
-        "own metrics": result.own,
-        "names of columns and categories": result.columns,
-        "checksum of the columns' order": result.input_order,
-    }
-    return ", ".join(words for words, value in parts.items() if value is not None) or "an empty answer"
+    parts = []
+    if result.refusal is not None:
+        parts.append(f"code {result.refusal}")
+    if update is not None:
+        parts.append(f"{kind} {update.sha256[:DIGITS]} of {update.size:,} bytes, {update.examples:,} examples")
+        if update.loss is not None:
+            parts.append("loss")
+    if result.tally is not None:
+        parts.append("masked tally" if result.tally.seed or result.tally.context else "tally")
+        if result.tally.omissions is not None:
+            parts.append("counts of left-out examples")
+    if result.own is not None:
+        parts.append("own metrics")
+    if result.columns is not None:
+        parts.append("names of columns and categories")
+    if result.input_order is not None:
+        parts.append("checksum of the columns' order")
+    return ", ".join(parts) or "an empty answer"

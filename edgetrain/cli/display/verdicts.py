@@ -1,4 +1,4 @@
-"""Prints how good a model is."""
+"""Print a model's *verdict*: the sentences that say how good it is, with its weakest classes and clients."""
 
 from typing import TYPE_CHECKING, Final
 
@@ -31,10 +31,9 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
         for name, counts in worst_first(verdict.quality.test)[:MAX_CLASSES]:
             console.note(f"  {name}: {counts_in_words(counts)}")
     if by_class and verdict.assessment is not None:
-        for name, own in [*verdict.assessment.classes.items()][:MAX_CLASSES]:
-            console.note(
-                f"  {name}: finds {own.right:,} of {own.examples:,}; {counted(own.answers - own.right, 'wrong answer')}"
-            )
+        for name, result in [*verdict.assessment.classes.items()][:MAX_CLASSES]:
+            wrong = counted(result.answers - result.right, "wrong answer")
+            console.note(f"  {name}: finds {result.right:,} of {result.examples:,}; {wrong}")
     for sentence in others:
         console.note(sentence)
 
@@ -64,8 +63,8 @@ def show_evaluation(evaluation: "Evaluation") -> None:
         console.result(f"  {client.client}: {scores.listed(client.metrics, None, ())}")
     note_verdict(evaluation.verdict, by_class=True)
     note_trades(evaluation.verdict)
-    if not evaluation.clients and (found := evaluation.verdict.by_client) is not None:
-        console.note(f"The weakest of {found.clients:,} clients:")
-        for one in found.weakest[:MAX_CLIENTS]:
-            result = scores.listed({found.metric: one.value}, None, ())
-            console.note(f"  {shortened(one.client)}: {result} on {counted(one.examples, 'example')}")
+    if not evaluation.clients and (by_client := evaluation.verdict.by_client) is not None:
+        console.note(f"The weakest of {by_client.clients:,} clients:")
+        for weak in by_client.weakest[:MAX_CLIENTS]:
+            result = scores.listed({by_client.metric: weak.value}, None, ())
+            console.note(f"  {shortened(weak.client)}: {result} on {counted(weak.examples, 'example')}")

@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 
 import edgetrain
-from edgetrain.cli.display.following import closing_words
+from edgetrain.cli.display.run_result import closing_words
 
 
 def record_vibration(speeds, rate, seed):

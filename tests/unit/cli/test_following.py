@@ -6,7 +6,8 @@ from dataclasses import replace
 import pytest
 from rich.console import Console
 
-from edgetrain.cli.display import following
+from edgetrain.cli.display import following, run_result
+from edgetrain.cli.display.rounds import cells_of, columns_of, line_of
 from edgetrain.contracts import RunInput
 from edgetrain.sdk.runs.following import RunProgress, RunWatcher
 from edgetrain.sdk.runs.records import read_run
@@ -50,7 +51,7 @@ def test_why_clients_were_refused_is_shown_once_for_each_cause(run, capsys):
     run.evaluated(1, 0.75, clients=6, refused=5)
     look = look_at(run)
     sentence = "5 clients refused, UpdateNotFinite: w holds NaN (client-001, client-002, client-003 and 2 more)"
-    bar, _ = following._bar(terminal())
+    bar, _ = following._make_bar(terminal())
     assert text_of(following.render_progress(look, bar)).replace("\n", " ").count(sentence[:60]) == 1
     following.show_lines(iter([look, look]), Console(file=io.StringIO()))
     assert capsys.readouterr().err == f"round 1: {sentence}\n"
@@ -75,7 +76,7 @@ def test_a_low_terminal_shows_the_newest_rounds_and_all_of_them_at_the_end(run):
     for number in range(1, 4):
         run.evaluated(number, number / 10)
     going = look_at(run)
-    bar, _ = following._bar(terminal())
+    bar, _ = following._make_bar(terminal())
     assert "10.0 %" not in text_of(following.render_progress(going, bar, lines=2))
     assert "30.0 %" in text_of(following.render_progress(going, bar, lines=2))
     assert "30.0 %" in text_of(following.render_progress(going, bar, lines=-5))
@@ -99,32 +100,32 @@ def test_a_round_without_accuracy_or_loss_leaves_them_out(run):
     run.evaluated(1, 0.5)
     (closed,) = look_at(run).done
     bare = closed.model_copy(update={"metrics": {}, "loss": None})
-    assert following.line_of(bare, None) == "round 1: 3 trained, 0 refused, 30 examples, 1.5 s"
-    mixed = following.columns_of([bare, closed])
-    alone = following.columns_of([bare])
-    assert (mixed[4:], following.cells_of(bare, mixed)[4:]) == (("loss", "accuracy", "seconds"), ("", "", "1.5"))
-    assert (alone[4:], following.cells_of(bare, alone)[4:]) == (("loss", "seconds"), ("", "1.5"))
+    assert line_of(bare, None) == "round 1: 3 trained, 0 refused, 30 examples, 1.5 s"
+    mixed = columns_of([bare, closed])
+    alone = columns_of([bare])
+    assert (mixed[4:], cells_of(bare, mixed)[4:]) == (("loss", "accuracy", "seconds"), ("", "", "1.5"))
+    assert (alone[4:], cells_of(bare, alone)[4:]) == (("loss", "seconds"), ("", "1.5"))
 
 
 def test_an_error_has_its_own_heading_and_unit(run):
     run.evaluated(1, 0.5)
     (closed,) = look_at(run).done
     rent = closed.model_copy(update={"metrics": {"loss": 9.0, "mae": 78.97, "r2": 0.9}})
-    columns = following.columns_of([rent])
-    assert (columns[5], following.cells_of(rent, columns)[5]) == ("mae", "79.0")
-    assert "mae 79.0, 1.5 s" in following.line_of(rent, None)
+    columns = columns_of([rent])
+    assert (columns[5], cells_of(rent, columns)[5]) == ("mae", "79.0")
+    assert "mae 79.0, 1.5 s" in line_of(rent, None)
 
 
 def test_closing_words_name_a_target_that_was_reached(run):
     run.evaluated(1, 0.9)
     run.publish(0.9)
-    words = following.closing_words(read_run(run.federation, run.run_id))
+    words = run_result.closing_words(read_run(run.federation, run.run_id))
     assert words.startswith("run run: 1 round of 3 (target reached), model digits version 1")
 
 
 def test_before_anything_is_known():
     look = RunProgress("run", "RUNNING", None, (), None)
-    bar, task = following._bar(terminal())
+    bar, task = following._make_bar(terminal())
     bar.update(task, completed=0, total=look.rounds)
     assert "round" in text_of(following.render_progress(look, bar, lines=10))
     assert not look.ended
@@ -146,10 +147,10 @@ def test_a_run_says_when_few_devices_came(run):
             update={"rounds": (done.model_copy(update={"updates": updates, "devices_wanted": count}),)}
         )
 
-    assert following.few_devices(with_wanted(3)).startswith(
+    assert run_result.few_devices(with_wanted(3)).startswith(
         "Fewer devices came than wanted in 1 of 1 rounds: 1 of 3 in round 1."
     )
-    assert following.few_devices(with_wanted(1)) is None
+    assert run_result.few_devices(with_wanted(1)) is None
 
 
 def test_a_pipe_hears_once_of_a_long_wait(run, capsys):
@@ -165,13 +166,13 @@ def test_a_pipe_hears_once_of_a_long_wait(run, capsys):
 def test_a_private_run_on_devices_explains_its_missing_metrics_and_examples(run):
     run.evaluated(1, 0.5)
     usual = read_run(run.federation, run.run_id)
-    assert (following.advise_measuring(usual), following.describe_capped_updates(usual)) == (None, None)
+    assert (run_result.advise_measuring(usual), run_result.describe_capped_updates(usual)) == (None, None)
     update = usual.rounds[0].updates[0].model_copy(update={"kind": "device", "num_examples": 1000})
     given = RunInput(task="digits", cohort={"lambda": 0, "device": 1}, example_privacy={"epsilon": 3})
     rounds = (usual.rounds[0].model_copy(update={"updates": (update,)}),)
     private = usual.model_copy(update={"input": given, "rounds": rounds})
-    assert "`edgetrain evaluate digits" in following.advise_measuring(private)
-    assert "at most 1,000 examples" in following.describe_capped_updates(private)
+    assert "`edgetrain evaluate digits" in run_result.advise_measuring(private)
+    assert "at most 1,000 examples" in run_result.describe_capped_updates(private)
 
 
 def test_a_long_wait_looks_up_its_devices_once_and_a_terminal_names_them(run, monkeypatch):

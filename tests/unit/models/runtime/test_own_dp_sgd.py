@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 import edgetrain
-from edgetrain.cli.display.following import spent_privacy
+from edgetrain.cli.display.run_result import spent_privacy
 from edgetrain.contracts import ClientSettings, ExamplePrivacy
 from edgetrain.errors import DataInvalid, TaskInvalid, TrainingFailed
 from edgetrain.federated.privacy.examples import compute_tight_epsilon

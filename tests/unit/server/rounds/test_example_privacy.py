@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.cli.commands.plan import show as show_plan
-from edgetrain.cli.display.following import closing_words
+from edgetrain.cli.display.run_result import closing_words
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunRecord, TaskOrigin
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
