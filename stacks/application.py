@@ -1,6 +1,10 @@
 """The CDK application: stacks grouped by lifetime, which are passed to one another as objects.
 
-Importing this starts the CDK's kernel.
+app.py calls `synthesise`, which reads the settings from the CDK's context (`-c KEY=VALUE`), builds the layers and the
+other assets, creates the stacks with `add_stacks`, and checks their templates. With a site's policy, the application is
+only that site's stack.
+
+Importing this module starts the CDK's Node.js process.
 """
 
 import os
@@ -51,8 +55,9 @@ BUNDLED_STACKS: Final = "aws:cdk:bundling-stacks"
 
 
 def make_app(*, outdir: str | None = None, context: dict[str, Any] | None = None) -> App:
-    """Return an empty application with the settings of cdk.json,
-    whether the CDK's command line or only Python runs it.
+    """Return an empty application with the settings of cdk.json.
+
+    The file is read here because only the CDK's command line passes it on, and plain Python may run app.py, too.
     """
     return App(
         analytics_reporting=False,
@@ -63,9 +68,7 @@ def make_app(*, outdir: str | None = None, context: dict[str, Any] | None = None
 
 
 def read_target(app: App) -> Target:
-    """Return the target in the context (`-c target=aws|host`, `-c architecture=x86_64|arm64`);
-    the default is `aws` on x86_64.
-    """
+    """Return the target of `-c target=aws|host` and `-c architecture=x86_64|arm64`; by default `aws` on x86_64."""
     name = app.node.try_get_context("target") or os.environ.get(TARGET_VARIABLE) or "aws"
     return make_target(name, app.node.try_get_context("architecture") or None)
 
@@ -155,9 +158,15 @@ def add_stacks(
     artifacts: ServingArtifacts,
     setup_files: SetupArchives | None = None,
 ) -> None:
-    """Create all stacks, and the rules that check them. Those that change least come first, in the order of deployment.
+    """Create all stacks in the order of deployment, which begins with those that change least, and add cdk-nag.
 
-    Without `setup_files`, the deployment stays empty until `edgetrain setup`.
+    Args:
+        app: The empty application.
+        settings: The settings of all stacks.
+        archives: The zip files of the Lambda layers.
+        artifacts: The build contexts of the container images, and the endpoints' first models.
+        setup_files: The web app, sample data and detectors with which the deployment fills itself. Without them, it
+            stays empty until `edgetrain setup`.
     """
     prefix = settings.prefix
     target = settings.target
@@ -182,6 +191,7 @@ def add_stacks(
             target=target,
             archives=archives,
         )
+        # A keeper that is deployed for another account's application does not serve this one's runs.
         mask_keeper = None if settings.keeper.asked_by else stack.function_arn
     federated = FederatedStack(
         app,
@@ -267,9 +277,9 @@ def synthesise() -> None:
 
 
 def _build_setup_files(app: App, settings: SetupSettings) -> SetupArchives | None:
-    """Return what the templates bring, or None for nothing.
+    """Return the archives with which the deployment fills itself, or None if the settings want none.
 
-    A command of the CDK that cannot deploy builds and downloads nothing.
+    For a command of the CDK that cannot deploy, such as `cdk list`, nothing is built or downloaded.
     """
     if not settings.parts:
         return None
@@ -279,9 +289,9 @@ def _build_setup_files(app: App, settings: SetupSettings) -> SetupArchives | Non
 
 
 def _advise_on_stacks(app: App, prefix: str) -> None:
-    """Say which stack to name, above the CDK's refusal of a bare `cdk deploy`.
+    """Print which stack to deploy, so that the advice appears above the CDK's refusal of a bare `cdk deploy`.
 
-    An application is not told whether one was named.
+    It is printed for a named stack as well, because an application cannot see whether one was named.
     """
     may_deploy = bool(app.node.try_get_context(BUNDLED_STACKS))
     if may_deploy and DEPLOYING_VARIABLE not in os.environ:

@@ -1,4 +1,7 @@
-"""Central training: the resources for SageMaker, and for the resulting models.
+"""The stack of central training: the resources for SageMaker's jobs, and for the resulting models.
+
+`STATES` lists the grants, the memory and the time limit of each state's function. Their order is defined in
+`stacks/constructs/central_workflow.py`, and their logic is in `edgetrain.server.central`.
 
 This stack owns no data and can be deleted at any time.
 """
@@ -67,7 +70,7 @@ from stacks.project import LAMBDAS
 TARGET: Final = "train"
 #: The Dockerfile's argument for instances with GPUs: requirements/train-gpu.lock.
 GPU_LOCK: Final = "train-gpu"
-#: The whole archive and its files are in memory and on disk while they are read. A new account allows no more.
+#: The most memory that a new account allows. A job's whole archive and its files are in memory and on disk at once.
 LARGE_MB: Final = limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB
 
 EVALUATION_SETS: Final = (TEST_DATA, VALIDATION_DATA)
@@ -138,8 +141,9 @@ STATES: Final[dict[str, StateSpec]] = {
 
 
 class CentralStack(Stack):
-    """The trainer's image and the jobs' role, functions, and the state machine `CentralTraining`. Output:
-    `CentralTrainingArn`.
+    """The trainer's image, the jobs' role, the functions, and the state machine `CentralTraining`.
+
+    The output `CentralTrainingArn` names the state machine.
     """
 
     def __init__(

@@ -45,7 +45,7 @@ class CentralSettings:
             read_matching_setting(node, "training_instance_type", INSTANCE_TYPE, "one like ml.g5.xlarge")
             or DEFAULT_INSTANCE
         )
-        has_gpus(instance_type)
+        has_gpus(instance_type)  # only for its check of the instance type
         min_feedback = read_matching_setting(
             node, "retrain_feedback", re.compile(r"[1-9]\d{0,5}"), "a whole number from 1"
         )
@@ -66,7 +66,8 @@ class CentralSettings:
 
     @property
     def trains_on_gpus(self) -> bool:
-        """Return True if jobs may use GPUs: our container image supports them if the default instance has some;
-        others are assumed to.
+        """Return whether jobs may use GPUs.
+
+        Our own container image supports them if the default instance type has GPUs. A user's image is assumed to.
         """
         return self.image_uri is not None or has_gpus(self.instance_type)

@@ -39,9 +39,9 @@ def check_assembly(folder: Path) -> None:
     Raises:
         UsageError: one sentence for each finding.
     """
-    found = [sentence for stack in read_assembly(folder) for sentence in find_problems(stack)]
-    if found:
-        raise UsageError("AWS would refuse this:\n  " + "\n  ".join(found))
+    problems = [sentence for stack in read_assembly(folder) for sentence in find_problems(stack)]
+    if problems:
+        raise UsageError("AWS would refuse this:\n  " + "\n  ".join(problems))
 
 
 def read_assembly(folder: Path) -> Iterator[SynthesisedStack]:
@@ -130,8 +130,9 @@ def _check_template(stack: SynthesisedStack) -> Iterator[str]:
 
 
 def _check_own_parameters(template: Mapping[str, Any]) -> Iterator[str]:
-    """Yield a finding for each SSM parameter that a template both creates and reads:
-    Systems Manager is eventually consistent.
+    """Yield a finding for each SSM parameter that a template both creates and reads.
+
+    Such a read sometimes fails, because Systems Manager is eventually consistent.
     """
     text = json.dumps(template)
     for name, resource in template["Resources"].items():
@@ -143,9 +144,7 @@ def _check_own_parameters(template: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _check_function(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
-    """Yield a message for each AWS limit that a Lambda function breaks: memory, timeout, description, environment,
-    layers and size.
-    """
+    """Yield a finding for each limit of Lambda that a function breaks, such as its memory or its unpacked size."""
     yield from _check_range(
         "MemorySize", properties.get("MemorySize"), limits.LAMBDA_MIN_MEMORY_MB, limits.LAMBDA_MEMORY_MB
     )
@@ -192,10 +191,9 @@ def _measure_unpacked_bytes(stack: SynthesisedStack, content: Properties) -> int
 
 
 def _check_role(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
-    """Yield a message for each IAM limit that a role exceeds: the sizes of its policies,
-    and the number of managed ones.
-    """
+    """Yield a finding if a role's policies are too large for IAM, or if it has too many managed ones."""
     resources = stack.template["Resources"]
+    # Separate `AWS::IAM::Policy` resources are inline policies, too. They name their role by its logical id.
     role = next({"Ref": name} for name, resource in resources.items() if resource.get("Properties") is properties)
     separate = (resource["Properties"] for resource in resources.values() if resource["Type"] == "AWS::IAM::Policy")
     inline = [*properties.get("Policies", []), *(policy for policy in separate if role in policy.get("Roles", []))]
@@ -215,9 +213,7 @@ def _check_bucket_policy(_: SynthesisedStack, properties: Properties) -> Iterato
 
 
 def _check_state_machine(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
-    """Yield a message for each Step Functions limit that a definition exceeds: its size, and states' names,
-    payloads and concurrency.
-    """
+    """Yield a finding if a definition's size, or a state's name, payload or concurrency, exceeds AWS's limit."""
     text = str(replace_references(properties.get("DefinitionString", "{}")))
     yield from _check_maximum("the definition", len(text.encode()), limits.STATE_MACHINE_DEFINITION_BYTES, " bytes")
     for name, state in _walk_states(json.loads(text)):
@@ -242,9 +238,7 @@ def _walk_states(machine: Properties) -> Iterator[tuple[str, Properties]]:
 
 
 def _check_alarm(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
-    """Yield a message for each CloudWatch limit that an alarm exceeds: its description, its metrics,
-    and how far it looks back.
-    """
+    """Yield a finding if an alarm's description, its number of metrics, or its time span exceeds AWS's limit."""
     about = str(replace_references(properties.get("AlarmDescription", "")))
     yield from _check_maximum("the length of the description", len(about), limits.ALARM_DESCRIPTION_CHARACTERS)
     metrics = [entry for entry in properties.get("Metrics", []) if "MetricStat" in entry]

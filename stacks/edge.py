@@ -1,4 +1,8 @@
-"""The edge: the web app's site, its API, and the authorisation. This stack owns no data that cannot be recreated."""
+"""The stack of everything that people, devices and sites reach from outside: the API and the web app.
+
+The routes are declared in `edgetrain.server.api.routes`. This stack creates their functions, and puts them behind the
+authorisers for people and for devices. It owns no data that cannot be recreated.
+"""
 
 import json
 import re
@@ -228,11 +232,11 @@ def _parse_origins(text: str) -> tuple[str, ...]:
 
     Raise `UsageError` for an entry that is not a web origin.
     """
-    found = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
-    wrong = [origin for origin in found if not ORIGIN.fullmatch(origin)]
+    origins = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
+    wrong = [origin for origin in origins if not ORIGIN.fullmatch(origin)]
     if wrong:
         raise UsageError(
             f"cors_origins names {', '.join(wrong)}: expected origins like https://app.example, comma separated, "
             "without path or wildcard (http only for localhost)"
         )
-    return found
+    return origins

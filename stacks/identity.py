@@ -1,6 +1,6 @@
-"""The authentication of the API's users: a user pool, its scopes, and the URL of its sign-in page.
+"""The stack that authenticates the API's users: a Cognito user pool, its scopes, and its sign-in page.
 
-Accounts outlive the other stacks.
+It is a separate stack, because accounts have to outlive the API and the other stacks.
 """
 
 import re

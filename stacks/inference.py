@@ -26,9 +26,7 @@ FIRST_VERSION: Final = 1
 
 
 class Endpoint(NamedTuple):
-    """An endpoint as its callers know it. `first` describes the model that it serves until the first promotion,
-    if there is one.
-    """
+    """An endpoint as its callers know it. `first` describes the model, if any, that it serves until a promotion."""
 
     name: str
     arn: str
@@ -106,7 +104,7 @@ class InferenceStack(Stack):
         self.endpoints = endpoints
         self.shared = Endpoint(shared.name, shared.arn, None)
         every = (*endpoints.values(), self.shared)
-        keep_earlier_outputs(self, (value for one in every for value in (one.name, one.arn)))
+        keep_earlier_outputs(self, (value for endpoint in every for value in (endpoint.name, endpoint.arn)))
 
     def _add_output(self, name: str, value: str) -> None:
         """Add a CloudFormation output with exactly `name` as its logical id."""
@@ -121,6 +119,6 @@ def look_up_endpoints(reader: Stack, source: InferenceStack | None) -> Inference
     if source is None:
         return Inference()
     every = (*source.endpoints.values(), source.shared)
-    found = look_up(reader, source, (value for endpoint in every for value in (endpoint.name, endpoint.arn)))
-    *own, shared = (Endpoint(found[name], found[arn], first) for name, arn, first in every)
-    return Inference(endpoints=dict(zip(source.endpoints, own, strict=True)), shared=shared)
+    references = look_up(reader, source, (value for endpoint in every for value in (endpoint.name, endpoint.arn)))
+    *task_endpoints, shared = (Endpoint(references[name], references[arn], first) for name, arn, first in every)
+    return Inference(endpoints=dict(zip(source.endpoints, task_endpoints, strict=True)), shared=shared)

@@ -1,4 +1,7 @@
-"""Give a synthesis the settings that `edgetrain deploy` has kept in cdk.context.json for the same deployment
+"""Give a synthesis the settings that `edgetrain deploy` has kept in cdk.context.json for the same deployment.
+
+Without them, a plain `cdk deploy` would return to the defaults, which could switch off encryption or the second factor.
+`edgetrain.deployment.kept_settings` writes the entries, one for each account, region, prefix and target
 (docs/adr/0011).
 """
 
@@ -25,8 +28,7 @@ FALLBACK_REGION: Final = "us-east-1"
 
 
 def apply_kept_settings(node: Node, *, target: str, prefix: str) -> None:
-    """Add the deployment's kept settings to the context of an empty application,
-    unless it has a value for them, and say so.
+    """Add the kept settings to the context of an empty application, and print them. `-c` and cdk.json take precedence.
 
     Raises:
         UsageError: the entry is damaged, or there are no credentials to choose among several.
@@ -35,34 +37,38 @@ def apply_kept_settings(node: Node, *, target: str, prefix: str) -> None:
         return
     context = node.get_all_context()
     entries = context if CONTEXT_VARIABLE in os.environ else read_context_file(PROJECT)
-    known = [one for one in list_destinations(entries) if one.target == target]
-    chosen = _choose_destination([one for one in known if one.prefix == prefix])
+    known = [destination for destination in list_destinations(entries) if destination.target == target]
+    chosen = _choose_destination([destination for destination in known if destination.prefix == prefix])
     if chosen is None:
         if known:
             _say(f"{CONTEXT_FILE} has no settings for this deployment, only for {_describe(known)}.")
         return
-    given = read_project_context() | context  # a null in cdk.json does not reach the context
+    explicit = read_project_context() | context  # a null in cdk.json does not reach the context
     parts = []
     for name, value in _check_entry(chosen, entries[chosen.key]).items():
-        if name not in given:
+        if name not in explicit:
             node.set_context(name, value)
-        now = given.get(name, value)
-        part = f"{name} at its default" if now in (None, "") else f"{name}={now}"
-        parts.append(part if str(now) == value else f"{part} (in place of {value})")
+        effective = explicit.get(name, value)
+        part = f"{name} at its default" if effective in (None, "") else f"{name}={effective}"
+        parts.append(part if str(effective) == value else f"{part} (in place of {value})")
     if parts:
         _say(f"settings of `edgetrain deploy` in {CONTEXT_FILE} for {chosen.describe()}: {', '.join(parts)}")
 
 
 def _choose_destination(known: Sequence[Destination]) -> Destination | None:
-    """Return the deployment in the account and region of the CDK's command line.
+    """Return the kept deployment in the account and region of the CDK's command line, or None.
 
-    Without credentials, only one may fit.
+    Without credentials, the account is unknown. Then the only deployment in the region is taken, or the only one at all
+    if the user has chosen no region.
+
+    Raises:
+        UsageError: the account is unknown, and several deployments fit.
     """
     account = os.environ.get(ACCOUNT_VARIABLE)
     region = os.environ.get(REGION_VARIABLE)
-    fitting = [one for one in known if one.region == region]
+    fitting = [destination for destination in known if destination.region == region]
     if account:
-        return next((one for one in fitting if one.account == account), None)
+        return next((destination for destination in fitting if destination.account == account), None)
     is_fallback = region == FALLBACK_REGION and not (
         os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION")
     )
@@ -94,7 +100,7 @@ def _check_entry(destination: Destination, entry: Any) -> Mapping[str, str]:
 
 
 def _describe(destinations: Sequence[Destination]) -> str:
-    return " and for ".join(one.describe() for one in destinations)
+    return " and for ".join(destination.describe() for destination in destinations)
 
 
 def _say(line: str) -> None:

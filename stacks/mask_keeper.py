@@ -1,5 +1,8 @@
-"""The mask keeper of secure aggregation: a separate stack, for another account than the data's,
-or for another role in a small trial.
+"""The stack of the mask keeper, the second party that secure aggregation needs (docs/adr/0026).
+
+Clients add random masks to their updates, and encrypt the masks' seeds for the keeper, which reveals only the sum of a
+cohort's masks. So it belongs in another account than the updates. For a small trial it can be deployed with the
+application, where only its role separates it.
 """
 
 import re
@@ -33,13 +36,22 @@ SETTING_PATTERN: Final = re.compile(
 
 @dataclass(frozen=True, kw_only=True)
 class KeeperSettings:
-    """The mask keeper's location (`-c mask_keeper=...`):
-    `deploy` for this application's own keeper in this account; the ARN of a keeper in another account;
-    or, to deploy that one, the number of the account whose application may call it.
+    """The settings of the mask keeper.
 
-    Without the setting there is no keeper on AWS.
-    The embedded cloud has one, so that runs with secure aggregation can be tried.
-    `min_clients` (`-c mask_keeper_min_clients=N`) is the smallest cohort whose masks it sums.
+    `-c mask_keeper=...` is one of these:
+
+    - `deploy`, for this application's own keeper in this account;
+    - the ARN of a keeper in another account;
+    - the number of the account whose application may call the keeper, in order to deploy that other keeper.
+
+    Without the setting there is no keeper on AWS. The embedded cloud has one, so that runs with secure aggregation can
+    be tried.
+
+    Attributes:
+        is_here: Whether this deployment creates a keeper.
+        asked_by: The other account that may call it.
+        elsewhere: The ARN of a keeper that another deployment has created.
+        min_clients: The smallest cohort whose masks it sums (`-c mask_keeper_min_clients=N`).
     """
 
     is_here: bool = False

@@ -1,6 +1,4 @@
-"""`python -m stacks.node` is `python -m edgetrain.common.application.node`,
-which earlier manuals have shown under this name.
-"""
+"""Keep `python -m stacks.node`, which earlier manuals show, as an alias of `edgetrain.common.application.node`."""
 
 import sys
 

@@ -102,15 +102,18 @@ class ObservabilityStack(Stack):
     def _look_up(
         self, source: FederatedStack | CentralStack | EdgeStack, caller: str
     ) -> tuple[dict[str, MonitoredFunction], str]:
-        """Look up the functions of `source`, by state or route, and `caller`,
-        which is the id of their state machine or API.
+        """Look up the names of another stack's functions, and of `caller`: their state machine's ARN or API's id.
+
+        Returns:
+            The functions by state or route, and the value that this stack uses in place of `caller`.
         """
         names = {name: function.function.function_name for name, function in source.functions.items()}
-        found = look_up(self, source, (caller, *names.values()))
-        return {
-            name: MonitoredFunction(name=found[names[name]], timeout_seconds=function.timeout.to_seconds())
+        references = look_up(self, source, (caller, *names.values()))
+        functions = {
+            name: MonitoredFunction(name=references[names[name]], timeout_seconds=function.timeout.to_seconds())
             for name, function in source.functions.items()
-        }, found[caller]
+        }
+        return functions, references[caller]
 
     def _resolve_topic(self, settings: ObservabilitySettings) -> sns.ITopic | None:
         """Return the topic that alarms notify: the given one, a new one for an email address, or None."""

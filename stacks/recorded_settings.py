@@ -7,8 +7,9 @@ from stacks.settings import KEYS
 
 
 def record_settings(stack: Stack) -> None:
-    """Add an output for each setting that is given, and one with their number,
-    by which a deployment without any is recognised.
+    """Add an output for each setting that is given, and one with their number.
+
+    The number distinguishes a deployment without settings from one that has not recorded them.
     """
     count = 0
     for name in sorted(KEYS - {"prefix", "target"}):  # these two choose the deployment

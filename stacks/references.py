@@ -25,7 +25,7 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
     """
     reader.add_stack_dependency(source, "its parameters are read by name")
     wanted = list(dict.fromkeys(values))
-    found = dict[str, str]()
+    references = dict[str, str]()
     for start in range(0, len(wanted), VALUES_PER_PARAMETER):
         group = wanted[start : start + VALUES_PER_PARAMETER]
         # Another list of resources gets another name, so that no template selects from a list that it does not know.
@@ -41,14 +41,12 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
         parameter = CfnParameter(
             reader, f"From{type(source).__name__}{digest}", type="AWS::SSM::Parameter::Value<String>", default=name
         )
-        found |= dict(zip(group, Fn.split(SEPARATOR, parameter.value_as_string, len(group)), strict=True))
-    return found
+        references |= dict(zip(group, Fn.split(SEPARATOR, parameter.value_as_string, len(group)), strict=True))
+    return references
 
 
 def keep_earlier_outputs(source: Stack, values: Iterable[str]) -> None:
-    """Give each value the output that templates up to release 0.4 read,
-    so that a failed upgrade can roll back to them.
-    """
+    """Add the outputs that templates up to release 0.4 read, so that a failed upgrade can roll back to them."""
     scope = Construct(source, "Publish")
     for value in values:
         CfnOutput(scope, "Output" + json.dumps(source.resolve(value), separators=(",", ":")), value=value)

@@ -51,8 +51,8 @@ def read_serving_settings(app: App) -> Serving:
     """
 
     def read_setting(name: str, default: Any = None) -> Any:
-        found = app.node.try_get_context(name)
-        return default if found in {None, ""} else found
+        value = app.node.try_get_context(name)
+        return default if value in {None, ""} else value
 
     def read_capacity(name: str, share: int) -> Capacity:
         return Capacity(
@@ -91,9 +91,7 @@ def _parse_tasks(serve: str, endpoints: str | None) -> tuple[str, ...]:
 
 
 def _parse_memory(value: Any) -> int:
-    """Return the setting `serverless_memory` in megabytes,
-    or raise `UsageError` if SageMaker does not offer that size.
-    """
+    """Return the setting `serverless_memory` in MB, or raise `UsageError` if SageMaker does not offer that size."""
     if str(value) not in map(str, limits.SERVERLESS_MEMORY_MB):
         raise UsageError(
             f"serverless_memory is {value!r}: expected one of {', '.join(map(str, limits.SERVERLESS_MEMORY_MB))} (MB)"
@@ -102,9 +100,7 @@ def _parse_memory(value: Any) -> int:
 
 
 def _parse_concurrency(name: str, value: Any) -> int:
-    """Return the setting `name` as a number from 1 to a serverless endpoint's largest concurrency,
-    or raise `UsageError`.
-    """
+    """Return the setting `name` as a serverless endpoint's concurrency, or raise `UsageError` if it is invalid."""
     if not re.fullmatch(r"\d{1,6}", str(value)) or not 1 <= int(value) <= limits.SERVERLESS_CONCURRENCY:
         raise UsageError(f"{name} is {value!r}: expected a whole number from 1 to {limits.SERVERLESS_CONCURRENCY}")
     return int(value)

@@ -1,4 +1,9 @@
-"""Checks of the context's keys (`-c KEY=VALUE`). Otherwise a misspelt key would be ignored silently."""
+"""Read and check the application's settings, which the CDK passes in its context (`-c KEY=VALUE`).
+
+The CDK accepts any key, so a misspelt one would be ignored silently. `KEYS` therefore lists all settings, and
+`check_settings` refuses others. It also refuses a region in which the deployment would fail. The stacks read their own
+values with the `read_..._setting` functions, which treat an empty value as not set.
+"""
 
 import json
 import os
@@ -87,12 +92,12 @@ def read_matching_setting(node: Node, name: str, pattern: re.Pattern[str], expec
     Raises:
         UsageError: it does not match. The message contains what is `expected`.
     """
-    found = node.try_get_context(name)
-    if found in {None, ""}:
+    value = node.try_get_context(name)
+    if value in {None, ""}:
         return None
-    if not pattern.fullmatch(str(found)):
-        raise UsageError(f"{name} is {found!r}: expected {expected}")
-    return str(found)
+    if not pattern.fullmatch(str(value)):
+        raise UsageError(f"{name} is {value!r}: expected {expected}")
+    return str(value)
 
 
 def read_integer_setting(node: Node, name: str, least: int, most: int) -> int | None:
@@ -102,10 +107,10 @@ def read_integer_setting(node: Node, name: str, least: int, most: int) -> int | 
         UsageError: it is not a whole number from `least` to `most`.
     """
     expected = f"a whole number from {least} to {most}"
-    found = read_matching_setting(node, name, re.compile(r"[0-9]{1,9}"), expected)
-    if found is not None and not least <= int(found) <= most:
-        raise UsageError(f"{name} is {found}: expected {expected}")
-    return None if found is None else int(found)
+    digits = read_matching_setting(node, name, re.compile(r"[0-9]{1,9}"), expected)
+    if digits is not None and not least <= int(digits) <= most:
+        raise UsageError(f"{name} is {digits}: expected {expected}")
+    return None if digits is None else int(digits)
 
 
 def read_memory_setting(node: Node, name: str) -> int:
@@ -147,15 +152,14 @@ def check_resource_regions(context: Mapping[str, Any], region: str | None) -> No
         UsageError: the message names the setting, its region and the expected one.
     """
     for name, (pattern, needed, why) in REGION_RULES.items():
-        found = pattern.match(str(context.get(name) or ""))
+        match = pattern.match(str(context.get(name) or ""))
         expected = needed or region
-        if found and expected and found["region"] != expected:
-            raise UsageError(f"{name} is in {found['region']}: expected {expected}, {why}")
+        if match and expected and match["region"] != expected:
+            raise UsageError(f"{name} is in {match['region']}: expected {expected}, {why}")
 
 
 def check_concurrency(given: Any) -> None:
-    """Check that `-c lambda_concurrency=N`, the account's limit of concurrent executions (see `edgetrain doctor`),
-    suffices for a run.
+    """Check that `-c lambda_concurrency=N`, the account's limit of concurrent executions, suffices for a run.
 
     Raises:
         UsageError: it is not a number, or less than a run with the default input needs.

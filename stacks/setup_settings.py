@@ -52,12 +52,13 @@ class SetupSettings:
 
 
 def _read_switch(node: Node, name: str, variable: str) -> bool:
-    """Return a setting that is `yes` or `no`; without it the variable, and without that True.
+    """Return the setting `name`, which is `yes` or `no`. Its default is the environment's `variable`, or else True.
 
-    Raises `UsageError` for other values.
+    Raises:
+        UsageError: the setting or the variable has another value.
     """
-    if (given := read_matching_setting(node, name, re.compile("yes|no"), "yes or no")) is not None:
-        return given == "yes"
+    if (setting := read_matching_setting(node, name, re.compile("yes|no"), "yes or no")) is not None:
+        return setting == "yes"
     value = os.environ.get(variable, "").strip().lower() or "yes"
     if value not in YES | NO:
         raise UsageError(f"{variable} is {os.environ[variable]!r}: expected yes or no")

@@ -33,36 +33,41 @@ def read_site_policy(node: Node, target: Target) -> SitePolicy | None:
     Raises:
         SiteInvalid: the policy is invalid, or for another account than that of the credentials.
     """
-    given = str(node.try_get_context("site") or "")
+    setting = str(node.try_get_context("site") or "")
     account = os.environ.get(ACCOUNT_VARIABLE)
     may_be_site = target.name == "aws" or bool(account)
-    if given == NO_SITE or (not given and not (may_be_site and Path(POLICY_FILE).exists())):
+    if setting == NO_SITE or (not setting and not (may_be_site and Path(POLICY_FILE).exists())):
         return None
     try:
-        policy = (
-            policy_of(json.loads(given), "site") if given.startswith("{") else read_policy(Path(given or POLICY_FILE))
-        )
+        if setting.startswith("{"):
+            policy = policy_of(json.loads(setting), "site")
+        else:
+            policy = read_policy(Path(setting or POLICY_FILE))
     except json.JSONDecodeError as error:
         raise SiteInvalid(
             f"site is not valid JSON ({error}): expected the policy's file, as in -c site={POLICY_FILE}"
         ) from error
+    # A policy for a server or for the embedded cloud cannot be deployed to AWS.
     if target.name == "aws" and (policy.account is None or is_on_this_machine(policy.api or "")):
         place = (
             "a server (`edgetrain site serve`)"
             if policy.account is None
             else "the embedded cloud (`edgetrain site deploy`)"
         )
-        if given:
+        if setting:
             raise SiteInvalid(f"the policy is that of a site in {place}: expected one for an AWS account")
         sys.stderr.write(f"edgetrain: {POLICY_FILE} is not used here, because it is for {place}.\n")
         return None
-    if target.name != "aws" and (given or account != policy.account):
-        return policy if given else None
+    if target.name != "aws":
+        if setting:
+            return policy
+        if account != policy.account:
+            return None
     if account not in (None, "", policy.account):
         raise SiteInvalid(
             f"the policy is for account {policy.account}, and your credentials for {account}: use those of that account"
         )
-    if not given:
+    if not setting:
         sys.stderr.write(
             f"edgetrain: {POLICY_FILE} is here, so the application is a site. "
             f"`-c site={NO_SITE}` gives the operator's.\n"

@@ -1,4 +1,9 @@
-"""Synthesises the application, and caches the result until its sources change."""
+"""Synthesise the application for the embedded cloud, and cache the result until its sources change.
+
+The result is a *cloud assembly*: the CDK's folder of CloudFormation templates and assets. A synthesis takes seconds and
+needs Node.js, so each assembly is kept in a folder that is named by the hash of everything that went into it.
+`edgetrain up` calls `assembly`, and passes the folder to `edgetrain.deployment.embedded.deploy`.
+"""
 
 import hashlib
 import json
@@ -44,11 +49,16 @@ def assembly(
     context: Mapping[str, str] | None = None,
     kept: int = KEPT,
 ) -> Path:
-    """Return the folder of the cloud assembly for this machine, from `cache` or newly synthesised,
-    which takes some seconds.
+    """Return the folder of the cloud assembly for this machine, from the cache or newly synthesised.
 
-    `project` is the folder of the application. If another process is synthesising it, this one waits for its result.
-    `context` has settings, as `cdk synth -c` takes them. `kept` is the number of assemblies that remain in the cache.
+    If another process is synthesising the same application, this one waits for its result.
+
+    Args:
+        cache: The folder that contains the cached assemblies.
+        progress: Called with each line of progress.
+        project: The folder of the application, which contains app.py.
+        context: The application's settings, as `cdk synth -c` takes them.
+        kept: The number of assemblies that remain in the cache.
 
     Raises:
         NodeMissing: the synthesis needs Node.js, which is not installed.
@@ -61,13 +71,14 @@ def assembly(
         raise UsageError(f"{project} has no CDK application: create one with `edgetrain app DIR`")
     folder = cache.absolute() / source_hash(project, context)[:16]
     if (folder / MANIFEST).is_file():
-        os.utime(folder)
+        os.utime(folder)  # `_prune` keeps the assemblies with the latest times
         return folder
     if find_spec("aws_cdk") is None:
         raise ExtraMissing(f"the AWS CDK, which synthesises the application, is not installed: {install_command()}")
     environment = node_environment()
     progress("synthesising the application (only after changes)")
     with locked(project / "cdk.json"):
+        # The process that held the lock may have synthesised this very assembly.
         if not (folder / MANIFEST).is_file():
             settings = {"CDK_CONTEXT_JSON": json.dumps({**(context or {}), **CONTEXT})}
             shutil.rmtree(folder, ignore_errors=True)  # what an interrupted removal has left
@@ -78,15 +89,15 @@ def assembly(
 
 
 def source_hash(project: Path = CHECKOUT, context: Mapping[str, str] | None = None) -> str:
-    """Return the SHA-256 (hex) of the assembly's sources, its context, the stacks' prefix,
-    and this machine's Python and platform.
+    """Return the SHA-256 (hex) of everything that determines an assembly.
 
-    A file that a value of the context names counts as a source.
+    It covers the application's sources, the context, the stacks' prefix, the versions of the CDK's packages, and this
+    machine's Python and platform. A file that a value of the context names counts as a source.
     """
     settings = dict(sorted((context or {}).items()))
     named = {value: project / value for value in settings.values() if os.path.isfile(project / value)}  # noqa: PTH113 (no error for a long text)
-    made_for = (settings | CONTEXT, prefix_of(), sys.version_info[:3], platform.machine(), platform.libc_ver())
-    total = hashlib.sha256(repr(made_for).encode())
+    conditions = (settings | CONTEXT, prefix_of(), sys.version_info[:3], platform.machine(), platform.libc_ver())
+    total = hashlib.sha256(repr(conditions).encode())
     for package in PACKAGES:
         total.update(f"{package} {_version(package)}\n".encode())
     files = read_files(project, artifacts.ASSEMBLY)
@@ -98,6 +109,7 @@ def source_hash(project: Path = CHECKOUT, context: Mapping[str, str] | None = No
 
 
 def _version(package: str) -> str:
+    """Return the version of an installed package, or an empty string if it is not installed."""
     try:
         return metadata.version(package)
     except metadata.PackageNotFoundError:
@@ -105,7 +117,10 @@ def _version(package: str) -> str:
 
 
 def _synthesise(project: Path, folder: Path, environment: dict[str, str], progress: Progress) -> None:
-    """Run app.py, and pass its output to `progress`."""
+    """Run app.py so that it writes its assembly to `folder`, and pass its output to `progress`.
+
+    If it fails, its last lines become the message of the error. Its exit code 2 means a mistake of the user.
+    """
     # Skip the CDK's validation of templates, which takes longer than the synthesis and only matters for AWS.
     settings = {"CDK_OUTDIR": str(folder), "CDK_VALIDATION": "false"}
     # The callers run the steps of the setup themselves: only those that they need, and without waiting for a download.

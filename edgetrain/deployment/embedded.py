@@ -18,9 +18,17 @@ def deploy(
     only: Collection[str] | None = None,
     place: Place = FIRST,
 ) -> dict[str, str]:
-    """Publish an assembly's files, and create or update its stacks one after the other. Returns stack -> status.
+    """Publish an assembly's files, and create or update its stacks one after the other.
 
-    `only`: deploy just these stacks and their dependencies. `place` is the account that answers at `endpoint`.
+    Args:
+        endpoint: The URL of the embedded cloud.
+        assembly: The folder that `assembly` has returned.
+        progress: Called with each line of progress.
+        only: Deploy only these stacks and their dependencies. Default: all.
+        place: The account and region that answer at `endpoint`.
+
+    Returns:
+        The status of each stack, by its name.
 
     Raises:
         DeploymentFailed: a stack did not deploy, and was rolled back.

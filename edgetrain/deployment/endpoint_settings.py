@@ -1,4 +1,8 @@
-"""The defaults of the endpoints' settings, on which the synthesis, the doctor and `edgetrain deploy` have to agree."""
+"""The defaults of the endpoints' settings, on which the synthesis, the doctor and `edgetrain deploy` have to agree.
+
+A task either has its own SageMaker endpoint, or is served by the shared one. All serverless endpoints of an account
+divide one quota of concurrent requests, which is small in a new account. An endpoint's part of it is its *share*.
+"""
 
 from typing import Final, NamedTuple
 

@@ -1,7 +1,9 @@
-"""Count what an update of the endpoints takes of SageMaker's serverless quotas at its worst moment (docs/adr/0011).
+"""Count how much of SageMaker's serverless quotas an update of the endpoints needs at its peak (docs/adr/0011).
 
-CloudFormation deletes an endpoint only after it has created and changed all others,
-in an update and in its rollback alike.
+There are two quotas: the number of endpoints, and the sum of their concurrency. CloudFormation deletes an endpoint only
+after it has created and changed all others, in an update and in its rollback alike. So an update can exceed a quota
+although the endpoints fit both before and after it. `count_peak` finds that out, and `find_steps` proposes intermediate
+deployments that avoid it.
 """
 
 from collections.abc import Iterable, Mapping
@@ -49,25 +51,31 @@ class EndpointChoice:
 
 
 def count_peak(deployed: Allocation, wanted: EndpointChoice, *, with_rollback: bool = True) -> Usage:
-    """Return the most that the update takes at once.
+    """Return the most that the update from `deployed` to `wanted` needs at any moment.
 
-    A rollback restores the old shares while the new endpoints still exist.
+    While a phase changes its endpoints, each counts with the larger of its old and new shares. A rollback restores the
+    old shares while the new endpoints still exist, so `with_rollback` counts all endpoints as a single phase.
     """
-    now = dict(deployed)
+    current = dict(deployed)
     concurrency = 0
-    for phase in [wanted.allocate()] if with_rollback else wanted.list_phases():
-        larger = {name: max(share, now.get(name, 0)) for name, share in phase.items()}
-        concurrency = max(concurrency, sum((now | larger).values()))
-        now |= phase
-    return Usage(concurrency, len(now))
+    phases = [wanted.allocate()] if with_rollback else wanted.list_phases()
+    for phase in phases:
+        larger = {name: max(share, current.get(name, 0)) for name, share in phase.items()}
+        concurrency = max(concurrency, sum((current | larger).values()))
+        current |= phase
+    return Usage(concurrency, len(current))
 
 
 def find_steps(deployed: Allocation, tasks: Iterable[str], wanted: EndpointChoice, free: Usage) -> list[EndpointChoice]:
-    """Return the deployments after which the `wanted` one fits into what is `free`; none if there is no way.
+    """Return one or two intermediate deployments after which the `wanted` one fits; none if there is no way.
 
-    `tasks` are served now.
+    Each step fits with its rollback, except one that has to lower all endpoints to make room for a new shared one.
 
-    Each fits with its rollback, except one that has to lower all endpoints to make room for a new shared one.
+    Args:
+        deployed: The serverless endpoints that exist.
+        tasks: The tasks that have their own endpoint in that deployment.
+        wanted: The endpoints that the user asks for.
+        free: The part of the quotas that this deployment may use.
     """
     if step := _find_smaller(deployed, wanted, free):
         return [step]
@@ -82,8 +90,9 @@ def find_steps(deployed: Allocation, tasks: Iterable[str], wanted: EndpointChoic
 
 
 def _find_smaller(deployed: Allocation, wanted: EndpointChoice, free: Usage) -> EndpointChoice | None:
-    """Return a step that adds no task's serverless endpoint, and lowers the concurrency only as far as needed;
-    None if none helps.
+    """Return a step that fits, and after which `wanted` fits; None if there is none.
+
+    The step adds no serverless endpoint for a task, and lowers the concurrency only as far as needed.
     """
     staying = tuple(task for task in wanted.tasks if endpoint_id(task) in deployed or not wanted.are_own_serverless)
     highest = max(wanted.allocate().values(), default=1)

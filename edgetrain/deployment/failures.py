@@ -1,4 +1,8 @@
-"""Converts errors of `localcloud` to Edgetrain's, with Edgetrain's commands in the messages."""
+"""Converts errors of `localcloud` to Edgetrain's, with Edgetrain's commands in the messages.
+
+`localcloud` knows nothing of Edgetrain. Each of its errors has a `fact` and a `remedy`, and the remedy may name its own
+command line. Edgetrain has an error class of the same name for each, except those in `NAMES`.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -24,7 +28,9 @@ def translated_errors() -> Iterator[None]:
         yield
     except LocalCloudError as error:
         kind = NAMES.get(type(error)) or getattr(errors, type(error).__name__)
-        remedy = (error.remedy and REMEDIES.get(type(error))) or error.remedy
+        remedy = error.remedy
         if isinstance(error, PackageMissing):
             remedy = install_command()
+        elif remedy:
+            remedy = REMEDIES.get(type(error), remedy)
         raise kind(f"{error.fact}: {remedy}" if remedy else error.fact) from error

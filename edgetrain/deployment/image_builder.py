@@ -1,5 +1,4 @@
-"""The program with which the CDK builds container images,
-and how it is made to write a manifest that SageMaker accepts.
+"""Make the program with which the CDK builds container images write a manifest that SageMaker accepts.
 
 SageMaker's endpoints refuse OCI's media types, which are the default of BuildKit and of Podman.
 """

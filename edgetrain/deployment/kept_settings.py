@@ -7,7 +7,7 @@ which every release of the application accepts.
 import json
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
@@ -46,7 +46,8 @@ class Destination:
 
 def list_destinations(keys: Iterable[str]) -> list[Destination]:
     """Return the deployments that have an entry among these keys of a context."""
-    return [Destination(**found.groupdict()) for key in sorted(keys) if (found := KEY.fullmatch(key))]
+    matches = (KEY.fullmatch(key) for key in sorted(keys))
+    return [Destination(**match.groupdict()) for match in matches if match]
 
 
 def read_context_file(folder: Path) -> dict[str, Any]:
@@ -89,9 +90,9 @@ def forget_settings(folder: Path, *, account: str, region: str, prefix: str) -> 
     with lock_folder(folder):
         context = read_context_file(folder)
         gone = {
-            one.key
-            for one in list_destinations(context)
-            if one == replace(one, account=account, region=region, prefix=prefix)
+            destination.key
+            for destination in list_destinations(context)
+            if (destination.account, destination.region, destination.prefix) == (account, region, prefix)
         }
         if gone:
             _write(folder, {key: value for key, value in context.items() if key not in gone})

@@ -1,4 +1,9 @@
-"""Starts, finds and stops the embedded cloud, with the settings for the application."""
+"""Start, find and stop the embedded cloud, with the settings that Edgetrain's application needs.
+
+This is a thin layer over `localcloud.process`, which knows nothing of Edgetrain. It converts that package's errors into
+ours. A cloud is identified by its data directory. An *additional account* is a further AWS account in the same cloud,
+for example for a site.
+"""
 
 import os
 from dataclasses import replace
@@ -47,11 +52,13 @@ def start(
 ) -> RunningCloud:
     """Start a cloud and its additional accounts in the background, and wait until it responds.
 
-    Port 0 chooses a free one.
-
-    `decisions` is a file for recording IAM decisions (`localcloud.iam.composed.read_observations`).
-    `lambda_concurrency` is the quota of concurrent executions; by default that of the environment,
-    or else AWS's usual one. For `replayable`, see `Settings`.
+    Args:
+        data_dir: The folder in which the cloud keeps its state.
+        port: Its port. 0 chooses a free one.
+        decisions: A file for recording IAM's decisions (`localcloud.iam.composed.read_observations`).
+        lambda_concurrency: The quota of concurrent executions. Default: that of the environment, or else AWS's usual
+            one.
+        replayable: See the field of this name in `Settings`.
 
     Raises:
         UsageError: the environment's quota is not a number.
@@ -68,10 +75,10 @@ def start(
 
 
 def _concurrency_of_environment() -> int:
-    given = os.environ.get(CONCURRENCY_VARIABLE) or str(DEFAULTS.lambda_concurrency)
-    if not given.isdecimal() or int(given) < 1:
-        raise UsageError(f"{CONCURRENCY_VARIABLE} is {given!r}: expected a whole number from 1")
-    return int(given)
+    quota = os.environ.get(CONCURRENCY_VARIABLE) or str(DEFAULTS.lambda_concurrency)
+    if not quota.isdecimal() or int(quota) < 1:
+        raise UsageError(f"{CONCURRENCY_VARIABLE} is {quota!r}: expected a whole number from 1")
+    return int(quota)
 
 
 def start_account(data_dir: Path, account: str, *, region: str | None = None) -> RunningCloud:

@@ -1,4 +1,9 @@
-"""Notices that a data directory is a copy, which may lack later revocations, erasures and privacy loss."""
+"""Notice that the embedded cloud's data directory is a copy, such as a restored backup.
+
+A copy may lack later revocations, erasures and privacy loss. To detect one, each start touches a file, and writes down
+the change time (ctime) of its inode. A program that copies files cannot set that time, so in a copy it differs from the
+recorded one.
+"""
 
 import shlex
 from collections.abc import Callable
@@ -19,10 +24,13 @@ def warn_if_restored(data_dir: Path, pause_schedules: Callable[[], None]) -> str
 
     `pause_schedules` is called at the first start of a copy. If it raises, the next start counts as the first.
     """
-    stamp, recorded, reminder = (data_dir / name for name in (STAMP, STAMP_TIME, REMINDER))
+    stamp = data_dir / STAMP
+    recorded = data_dir / STAMP_TIME
+    reminder = data_dir / REMINDER
     if recorded.exists() and not (stamp.exists() and recorded.read_text() == str(stamp.stat().st_ctime_ns)):
         reminder.touch()
         pause_schedules()
+    # The record goes first, so that a start which is interrupted after the touch does not look like a copy.
     recorded.unlink(missing_ok=True)
     data_dir.mkdir(parents=True, exist_ok=True)
     stamp.touch()

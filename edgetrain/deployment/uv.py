@@ -93,13 +93,13 @@ def pip_options() -> dict[str, str]:
 
 def parsed(listing: str) -> dict[str, str]:
     """Parse the options in the output of `pip config list`: lines of the form `section.option='value'`."""
-    found: dict[str, dict[str, str]] = {section: {} for section in SECTIONS}
+    by_section: dict[str, dict[str, str]] = {section: {} for section in SECTIONS}
     for line in listing.splitlines():
         name, separator, value = line.partition("=")
         section, _, option = name.rpartition(".")
-        if separator and section in found:
-            found[section][option] = str(ast.literal_eval(value))
-    return {option: value for section in SECTIONS for option, value in found[section].items()}
+        if separator and section in by_section:
+            by_section[section][option] = str(ast.literal_eval(value))
+    return {option: value for section in SECTIONS for option, value in by_section[section].items()}
 
 
 def main(arguments: list[str]) -> int:

@@ -34,7 +34,7 @@ def web_bundle(project: Path, progress: Progress) -> Path:
     if _is_built(web, wanted):
         return web / DIST
     with locked(web / LOCK):
-        if not _is_built(web, wanted):
+        if not _is_built(web, wanted):  # the process that held the lock may have built it
             _build(web, progress)
             (web / DIST / STAMP).write_text(wanted + "\n")
     return web / DIST
@@ -66,9 +66,13 @@ def source_hash(web: Path) -> str:
 def _sources(web: Path) -> Iterator[Path]:
     tops = sorted(path for path in web.iterdir() if path.name not in OTHERS and not path.name.startswith("."))
     for top in tops:
-        yield from sorted(path for path in top.rglob("*") if path.is_file()) if top.is_dir() else (top,)
+        if top.is_dir():
+            yield from sorted(path for path in top.rglob("*") if path.is_file())
+        else:
+            yield top
 
 
 def _is_installed(web: Path) -> bool:
+    """Return whether npm has installed the packages since the lock file last changed."""
     installed = web / INSTALLED
     return installed.is_file() and installed.stat().st_mtime >= (web / LOCK).stat().st_mtime

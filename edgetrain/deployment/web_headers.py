@@ -14,8 +14,11 @@ CUSTOM_HEADERS: Final = {
 
 
 def build_content_security_policy(connects_to: list[str], shows: list[str]) -> str:
-    """Return the content security policy: the page may load itself and `connects_to`, show images of `shows`,
-    and compile WebAssembly.
+    """Return the web app's content security policy: the page may load its own files, and compile WebAssembly.
+
+    Args:
+        connects_to: Further origins to which it may send requests.
+        shows: Further origins from which it may show images.
     """
     directives = {
         "default-src": ["'self'"],

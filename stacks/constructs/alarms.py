@@ -22,7 +22,7 @@ from stacks.constructs.metrics import (
 )
 
 RUNBOOK: Final = "docs/runbook.md"
-#: Percentage of refused clients, over REFUSED_FOR. A few are late in every federation.
+#: Percentage of refused clients, over REFUSED_PERIOD. A few are late in every federation.
 REFUSED_PERCENT: Final = 20
 REFUSED_PERIOD: Final = Duration.minutes(15)
 #: Relative to the function's own limit. A function beyond its limit is killed, and its client is retried.
@@ -106,9 +106,7 @@ class Alarms(Construct):
 
 
 def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]:
-    """Return the alarms, by name, for a failed run, a quorum that was nearly missed,
-    and a high share of refused updates.
-    """
+    """Return the alarms, by name, for a failed run, a nearly missed quorum, and many refused updates."""
     return {
         "RunFailed": AlarmSpec(
             metric=federation.get_execution_metric("ExecutionsFailed"),
@@ -149,6 +147,7 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
     federation = watched.federation
     central = watched.central
     api = watched.api
+    # Both stacks have a tick RunSchedules, so the alarm of the central one gets a prefix.
     errors = {
         f"{prefix}{state}" if state in TICKS else state: workflow.get_lambda_metric(state, "Errors", "Sum")
         for prefix, workflow in (("", federation), ("Central", central))

@@ -91,9 +91,7 @@ class CentralWorkflow(Construct):
     # --- the definition
 
     def _build_definition(self) -> sfn.IChainable:
-        """Build a central training's state machine: if it is due, train, score and register a version,
-        then promote or reject it.
-        """
+        """Build the states: if a training is due, train, score and register a version, then promote or reject it."""
         functions = self._functions
         start = create_invoke_state(self, "StartTraining", functions.start_training, START_REQUEST)
         train = create_job_state(self, "TrainModel", TRAIN_STATE_FIELDS)
@@ -168,9 +166,7 @@ class CentralWorkflow(Construct):
     # --- the role
 
     def _create_role(self, job_role: iam.Role) -> iam.Role:
-        """Create the state machine's role, which invokes its functions and runs SageMaker training jobs
-        with `job_role`.
-        """
+        """Create the state machine's role, which invokes its functions, and runs training jobs as `job_role`."""
         role = iam.Role(
             self,
             "Role",

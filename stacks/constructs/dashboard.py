@@ -42,9 +42,7 @@ class Dashboard(Construct):
 
 
 def _build_runs_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
-    """Return the graphs of runs: their outcomes, the duration of rounds, updates beyond the quorum,
-    and failures by error.
-    """
+    """Return the graphs of runs: outcomes, duration of rounds, updates beyond the quorum, and failures by error."""
     federation = watched.federation
     ended = [
         federation.get_execution_metric(f"Executions{status}")
@@ -64,9 +62,7 @@ def _build_runs_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 
 
 def _build_clients_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
-    """Return the graphs of clients: their outcomes, refusals by reason, training time,
-    and the bytes of their updates.
-    """
+    """Return the graphs of clients: outcomes, refusals by reason, training time, and the bytes of their updates."""
     federation = watched.federation
     trained = [
         federation.get_state_metric("TrainClientTrained", label="trained"),
@@ -90,9 +86,7 @@ def _build_clients_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 
 
 def _build_trainings_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
-    """Return the graphs of central trainings: their outcomes and versions, rejections by reason,
-    and failures by error.
-    """
+    """Return the graphs of central trainings: outcomes, versions, rejections by reason, and failures by error."""
     central = watched.central
     ended = [
         central.get_execution_metric(f"Executions{status}") for status in ("Started", "Succeeded", "Failed", "Aborted")
@@ -129,20 +123,24 @@ def _build_api_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
     """Return the graphs of requests, errors and latency, for the API and for the endpoints."""
     api = watched.api
     answers = [api.get_gateway_metric(metric, "Sum") for metric in ("Count", "4xx", "5xx")]
-    deployed = [one for one in (*watched.endpoints.values(), watched.shared_endpoint) if one is not None]
+    deployed = [
+        endpoint_metrics
+        for endpoint_metrics in (*watched.endpoints.values(), watched.shared_endpoint)
+        if endpoint_metrics is not None
+    ]
     endpoints = [
         endpoint.metric(metric, "Sum")
         for endpoint in deployed
         for metric in ("Invocations", "Invocation4XXErrors", "Invocation5XXErrors")
     ]
-    slow = [endpoint.metric("ModelLatency", "p99") for endpoint in deployed]
+    latencies = [endpoint.metric("ModelLatency", "p99") for endpoint in deployed]
     return _build_row(
         _build_graph("Requests to the API", answers),
         _build_graph(
             "Milliseconds of a request", [api.get_gateway_metric("Latency", statistic) for statistic in ("p50", "p99")]
         ),
         _build_graph("Requests to endpoints", endpoints),
-        _build_graph("Microseconds of an endpoint's container, p99", slow),
+        _build_graph("Microseconds of an endpoint's container, p99", latencies),
     )
 
 
@@ -180,7 +178,5 @@ def _build_graph(title: str, metrics: Sequence[cloudwatch.IMetric]) -> cloudwatc
 
 
 def _build_row(*widgets: cloudwatch.GraphWidget | None) -> list[cloudwatch.IWidget]:
-    """Return one row of the dashboard:
-    the given graphs, without those that are None because the deployment lacks their metrics.
-    """
+    """Return one row of the dashboard, without the graphs that are None because their metrics do not exist."""
     return [widget for widget in widgets if widget is not None]

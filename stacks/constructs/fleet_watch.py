@@ -1,4 +1,8 @@
-"""The tick that watches the fleet and advances roll-outs. It can neither sign nor read a model."""
+"""WatchFleet: the function that runs each minute, judges the counts of devices and endpoints, and advances roll-outs.
+
+It can neither sign nor read a model. `create_tick` adds its grants on the state table, which are declared in
+`edgetrain.server.operations.grants`.
+"""
 
 from pathlib import Path
 from typing import Final

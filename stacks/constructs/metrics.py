@@ -1,5 +1,7 @@
-"""The metrics of the alarms and the dashboard:
-AWS's own, and those that the functions write (`edgetrain.common.telemetry`).
+"""The CloudWatch metrics that the alarms and the dashboard use.
+
+Some are AWS's own. The functions write the others, which `edgetrain.common.telemetry` lists. The classes here only
+describe metrics, and create no resources. `stacks/observability.py` fills them with a deployment's names.
 """
 
 from collections.abc import Mapping, Sequence
@@ -68,14 +70,12 @@ class FunctionMetrics:
         Raises:
             KeyError: there is no such metric.
         """
-        KINDS[name]
+        KINDS[name]  # only for the KeyError, so that a misspelt name fails the synthesis
         state = max((state for state in self.functions if name.startswith(state)), key=len)
         return self._get_custom_metric(name, state, statistic, label, period)
 
     def by_reason(self, name: str) -> cloudwatch.MathExpression:
-        """Return a metric that has reasons, with one line for each reason (for a dashboard:
-        alarms do not support searches).
-        """
+        """Return a metric with one line for each reason. It is only for dashboards: alarms do not support searches."""
         assert KINDS[name].by_reason  # noqa: S101
         return self._search_metric(name, REASON, "Sum")
 
@@ -133,9 +133,8 @@ class WorkflowMetrics(FunctionMetrics):
         return [self._build_duration_percent(names[start : start + limits.ALARM_METRICS]) for start in starts]
 
     def _build_duration_percent(self, names: Sequence[str]) -> cloudwatch.MathExpression:
-        """Return a metric of the highest percentage of its timeout that an invocation of any of these
-        functions took.
-        """
+        """Return the highest percentage of its time-out that an invocation of any of these functions took."""
+        # The ids in a metric expression have to begin with a lower-case letter.
         metrics = {f"{name[0].lower()}{name[1:]}": name for name in names}
         parts = ", ".join(f"{key} / {self.functions[name].timeout_seconds * 1000:g}" for key, name in metrics.items())
         return cloudwatch.MathExpression(
@@ -186,9 +185,7 @@ class ApiMetrics(FunctionMetrics):
         return self._get_custom_metric("AddDeviceReportStalled", "AddDeviceReport", "Average", None, HOUR)
 
     def get_rollout_metrics(self) -> dict[str, cloudwatch.IMetric]:
-        """Return two metrics: `failed` counts devices on which a version failed,
-        and `halted` the roll-outs that have halted.
-        """
+        """Return the metrics `failed` (devices on which a version failed) and `halted` (roll-outs that have halted)."""
         causes = {"failures": "AddDeviceReportHalted", "stages": "WatchFleetHalted"}
         halted = cloudwatch.MathExpression(
             expression="failures + stages",  # a missing value counts as 0

@@ -121,12 +121,11 @@ class NotebookInstance(Construct):
     def _create_role(self, storage: Storage, project: assets.Asset, machines: Sequence[sfn.StateMachine]) -> iam.Role:
         """Create the instance's role, which allows exactly the calls that the notebooks' libraries make."""
         stack = Stack.of(self)
-        stacks, logs, own_logs, *executions = (
-            ("cloudformation", f"stack/{stack.stack_name.removesuffix('Central')}*/*"),
-            ("logs", f"log-group:{TRAINING_LOGS}*"),
-            ("logs", f"log-group:{OWN_LOGS}*"),
-            *(("states", f"execution:{_get_machine_name(machine)}:*") for machine in machines),
-        )
+        # Each is the service and the resource of an ARN, which is written once for IAM and once for cdk-nag.
+        stacks = ("cloudformation", f"stack/{stack.stack_name.removesuffix('Central')}*/*")
+        logs = ("logs", f"log-group:{TRAINING_LOGS}*")
+        own_logs = ("logs", f"log-group:{OWN_LOGS}*")
+        executions = [("states", f"execution:{_get_machine_name(machine)}:*") for machine in machines]
         grants = {
             ("cloudformation:DescribeStacks",): [_format_arn(stack, *stacks)],
             ("states:StartExecution",): [machine.state_machine_arn for machine in machines],
@@ -145,14 +144,15 @@ class NotebookInstance(Construct):
             },
         )
         acknowledge_access(ACCESS, role, storage)
-        spelled = (
+        nag_resources = (
             stacks,
             logs,
             own_logs,
             *(("states", f"execution:{_format_machine_name_for_nag(machine, stack)}:*") for machine in machines),
         )
         patterns = (
-            f"arn:<AWS::Partition>:{service}:<AWS::Region>:<AWS::AccountId>:{resource}" for service, resource in spelled
+            f"arn:<AWS::Partition>:{service}:<AWS::Region>:<AWS::AccountId>:{resource}"
+            for service, resource in nag_resources
         )
         acknowledge_resources(role, patterns, GENERATED_IDS_REASON)
         return role

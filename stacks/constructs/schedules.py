@@ -1,6 +1,7 @@
-"""The two functions RunSchedules, and their grants (ADR 86).
+"""The two functions RunSchedules, which retrain, compare and promote models on a schedule (docs/adr/0086).
 
-Neither reads an example's input, or writes a version's files.
+A rule calls each of them every minute. The one in the stack Edge starts federated runs, promotions and roll-outs. The
+one in the stack Central starts central trainings. Neither reads an example's input, or writes a version's files.
 """
 
 import json
@@ -41,9 +42,9 @@ COMMON: Final = Access(
 
 
 def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
-    """Create the function for federated attempts and all roll-outs.
+    """Create the RunSchedules of the stack Edge, for federated runs and for all roll-outs.
 
-    It signs only if the API may; the output `SchedulesRollOut` says so.
+    It may sign roll-outs only if the API may. The output `SchedulesRollOut` shows whether it does.
     """
     runs = routes.machines["FederatedTraining"]
     promotions = routes.machines["Promotion"]
@@ -97,9 +98,7 @@ def create_central_schedules(
     layers: Layers,
     lambdas: Path,
 ) -> LeastPrivilegeFunction:
-    """Create the function for central attempts, and the rule of `-c retrain`,
-    which calls it with the time that is due.
-    """
+    """Create the RunSchedules of the stack Central, and the rule of `-c retrain`, which passes it the due time."""
     executions = stack.format_arn(
         service="states",
         resource="execution",
@@ -107,7 +106,9 @@ def create_central_schedules(
         arn_format=ArnFormat.COLON_RESOURCE_NAME,
     )
     records = (keys.TRAINING_FILE, keys.SCORED_FILE, keys.OUTCOME_FILE)
-    given = None if settings.retrain is None else {"task": "detection", "min_feedback": settings.retrain_feedback}
+    retrain_input = (
+        None if settings.retrain is None else {"task": "detection", "min_feedback": settings.retrain_feedback}
+    )
     tick = create_tick(
         stack,
         NAME,
@@ -120,7 +121,7 @@ def create_central_schedules(
         environment={
             **_name_stores(storage, machine.state_machine_arn),
             "TRAINING_INSTANCE_TYPE": settings.instance_type,
-            "RETRAIN_INPUT": json.dumps(given),
+            "RETRAIN_INPUT": json.dumps(retrain_input),
         },
         storage=storage,
         target=target,
@@ -137,9 +138,9 @@ def create_central_schedules(
 
 
 def _create_delivery(stack: Stack, tick: LeastPrivilegeFunction, storage: Storage) -> sfn.StateMachine:
-    """Create the state machine that delivers a time of `-c retrain`.
+    """Create the state machine that passes a due time of `-c retrain` to the function, with retries.
 
-    That comes only once, and Lambda does not retry ticks.
+    The rule fires only once for each time, and Lambda does not retry a tick, so a direct call could be lost.
     """
     scope = Construct(stack, "RetrainDelivery")
     deliver = tasks.LambdaInvoke(scope, "DeliverTime", lambda_function=tick.function, retry_on_service_exceptions=False)

@@ -60,10 +60,14 @@ INVITATION_ACTIONS: Final = (
 
 
 class Setup(Construct):
-    """`Setup` if there are `files`, and `Operator` if there is an `operator`.
-    `results` has their sentences, by the names of outputs.
+    """The custom resources `Setup`, if there are `files`, and `Operator`, if there is an `operator`.
 
-    They are created `after` what the web app needs, so that a failed update has not replaced the page yet.
+    `Setup` publishes the web app, and adds the sample data and the detectors. `Operator` invites the first person. Both
+    are created after the resources in `after`, which the web app needs, so that an update that fails there has not
+    replaced the page yet.
+
+    Attributes:
+        results: The sentence with which each reports its result, by the name of the stack's output for it.
     """
 
     def __init__(
@@ -161,8 +165,9 @@ class Setup(Construct):
         return grants
 
     def _create_provider(self, function: LeastPrivilegeFunction, storage: Storage) -> custom.Provider:
-        """Create the CDK's provider framework, which calls the function and answers CloudFormation,
-        with a role and a log of ours.
+        """Create the CDK's provider framework, which calls the function and answers CloudFormation.
+
+        It gets a role and a log group from here in place of the CDK's defaults.
         """
         log_group = logs.LogGroup(
             self,

@@ -34,7 +34,7 @@ class WebClient(Construct):
     ) -> None:
         """Create the client. The URLs are complete, including the final slash, because they are compared as text."""
         super().__init__(scope, construct_id)
-        ours = [
+        api_scopes = [
             cognito.OAuthScope.resource_server(identity.resource_server, identity.scopes[name]) for name in WEB_SCOPES
         ]
         self.client = cognito.UserPoolClient(
@@ -46,7 +46,7 @@ class WebClient(Construct):
                 flows=cognito.OAuthFlows(
                     authorization_code_grant=True, implicit_code_grant=False, client_credentials=False
                 ),
-                scopes=[cognito.OAuthScope.OPENID, *ours],
+                scopes=[cognito.OAuthScope.OPENID, *api_scopes],
                 callback_urls=list(callback_urls),
                 logout_urls=list(logout_urls),
             ),

@@ -178,9 +178,7 @@ class WebSite(Construct):
     def _create_distribution(
         self, settings: WebSettings, api_host: str, headers: cloudfront.ResponseHeadersPolicy
     ) -> cloudfront.Distribution:
-        """Create the CloudFront distribution, which serves the web app from its bucket,
-        and passes the API's paths on without caching.
-        """
+        """Create the distribution, which serves the web app from its bucket, and passes `/api/*` on without caching."""
         access = cloudfront.S3OriginAccessControl(
             self, "AccessControl", origin_access_control_name=_make_account_wide_name("site")
         )
@@ -269,7 +267,5 @@ def _list_bucket_origins(bucket: s3.IBucket) -> list[str]:
 
 
 def _make_account_wide_name(what: str) -> str:
-    """Return a name that is unique in the account, for resources of CloudFront,
-    which are neither regional nor tied to a stack.
-    """
+    """Return a name with the stack and the region, for CloudFront's resources, whose names are account-wide."""
     return Fn.join("-", [Aws.STACK_NAME, Aws.REGION, what])

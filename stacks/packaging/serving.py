@@ -42,12 +42,15 @@ class ServingArtifacts:
 
 
 def build_serving(tasks: Sequence[str], cache: Path = CACHE) -> ServingArtifacts:
-    """Return the build contexts of the serving and training images, and the first models of `tasks`,
-    from the cache if possible.
+    """Return the build contexts of the serving and training images, and the first models of `tasks`.
+
+    Args:
+        tasks: The tasks with their own endpoint. Those in `FIRST_MODELS` get a first model.
+        cache: The folder in which the results are kept, under the hash of their content.
 
     Raises:
-        PermanentError: a first model cannot be created, because its source is not installed,
-            or is not the expected one.
+        PermanentError: a first model cannot be created, because its source is not installed, or is not the expected
+            one.
     """
     return ServingArtifacts(
         image=build_image_context(cache / "image"),
@@ -62,9 +65,7 @@ def build_image_context(cache: Path, project: Path = PROJECT, patterns: Sequence
 
 
 def _build_first_model(task: str, cache: Path) -> FirstModel:
-    """Write the archive of the detector that a task's endpoint starts with into `cache`,
-    and return it with its description.
-    """
+    """Write the detector with which a task's endpoint starts into `cache`, and return it with its description."""
     file = cached_folder(cache, {MODEL: FIRST_MODELS[task]()}) / MODEL
     with tarfile.open(file) as archive, archive.extractfile(keys.DETECTOR_FILE) as detector:  # type: ignore[union-attr] # it is a file
         return FirstModel(file, DetectorSpec.model_validate_json(detector.read()))

@@ -1,5 +1,7 @@
-"""The archives with which a deployment fills itself: the web app, the sample digits and the detectors,
-in a cache by their sources.
+"""Build the archives with which a deployment fills itself: the web app, the sample digits and the detectors.
+
+They become assets of the custom resource `Setup` (`stacks/constructs/setup.py`). A child process builds each one. A
+small text file in the cache, named by the hash of the sources, records the name of the resulting zip file.
 """
 
 import subprocess

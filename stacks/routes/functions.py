@@ -1,4 +1,8 @@
-"""Create the routes' functions: give their specifications the names and ARNs of one deployment."""
+"""Create the Lambda functions of the API's routes.
+
+`edgetrain.server.api.routes` declares what each function needs in general terms, such as "may start the state machine"
+or "needs the variable RUNS_BUCKET". This module fills in the names and ARNs of one deployment.
+"""
 
 import json
 from collections.abc import Mapping
@@ -63,10 +67,9 @@ class RouteFunctions:
     idle_poll_seconds: int | None
 
     def create(self, name: str) -> LeastPrivilegeFunction:
-        """Create the function `name`, a key of `FUNCTIONS`,
-        with the grants and environment variables that its routes declare.
-        """
+        """Create the function `name`, a key of `FUNCTIONS`, with the grants and variables that its routes declare."""
         spec = next(iter(FUNCTIONS[name].values())).function
+        # With `-c api_rollouts=no`, the function that would sign roll-outs exists, but loses its grants.
         if "Sign" in spec.publisher and not self.signs_rollouts:
             spec = replace(spec, access=Access(), publisher=())
         if any(route.is_recorded for route in FUNCTIONS[name].values()):
@@ -124,13 +127,13 @@ class RouteFunctions:
     @cached_property
     def machines(self) -> dict[str, tuple[str, str]]:
         """Return each state machine's ARN, if this stack knows it, and a pattern for those of its executions."""
-        own = self.promotion.state_machine
+        promotion = self.promotion.state_machine
         runs = self.federated.state_machine
         machines = {
             "FederatedTraining": [
                 *look_up(self.stack, self.federated, (runs.state_machine_arn, runs.state_machine_name)).values()
             ],
-            "Promotion": [own.state_machine_arn, own.state_machine_name],
+            "Promotion": [promotion.state_machine_arn, promotion.state_machine_name],
             # A reference would make the API depend on that stack. The generated name contains the construct's id.
             "CentralTraining": ["", f"*{CENTRAL_MACHINE}*"],
         }
@@ -155,8 +158,12 @@ class RouteFunctions:
             "PICTURES_BUCKET": storage.data.bucket_name if self.keeps_images else None,
             "SHARED_ENDPOINT": None,
             **self.inference.make_environment(self.stack),
-            "FIRST_VERSIONS": json.dumps({task: one.first and one.first.version for task, one in endpoints.items()}),
-            "FIRST_LABELS": json.dumps([one.first.model_dump(mode="json") for one in endpoints.values() if one.first]),
+            "FIRST_VERSIONS": json.dumps(
+                {task: endpoint.first and endpoint.first.version for task, endpoint in endpoints.items()}
+            ),
+            "FIRST_LABELS": json.dumps(
+                [endpoint.first.model_dump(mode="json") for endpoint in endpoints.values() if endpoint.first]
+            ),
             "CLIENT_MEMORY_MB": str(self.federated.memory.client_mb),
             "SERVER_MEMORY_MB": str(self.federated.memory.server_mb),
             "MASK_KEEPER": self.federated.mask_keeper,

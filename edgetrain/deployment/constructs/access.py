@@ -1,4 +1,12 @@
-"""Convert grants (`edgetrain.common.grants`) into IAM statements, and give cdk-nag the reasons for their wildcards."""
+"""Convert grants into IAM statements, and give cdk-nag the reasons for their wildcards.
+
+Each function declares what it may touch as plain data (`edgetrain.common.grants.Access`): key patterns for each bucket,
+and partitions of the state table. `build_statements` turns that into the policy of its role.
+
+cdk-nag fails the synthesis for each `*` in a policy that has no recorded reason, and identifies such a finding by the
+resource in its own notation. So a caller of `build_statements` also calls `acknowledge_access`, which writes the same
+resources in that notation.
+"""
 
 import json
 from collections.abc import Iterator, Sequence
@@ -61,9 +69,10 @@ def build_bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[ia
         if patterns:
             resources = [bucket.arn_for_objects(pattern) for pattern in patterns]
             yield iam.PolicyStatement(actions=list(actions), resources=resources)
-    missing = {*objects.reads, *objects.reads_versions} if objects.tells_missing else set()
+    # Without the right to list a key, S3 answers 403 instead of 404 if the key is missing.
+    listed_for_reading = {*objects.reads, *objects.reads_versions} if objects.tells_missing else set()
     for action, prefixes in (
-        ("s3:ListBucket", {*missing, *objects.lists}),
+        ("s3:ListBucket", {*listed_for_reading, *objects.lists}),
         ("s3:ListBucketVersions", objects.lists_versions),
     ):
         if prefixes:
@@ -86,14 +95,17 @@ def acknowledge_objects(objects: Objects, role: iam.Role | iam.Policy, bucket: s
             (f"{_format_bucket_arn_for_nag(Stack.of(role), bucket)}/{pattern}" for pattern in patterns),
             KEY_PATTERNS_REASON,
         )
-        if (key := bucket.encryption_key) is not None and key.key_arn.endswith("*"):
+        # An imported bucket with an unknown key has a wildcard as the key's ARN: see `ensure_grantable_key`.
+        key = bucket.encryption_key
+        if key is not None and key.key_arn.endswith("*"):
             acknowledge_resources(role, [_format_arn_for_nag(Stack.of(role).resolve(key.key_arn))], UNKNOWN_KEY_REASON)
 
 
 def _build_state_table_statement(rows: Rows, table: dynamodb.ITable) -> iam.PolicyStatement:
-    """Return the grant on `table`.
+    """Return the statement that allows the actions of `rows`, limited to its partitions of `table`.
 
-    Requests without a partition, such as scans, have no `dynamodb:LeadingKeys` and are refused.
+    `ForAllValues` is also true for a request without a partition key, such as a scan. The condition `Null` refuses
+    those requests.
     """
     return iam.PolicyStatement(
         actions=[f"dynamodb:{action}" for action in rows.actions],
@@ -117,10 +129,14 @@ def _merge_rows(grants: Sequence[Rows]) -> list[Rows]:
 
 
 def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStatement]:
-    """Return the IAM statements that grant `access`: on the buckets, the state table, endpoints,
-    jobs and executions.
+    """Return the IAM statements that grant `access` to buckets, the state table, endpoints, jobs and executions.
+
+    Args:
+        access: What a role may do.
+        storage: The buckets and the table to which the patterns of `access` refer.
     """
-    # Separate statements can each be tested for need. But a key adds 1,800 characters, and IAM limits a role's size.
+    # Separate statements can each be tested for need. But a customer-managed key adds 1,800 characters to a
+    # policy, and IAM limits a role's size, so the table's statements are merged then.
     table_grants: Sequence[Rows] = access.state_table
     if storage.key is not None:
         table_grants = _merge_rows(table_grants)
@@ -158,10 +174,10 @@ def acknowledge_access(access: Access, role: iam.Role | iam.Policy, storage: Sto
     for bucket, objects in ((storage.data, access.data), (storage.runs, access.runs), (storage.models, access.models)):
         acknowledge_objects(objects, role, bucket)
     for _, arn in access.executions:
-        spelled = _format_arn_for_nag(Stack.of(role).resolve(arn))
-        if "*" in spelled:
+        nag_arn = _format_arn_for_nag(Stack.of(role).resolve(arn))
+        if "*" in nag_arn:
             acknowledge(
-                role, {f"AwsSolutions-IAM5[Resource::{spelled}]": "an execution's name is generated when it starts"}
+                role, {f"AwsSolutions-IAM5[Resource::{nag_arn}]": "an execution's name is generated when it starts"}
             )
 
 
@@ -178,13 +194,14 @@ def allow_without_resource(*actions: str) -> iam.PolicyStatement:
     An action that is not listed in `WITHOUT_RESOURCE` raises KeyError.
     """
     for action in actions:
-        WITHOUT_RESOURCE[action]
+        WITHOUT_RESOURCE[action]  # only for the KeyError, so that no wildcard is granted without a listed reason
     return iam.PolicyStatement(actions=list(actions), resources=["*"])
 
 
 def _format_bucket_arn_for_nag(reader: Stack, bucket: s3.IBucket) -> str:
-    """Return a bucket's ARN as cdk-nag's findings write it in the stack `reader`:
-    the export's name if another stack owns the bucket.
+    """Return a bucket's ARN as cdk-nag's findings write it in the stack `reader`.
+
+    If another stack owns the bucket, that is the name of the export from which `reader` imports the ARN.
     """
     stack = Stack.of(bucket)
     if stack is reader or not Resource.is_owned_resource(bucket):
@@ -194,9 +211,7 @@ def _format_bucket_arn_for_nag(reader: Stack, bucket: s3.IBucket) -> str:
 
 
 def _format_arn_for_nag(arn: Any) -> str:
-    """Return a resolved ARN in the notation of cdk-nag's findings,
-    in which a reference is `<Name>` or `<Name.Attribute>`.
-    """
+    """Return a resolved ARN in cdk-nag's notation, in which a reference is `<Name>` or `<Name.Attribute>`."""
     match arn:
         case str():
             return arn

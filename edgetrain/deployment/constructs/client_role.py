@@ -1,7 +1,11 @@
 """A role that a function assumes for one client at a time. The session's tags determine its rights.
 
-The function's own role has none of these rights.
-Neither has a session without the tags, because a policy variable without a value matches nothing.
+One function trains the clients of many owners. If a bug mixes up two of them, S3 and DynamoDB refuse the request
+(docs/adr/0017). The role's key patterns contain the policy variables `CLIENT` and `RUN`, which IAM replaces with the
+session's tags. `edgetrain.deployment.handlers.state_entry.AssumedClients` opens the sessions.
+
+The function's own role has none of these rights. Neither has a session without the tags, because a policy variable
+without a value matches nothing.
 """
 
 from typing import Final
@@ -22,9 +26,7 @@ ROLE_VARIABLE: Final = "CLIENT_ROLE_ARN"
 
 
 class ClientRole(Construct):
-    """A role with `access` that only `function` can assume,
-    and only with exactly the session tags `client` and `run`.
-    """
+    """A role with `access` that only `function` can assume, with exactly the session tags `client` and `run`."""
 
     def __init__(
         self, scope: Construct, construct_id: str, *, function: LeastPrivilegeFunction, access: Access, storage: Storage
@@ -38,6 +40,7 @@ class ClientRole(Construct):
             .with_session_tags()
             .with_conditions(
                 {
+                    # `?*` matches every value except the empty one.
                     "StringLike": {"aws:RequestTag/client": "?*", "aws:RequestTag/run": "?*"},
                     "ForAllValues:StringEquals": {"aws:TagKeys": ["client", "run"]},
                 }

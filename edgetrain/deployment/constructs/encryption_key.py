@@ -1,5 +1,7 @@
-"""The customer-managed key (`-c encryption=kms`): it belongs to the account, is rotated yearly,
-and is kept when the stack is deleted.
+"""The customer-managed KMS key of `-c encryption=kms`, and the grants that its users need.
+
+The key is rotated yearly, and is kept when the stack is deleted. CloudWatch Logs and DynamoDB are admitted in the key's
+own policy. Access through S3 is granted to each role, together with its access to a bucket.
 """
 
 from typing import Final
@@ -72,6 +74,7 @@ def ensure_grantable_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
     and the conditions of the grant limit it to this bucket's objects.
     """
     key = bucket.encryption_key
+    # Without a key object, only a bucket that this application has created is known to have no key.
     is_key_known = Resource.is_owned_resource(bucket) if key is None else ":alias/" not in key.key_arn
     if is_key_known:
         return bucket
@@ -86,15 +89,18 @@ def ensure_grantable_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
 
 
 def build_key_statements(bucket: s3.IBucket, *, reads: bool, writes: bool) -> list[iam.PolicyStatement]:
-    """Return the grants on the key that are needed to read and write objects of `bucket`,
-    or none if the bucket has no key.
+    """Return the grants on a bucket's KMS key that reading and writing its objects need; none if it has no key.
 
     They are limited to requests through S3 for this bucket, whose ARN is the encryption context with a bucket key. If
     the request names the key, as SageMaker's do, the bucket key may not be used. Then the context is the object's ARN.
     """
     if bucket.encryption_key is None or not (reads or writes):
         return []
-    actions = [*(["kms:Decrypt"] if reads else []), *(["kms:GenerateDataKey"] if writes else [])]
+    actions = []
+    if reads:
+        actions.append("kms:Decrypt")
+    if writes:
+        actions.append("kms:GenerateDataKey")
     return [
         iam.PolicyStatement(
             actions=actions,
@@ -110,7 +116,5 @@ def build_key_statements(bucket: s3.IBucket, *, reads: bool, writes: bool) -> li
 
 
 def allow_output_encryption(key: kms.IKey) -> iam.PolicyStatement:
-    """Allow the additional actions that SageMaker requires of a job's role if the job's output is
-    encrypted with `key`.
-    """
+    """Return the further grant that SageMaker requires of a job's role if `key` encrypts the job's output."""
     return iam.PolicyStatement(actions=["kms:Encrypt"], resources=[key.key_arn])

@@ -120,7 +120,9 @@ class FederatedTraining(Construct):
         self.runs_bucket: s3.IBucket = storage.runs
         self.models_bucket: s3.IBucket = storage.models
         self.ledger_table: dynamodb.ITable = storage.state_table
-        self.functions: dict[str, lambda_.Function] = {state: one.function for state, one in rounds.functions.items()}
+        self.functions: dict[str, lambda_.Function] = {
+            state: construct.function for state, construct in rounds.functions.items()
+        }
         self.security_group: ec2.ISecurityGroup | None = None if network is None else network.security_group
         self.endpoint_name: str | None = None
         self._storage = storage
@@ -199,9 +201,7 @@ def _check_scope_and_vpc(scope: Construct, vpc: object, subnets: object) -> None
 
 
 def _check_memory(name: str, size: object) -> None:
-    """Raise `UsageError` unless the setting `name` is a number of megabytes that a Lambda function with a
-    model may have.
-    """
+    """Raise `UsageError` unless the argument `name` is a valid memory size, in MB, for a function with a model."""
     least = limits.MIN_MODEL_FUNCTION_MB
     most = limits.LAMBDA_MEMORY_MB
     if not isinstance(size, int) or not least <= size <= most:

@@ -45,7 +45,7 @@ def create_invoke_state(
         payload=sfn.TaskInput.from_object({**build_payload(request), **(constants or {})}),
         output_path="$.Payload" if keeps_reply else None,
         result_path=None if keeps_reply else sfn.JsonPath.DISCARD,
-        retry_on_service_exceptions=False,
+        retry_on_service_exceptions=False,  # `retriers` take the place of the CDK's default retrier
         task_timeout=timeout or sfn.Timeout.duration(function.timeout.plus(TIMEOUT_MARGIN)),
     )
     for retrier in retriers:
@@ -54,7 +54,5 @@ def create_invoke_state(
 
 
 def build_payload(request: Mapping[str, str]) -> dict[str, Any]:
-    """Convert a mapping of field -> JSONPath into a task's payload,
-    whose values Step Functions looks up at run time.
-    """
+    """Convert a mapping of field -> JSONPath into a payload whose values Step Functions looks up at run time."""
     return {field: sfn.JsonPath.object_at(path) for field, path in request.items()}

@@ -1,4 +1,9 @@
-"""The functions' layers, and the check of their size."""
+"""Declare the functions' Lambda layers in a stack, and check their size.
+
+`edgetrain.deployment.packaging.layers` builds the zip files. Every function gets the layers `dependencies` and `code`.
+The others are *extras*: optional packages that only some functions get, because Lambda limits both the number of a
+function's layers and their total size.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -61,10 +66,12 @@ class Layers(Construct):
         return self._resolve_extras(extra)[-1]
 
     def _resolve_extras(self, *wanted: Extra) -> list[lambda_.LayerVersion]:
-        """Return the layers of the `wanted` extras and of those that they need,
-        after checking that a function has room for them.
+        """Return the layers of the `wanted` extras, each after those that it depends on.
+
+        Raises:
+            UsageError: a function with these layers would be too large for Lambda.
         """
-        extras = [one for extra in wanted for one in (*EXTRA_DEPENDENCIES.get(extra, ()), extra)]
+        extras = [name for extra in wanted for name in (*EXTRA_DEPENDENCIES.get(extra, ()), extra)]
         archives = self._archives
         check_size([archives.dependencies, *(getattr(archives, name) for name in extras), archives.code])
         return [*map(self._get_or_create_extra, extras)]

@@ -1,4 +1,8 @@
-"""A Lambda function with its own code, role and log group. Functions of states and routes have the same form."""
+"""A Lambda function with its own code, role and log group. Every function of the application is made this way.
+
+The function's package is only its small folder in `lambdas/`; the logic comes from the layers. Its role has the grants
+that the function declares, and the rights to write its own log and its traces.
+"""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -47,16 +51,16 @@ def find_handler_folder(lambdas: Path, kind: str, name: str) -> Path:
         UsageError: there is none, or more than one.
     """
     handler = f"{to_folder_name(name)}/handler.py"
-    found = sorted([*lambdas.glob(f"*/{handler}"), *lambdas.glob(handler)])
-    if not found:
+    handlers = sorted([*lambdas.glob(f"*/{handler}"), *lambdas.glob(handler)])
+    if not handlers:
         raise UsageError(f"{kind} {name} has no handler: expected lambdas/GROUP/{handler}")
-    if len(found) > 1:
-        paths = " and ".join(str(path.relative_to(lambdas.parent)) for path in found)
+    if len(handlers) > 1:
+        paths = " and ".join(str(path.relative_to(lambdas.parent)) for path in handlers)
         raise UsageError(
             f"{kind} {name} has several handlers, {paths}: keep one of them. After an upgrade, move your changes "
             "into the groups, and delete all handlers' folders that are directly in lambdas/"
         )
-    return found[0].parent
+    return handlers[0].parent
 
 
 class LeastPrivilegeFunction(Construct):
@@ -143,7 +147,7 @@ class LeastPrivilegeFunction(Construct):
             code=lambda_.Code.from_asset(str(zip_folder(folder, cache))),
             handler=HANDLER,
             layers=list(layers),
-            role=self.role.without_policy_updates(),
+            role=self.role.without_policy_updates(),  # so that the CDK adds no grants to the declared ones
             log_group=log_group,
             tracing=lambda_.Tracing.ACTIVE if is_traced else lambda_.Tracing.DISABLED,
             memory_size=min(memory_mb, limits.LAMBDA_MEMORY_MB),
@@ -170,9 +174,7 @@ class LeastPrivilegeFunction(Construct):
         *,
         is_traced: bool,
     ) -> iam.Role:
-        """Create the function's role: its `grants`, and the rights to write its logs and traces and, with a `network`,
-        to run in a VPC.
-        """
+        """Create the function's role with `grants`, and with the rights for its log, its traces and its VPC."""
         in_vpc = [] if network is None else [iam.PolicyStatement(actions=[*FUNCTION_VPC_ACTIONS], resources=["*"])]
         role = iam.Role(
             self,

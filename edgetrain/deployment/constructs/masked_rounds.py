@@ -1,4 +1,8 @@
-"""For secure aggregation, let a run's functions call the mask keeper, and store the sums of masks that it returns."""
+"""For secure aggregation, let a run's functions call the mask keeper, and store the sums of masks that it returns.
+
+In secure aggregation, each client adds a random mask to its update, and encrypts the mask's seed for the *mask keeper*:
+a separate Lambda function, often in another account, that reveals only the sum of a cohort's masks (docs/adr/0026).
+"""
 
 from collections.abc import Mapping
 from typing import Final

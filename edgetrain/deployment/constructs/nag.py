@@ -1,4 +1,8 @@
-"""Record the reason for each exception to cdk-nag's rules, for applications that check them."""
+"""Record the reason for each exception to cdk-nag's rules, for applications that check them.
+
+cdk-nag checks a CDK application against AWS's recommended rules, and fails the synthesis for each finding that is not
+acknowledged. `stacks/nag.py` switches it on for ours.
+"""
 
 from collections.abc import Iterable, Mapping
 

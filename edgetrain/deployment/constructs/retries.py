@@ -1,4 +1,8 @@
-"""The errors that are retried, with the number of attempts and the reason. Other errors are not retried."""
+"""The errors that the state machines retry, with the number of attempts and the reason. Others are not retried.
+
+Step Functions matches a function's error by the name of its class, and uses the first retrier that names it. So the
+order within each tuple matters. A retry is safe because every step writes its objects only once.
+"""
 
 from dataclasses import dataclass
 from typing import Any, Final

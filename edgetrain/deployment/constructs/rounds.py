@@ -1,4 +1,12 @@
-"""The rounds of federated training: a function for each state with its grants, and the state machine."""
+"""The rounds of federated training: a function for each state with its grants, and the state machine.
+
+Most of this file is the table `STATES`. For each state it lists the objects and rows that its function may touch, and
+its memory and time limit. The key patterns are explained in `edgetrain.common.key_patterns`. If a step of
+`edgetrain.server.rounds` begins to read or write something new, it needs a grant here.
+
+The construct `Rounds` creates the functions from that table, and passes them to `training_workflow`, which defines
+their order. Both `stacks/federated.py` and the public construct `FederatedTraining` use it.
+"""
 
 from dataclasses import replace
 from pathlib import Path
@@ -77,6 +85,7 @@ from edgetrain.deployment.targets import Target
 ONE_VCPU_MB: Final = limits.LAMBDA_VCPU_MB
 DEFAULT_MEMORY: Final = FunctionMemory()
 
+#: One client's examples and stored state. IAM fills in the client and the run from a session's tags (client_role.py).
 OWN_EXAMPLES: Final = f"datasets/*/clients/{CLIENT}.safetensors"
 OWN_STATE: Final = keys.client_states(CLIENT, RUN_OF_SESSION) + "*"
 RUN_ROWS: Final = Rows(actions=("GetItem", "PutItem"), partitions=("RUNS",))
@@ -84,7 +93,7 @@ BUDGETS: Final = "PRIVACY"
 READS_BUDGETS: Final = Rows(actions=("GetItem",), partitions=(BUDGETS,))
 READS_SITES: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_SITES,))
 READS_ROLLOUTS: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,))
-#: A worse result needs attention if devices or the endpoint run the version.
+#: To record an evaluation, and to flag a worse result if devices or the endpoint run the evaluated version.
 SIGNALS_EVALUATIONS: Final = (
     Rows(actions=("Query", "PutItem"), partitions=(EVALUATIONS,)),
     Rows(actions=("GetItem", "PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_ATTENTION,)),
@@ -92,7 +101,7 @@ SIGNALS_EVALUATIONS: Final = (
 )
 READS_POLLERS: Final = Rows(actions=("Query",), partitions=(row_keys.DYNAMO_POLLERS,))
 READS_SITE_WORK: Final = Rows(actions=("BatchGetItem",), partitions=(SITE_WORK,))
-#: To mark the devices that have not come, and to name them.
+#: To record which devices were absent from a round, and to look up their names.
 MARKS_ABSENCES: Final = (
     Rows(actions=("Query", "GetItem", "PutItem"), partitions=(CHECK_INS,)),
     Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),
@@ -117,7 +126,7 @@ STATES: Final[dict[str, StateSpec]] = {
             ),
             state_table=(
                 RUN_ROWS,
-                # It numbers the run, and once those that earlier versions stored.
+                # It gives the run its number in the index, and indexes the runs of earlier releases once.
                 Rows(actions=("GetItem", "PutItem", "Query"), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
                 Rows(actions=("Query",), partitions=(row_keys.DYNAMO_RUNS,)),
                 Rows(actions=("GetItem",), partitions=(BUDGETS, row_keys.DYNAMO_ROLLOUTS)),
@@ -328,10 +337,10 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
 
 
 def _build_state_specs(memory: FunctionMemory) -> dict[str, StateSpec]:
-    """Return `STATES` with the given memory sizes.
+    """Return `STATES` with the deployment's memory sizes.
 
-    Two functions also get the sizes as environment variables: StartRun to refuse a model that does not fit,
-    and SealRound to record them.
+    Two functions also get the sizes as environment variables: StartRun to refuse a model that does not fit, and
+    SealRound to record them.
     """
     sizes = {"TrainClient": memory.client_mb, **dict.fromkeys(STATES_HOLDING_MODELS, memory.server_mb)}
     states = {state: replace(spec, memory_mb=sizes.get(state, spec.memory_mb)) for state, spec in STATES.items()}
@@ -358,7 +367,17 @@ class Rounds(Construct):
     ) -> None:
         """Create the resources.
 
-        `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs.
+        Args:
+            scope: The parent construct.
+            construct_id: The id in this scope.
+            storage: The buckets and the state table.
+            target: The functions' Python runtime and processor architecture.
+            archives: The zip files of the layers.
+            mask_keeper: The ARN of the mask keeper's function, which secure aggregation needs.
+            lambdas: The folder that contains the groups of handlers.
+            network: The VPC of the functions, if any.
+            memory: The memory of the function that trains clients, and of `STATES_HOLDING_MODELS`.
+            keep_updates_days: Delete updates without noise after this many days. None keeps them.
         """
         super().__init__(scope, construct_id)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
@@ -398,9 +417,7 @@ class Rounds(Construct):
         self._memory = memory
 
     def outputs(self) -> dict[str, str]:
-        """Return the stack outputs that commands read: state machine, noise role, architecture, memory sizes,
-        release and mask keeper.
-        """
+        """Return the stack outputs by which commands find the state machine and learn how it was deployed."""
         return {
             "StateMachineArn": self.state_machine.state_machine_arn,
             "StateMachineName": self.state_machine.state_machine_name,

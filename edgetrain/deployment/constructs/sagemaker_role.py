@@ -1,5 +1,6 @@
-"""The role of a container that SageMaker runs, with access to its image, its log, its metrics,
-and the storage that its program needs.
+"""The execution role of a container that SageMaker runs: an endpoint, a central training, or a site's job.
+
+It has access to the container's image, its log, its metrics, and the storage that its program needs.
 """
 
 from collections.abc import Iterable
@@ -84,9 +85,7 @@ class SageMakerRole(Construct):
             },
         )
         acknowledge_resources(self.role, ["*"], NO_RESOURCE_REASON)
-        spelled = (
-            f"arn:<AWS::Partition>:logs:<AWS::Region>:<AWS::AccountId>:log-group:{log_groups}"  # as cdk-nag spells it
-        )
-        acknowledge_resources(self.role, [spelled], LOGS_PATTERN_REASON)
+        logs_nag_arn = f"arn:<AWS::Partition>:logs:<AWS::Region>:<AWS::AccountId>:log-group:{log_groups}"
+        acknowledge_resources(self.role, [logs_nag_arn], LOGS_PATTERN_REASON)
         if access and storage:
             acknowledge_access(access, self.role, storage)

@@ -1,4 +1,8 @@
-"""A SageMaker endpoint for one task, or for all: its role, Model, EndpointConfig and Endpoint."""
+"""A SageMaker endpoint for one task, or for all: its role, Model, EndpointConfig and Endpoint.
+
+The template does not name the version that is served. The container reads each task's pointer to its live version from
+ModelsBucket, so a promotion needs no deployment (docs/adr/0008).
+"""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -45,17 +49,16 @@ class Capacity:
 
     @property
     def kind(self) -> str:
-        """Return the part of logical ids for the kind of endpoint,
-        because SageMaker cannot convert one kind into the other.
+        """Return `Serverless` or `Instance`, which becomes part of the endpoint's logical ids.
+
+        SageMaker cannot convert one kind into the other. With another logical id, CloudFormation creates a new endpoint
+        instead of trying.
         """
         return "Serverless" if self.instance_type is None else "Instance"
 
 
 class ServedEndpoint(Construct):
-    """The endpoint of one task, or the shared one if `task` is None. `name` and `arn` are for its callers.
-
-    One that `is_watched` writes the counts of its answers, for WatchFleet.
-    """
+    """The endpoint of one task, or the shared one that serves all others. `name` and `arn` are for its callers."""
 
     def __init__(
         self,
@@ -69,6 +72,18 @@ class ServedEndpoint(Construct):
         first_model: Path | None = None,
         is_watched: bool = True,
     ) -> None:
+        """Create the endpoint.
+
+        Args:
+            scope: The parent construct.
+            construct_id: The id in this scope.
+            task: The only task that it serves, or None for the shared endpoint.
+            capacity: Its memory and concurrency, or its instance type.
+            storage: The bucket of the models, and the state table.
+            image: The container image that serves.
+            first_model: A `model.tar.gz` that it serves until a version is promoted.
+            is_watched: Whether it writes counts of its answers to the state table, where WatchFleet reads them.
+        """
         super().__init__(scope, construct_id)
         asset = None if first_model is None else assets.Asset(self, "FirstModel", path=str(first_model))
         rows = (Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_COUNTS,)),) if is_watched else ()
@@ -108,23 +123,25 @@ class ServedEndpoint(Construct):
         repository_arn: str,
         rows: tuple[Rows, ...],
     ) -> iam.Role:
-        """Create the container's role, which gets `rows`, and reads `asset` and a `task`'s models,
-        or else all tasks' served files.
+        """Create the container's role.
+
+        A task's endpoint may read all of that task's models. The shared one may read `READABLE_FILES` of every task.
+        Both may also read the first model in `asset`, and get the grants `rows` on the state table.
         """
-        first = [] if asset is None else [asset.bucket.arn_for_objects(asset.s3_object_key)]
-        shared = (key_patterns.SERVED, *(f"{key_patterns.MODELS}/{name}" for name in READABLE_FILES))
+        first_model_arns = [] if asset is None else [asset.bucket.arn_for_objects(asset.s3_object_key)]
+        served_files = (key_patterns.SERVED, *(f"{key_patterns.MODELS}/{name}" for name in READABLE_FILES))
         return SageMakerRole(
             self,
             "Container",
             access=Access(
-                models=Objects(reads=shared if task is None else (f"models/{task}/*",)),
+                models=Objects(reads=served_files if task is None else (f"models/{task}/*",)),
                 state_table=rows,
             ),
             storage=storage,
             repository_arn=repository_arn,
             log_groups=LOG_GROUPS,
             namespace=NAMESPACE,
-            more=[iam.PolicyStatement(actions=["s3:GetObject"], resources=[arn]) for arn in first],
+            more=[iam.PolicyStatement(actions=["s3:GetObject"], resources=[arn]) for arn in first_model_arns],
         ).role
 
 

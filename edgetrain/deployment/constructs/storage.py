@@ -1,6 +1,10 @@
 """The resources that outlive all others: data, runs, models and the state table.
 
 They are retained even if their stack is deleted.
+
+DataBucket has the clients' examples and the test sets. RunsBucket has the records, updates and models of each round,
+and refuses to overwrite them. ModelsBucket has training programs and published versions. The state table, whose id is
+`LedgerTable`, has the small rows that change, such as the status of runs.
 """
 
 from dataclasses import dataclass
@@ -172,8 +176,9 @@ class StorageResources(Construct):
 
 
 def _build_rules(name: str, prefix: str, lifetime: Duration, recovery_days: int | None) -> tuple[s3.LifecycleRule, ...]:
-    """Return a bucket's life cycle: temporary objects below `prefix` expire,
-    and with versioning so do noncurrent versions.
+    """Return a bucket's lifecycle rules: temporary objects below `prefix` expire after `lifetime`.
+
+    With `recovery_days`, the bucket has versioning, and replaced or deleted objects expire after that many days.
     """
     if recovery_days is None:
         return (s3.LifecycleRule(id=name, prefix=prefix, expiration=lifetime),)
@@ -216,8 +221,7 @@ def create_private_bucket(
 
 
 def deny_overwrites(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStatement:
-    """Return a bucket policy statement that makes the objects of `pattern` write-once:
-    it denies puts without `If-None-Match`.
+    """Return a policy statement that makes the objects of `pattern` write-once: a put needs `If-None-Match`.
 
     The parts of a multipart upload do not have the header: they create no object (`s3:ObjectCreationOperation` is
     false for them), and the request that completes the upload has it. A copy creates an object and needs it, too.
@@ -234,8 +238,7 @@ def deny_overwrites(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStateme
 
 
 def deny_seed_access(bucket: s3.Bucket) -> iam.PolicyStatement:
-    """Return a bucket policy statement that denies access to the seeds of private runs to everybody except
-    the noise role.
+    """Return a policy statement that denies the seeds of private runs to every principal except the noise role.
 
     That role belongs to another stack, which is deployed later, so it is identified by its path.
     """

@@ -37,8 +37,21 @@ def create_tick(
     lambdas: Path,
     output: str | None = None,
 ) -> LeastPrivilegeFunction:
-    """Create the function `name`, the rule that calls it with `{}`,
-    and the stack's output `<output or name>Function`.
+    """Create a function, the rule that calls it each minute with `{}`, and a stack output with the function's name.
+
+    Args:
+        scope: The stack.
+        name: The function's name, which determines the handler's folder.
+        access: What it may do in `storage`. `add_needs` completes it, because a user's earlier copy of the stacks may
+            lack grants that this release needs.
+        environment: Its environment variables.
+        grants: IAM statements in addition to those for `access`.
+        extras: The optional layers that it needs.
+        storage: The buckets and the state table.
+        target: The Python runtime and the processor architecture.
+        layers: The stack's layers.
+        lambdas: The folder that contains the groups of handlers.
+        output: Replaces `name` in the output `<name>Function`, if two stacks have a tick of the same name.
     """
     tick = LeastPrivilegeFunction(
         scope,
@@ -61,6 +74,6 @@ def create_tick(
         tick.function, event=events.RuleTargetInput.from_object({}), retry_attempts=0, max_event_age=INTERVAL
     )
     events.Rule(scope, f"{name}Tick", schedule=events.Schedule.rate(INTERVAL), targets=[call])
-    named = CfnOutput(scope, f"{name}FunctionOutput", value=tick.function.function_name)
-    named.override_logical_id(f"{output or name}Function")
+    name_output = CfnOutput(scope, f"{name}FunctionOutput", value=tick.function.function_name)
+    name_output.override_logical_id(f"{output or name}Function")
     return tick

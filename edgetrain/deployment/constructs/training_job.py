@@ -14,7 +14,9 @@ from edgetrain.deployment.constructs.retries import INSTANCE_QUOTA_ERROR, JOB_ST
 
 #: The rule that tells Step Functions about the end of a training job. AWS manages it, and defines its name.
 JOB_EVENTS_RULE: Final = "StepFunctionsGetEventsForSageMakerTrainingJobsRule"
+#: Where a state's output has the error that was caught.
 CAUGHT: Final = "$.caught"
+#: Matches SageMaker's message for a quota of zero:
 #: "The account-level service limit 'ml.g5.xlarge for training job usage' is 0 Instances,
 #: with current utilization of ..."
 ZERO_QUOTA_MESSAGE: Final = "*' is 0 Instances*"
@@ -49,9 +51,7 @@ def wait_for_instance(
 
 
 def build_job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") -> list[iam.PolicyStatement]:
-    """Return the statements that let a state machine run training jobs as `job_role`,
-    with names that begin with `prefix`.
-    """
+    """Return the statements that let a state machine run jobs as `job_role`, with names that begin with `prefix`."""
 
     def format_arn(service: str, resource: str, name: str) -> str:
         return Stack.of(scope).format_arn(

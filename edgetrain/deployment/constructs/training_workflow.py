@@ -1,7 +1,16 @@
 """The state machine `FederatedTraining`: the rounds of a run (docs/architecture.md, "A round, with its objects").
 
-Only ids, keys, counts and metrics are passed from state to state. A task passes on its function's reply.
-Each state lists the fields of its request, because contracts refuse unknown fields.
+    StartRun -> MoreRounds? -> PublishModel -> Promote? -> WriteReport
+
+    each round: [ReservePrivacy] -> SelectClients -> TrainCohort -> SealRound -> AggregateUpdates
+                -> CloseRound -> EvaluateModel -> back to MoreRounds?
+
+Start reading at `TrainingWorkflow._build_definition`. An error that is not handled on the way leads to FailRun.
+docs/adr/0015 has a table of all states.
+
+Only ids, keys, counts and metrics are passed from state to state. A task passes on its function's reply. Each state
+lists the fields of its request, because contracts refuse unknown fields. In these lists, `$.field` is a field of the
+state's input, and `$$.Field` one of Step Functions' context object.
 """
 
 import json
@@ -93,9 +102,7 @@ class TrainingWorkflow(Construct):
     # --- the definition
 
     def _build_definition(self) -> sfn.IChainable:
-        """Build a run's state machine: start, repeat the rounds (select, train, seal, aggregate, close, evaluate),
-        publish and promote.
-        """
+        """Build a run's state machine: start, repeat the rounds, publish and promote."""
         functions = self._functions
         start = create_invoke_state(self, "StartRun", functions.start_run, START_REQUEST)
         more = sfn.Choice(self, "MoreRounds?")
@@ -122,15 +129,19 @@ class TrainingWorkflow(Construct):
             state.add_catch(fail, errors=[sfn.Errors.ALL])
         hand_over.add_catch(fail, errors=[sfn.Errors.ALL])
         select.next(train).next(seal).next(aggregate).next(close).next(evaluate).next(more)
+        # MoreRounds? takes the first rule that matches, so the order of its `when` calls matters.
+        # 1. The next round runs in this execution. A private run first charges it to the privacy budget.
         has_more = sfn.Condition.boolean_equals("$.more_rounds", True)
         stays_here = sfn.Condition.boolean_equals("$.hand_over", False)
         more.when(
             sfn.Condition.and_(has_more, stays_here, sfn.Condition.is_present("$.is_private")), reserve.next(select)
         )
         more.when(sfn.Condition.and_(has_more, stays_here), select)
+        # 2. An execution that was started by a hand-over ends. Only the first one hands over again, or publishes.
         part_done = sfn.Succeed(self, "PartDone", comment="The execution that handed over the run continues here.")
         more.when(sfn.Condition.is_present(f"$$.Execution.Input.{STARTED_BY}"), part_done)
         more.when(has_more, hand_over.next(more))
+        # 3. All rounds are done. Devices or sites may still have to measure the last model before it is published.
         collect = create_invoke_state(
             self,
             "CollectMetrics",
@@ -166,15 +177,14 @@ class TrainingWorkflow(Construct):
         return wanted.otherwise(self._train_clients())
 
     def _wait_for_devices(self) -> sfn.Choice:
-        """Create the states that invite devices or sites and wait for their updates,
-        and return the choice state that leads into them.
+        """Create the states that invite devices or sites and wait for their updates, and return the first of them.
 
         The wait ends when enough updates have arrived (`edgetrain.server.api.rounds.add_update` returns the task
         token), when the time is over, or when no device was seen for half of it. Step Functions requires a heartbeat
         that is shorter than the timeout. Sites send none, so they have their own state.
 
-        The choice skips the wait if the round wants no device or site. A timeout is no failure:
-        SealRound checks the quorum afterwards.
+        The first state is a choice, which skips the wait if the round wants no device or site. A timeout is not a
+        failure: SealRound checks the quorum afterwards.
         """
         invite = self._invite(
             "InviteDevices", build_payload(ROUND), "$.device_wait_seconds", "$.device_silence_seconds"
@@ -211,9 +221,11 @@ class TrainingWorkflow(Construct):
         return invite
 
     def _train_clients(self) -> sfn.DistributedMap:
-        """Train batches of clients concurrently.
+        """Create the map that trains batches of Lambda clients concurrently.
 
-        Items never fail. They end with a `BatchOutcome`; receipts are in the state table.
+        It is a Distributed Map, because an inline map runs at most 40 items at once, and fills the execution's limited
+        history (docs/adr/0004). Its items catch their errors, and end with a `BatchOutcome`. The clients' receipts are
+        in the state table.
         """
         train = create_invoke_state(
             self,
@@ -265,7 +277,8 @@ class TrainingWorkflow(Construct):
     def _wait_for_capacity(self, train: sfn.IChainable, done: sfn.IChainable) -> sfn.Chain:
         """Note that a batch was throttled, pause for a random time, and retry unless the round's deadline has passed.
 
-        Each batch is an execution with its own history, so the loop adds no events to the run's.
+        A retrier cannot do this, because it counts attempts and cannot end at a deadline. Each batch is an execution
+        with its own history, so the loop adds no events to the run's.
         """
         note = sfn.Pass(
             self,
@@ -296,11 +309,13 @@ class TrainingWorkflow(Construct):
         return every_tile
 
     def _hand_over(self) -> sfn.CustomState:
-        """Let a new execution run the next rounds, and pass on the run's position afterwards.
-        So no history becomes too long, and the first execution's status is the run's (docs/adr/0015).
+        """Create the state that lets a new execution run the next rounds, and passes on the run's position afterwards.
+
+        Step Functions ends an execution after 25,000 history events, which a long run would exceed. The first execution
+        waits for each of the others, so its status remains the run's (docs/adr/0015).
         """
-        given = {"run_id.$": "$.run_id", f"{STARTED_BY}.$": "$$.Execution.Id"}
-        return self._nest_execution("HandOver", {"Input": given}, {"OutputPath": "$.Output"})
+        execution_input = {"run_id.$": "$.run_id", f"{STARTED_BY}.$": "$$.Execution.Id"}
+        return self._nest_execution("HandOver", {"Input": execution_input}, {"OutputPath": "$.Output"})
 
     def _nest_execution(self, name: str, parameters: dict[str, Any], paths: dict[str, str]) -> sfn.CustomState:
         """Create a state that starts another execution of this state machine, and waits for it.
@@ -323,9 +338,11 @@ class TrainingWorkflow(Construct):
         return state
 
     def _promote(self, report: sfn.IChainable, fail: sfn.IChainable) -> sfn.Choice:
-        """Promote the version if the run asks for it. If that fails, the run records the error and still succeeds.
+        """Create the states that promote the published version if the run asks for it, and return the first of them.
 
-        Devices and sites measure versions in runs without rounds, which PromoteResult asks for one by one.
+        If the promotion fails, the run records the error and still succeeds. If devices or sites have to measure
+        versions first, PromoteResult replies with an `evaluation`: the input of a run without rounds. MeasureVersion
+        executes that run, and PromoteResult is called again, until it asks for no more.
         """
         request = {"run_id": "$.run_id", "version": "$.version"}
         promote = create_invoke_state(self, "PromoteResult", self._functions.promote_result, request)
@@ -345,8 +362,9 @@ class TrainingWorkflow(Construct):
         return sfn.Choice(self, "Promote?").when(sfn.Condition.is_present("$.promote"), promote).otherwise(report)
 
     def _write_report(self) -> sfn.Chain:
-        """Write the report. If that fails, the execution ends as it would have ended without it:
-        with the version or with the error.
+        """Create the states that write the report, and end the execution with the version or with the run's error.
+
+        A failure to write the report does not change how the execution ends.
         """
         write = create_invoke_state(
             self, "WriteReport", self._functions.write_report, REPORT_REQUEST, keeps_reply=False
@@ -376,9 +394,7 @@ class TrainingWorkflow(Construct):
     # --- the role
 
     def _create_role(self) -> iam.Role:
-        """Create the state machine's role, which invokes the rounds' functions, reads the clients' batches,
-        and waits for executions.
-        """
+        """Create the state machine's role, which invokes the functions, reads the batches, and waits for executions."""
         role = iam.Role(
             self,
             "Role",
@@ -411,10 +427,11 @@ class TrainingWorkflow(Construct):
         return role
 
     def _allow_executions(self, role: iam.Role) -> None:
-        """Grant the rights on the state machine's own executions: a Distributed Map starts its items as such,
-        and HandOver starts another one and waits for it.
+        """Grant the rights that refer to the state machine itself, to its `role` and to two of its functions.
 
-        The state machine does not depend on this separate policy, because the two refer to each other.
+        A Distributed Map starts its items as executions of this state machine, and HandOver starts another one and
+        waits for it. The policies are separate from the roles, because the state machine depends on those roles, and a
+        reference back to it would be circular.
         """
         machine = self.state_machine
         # The CDK prepares its own policy for the role, which it cannot update. That policy would also allow redriving.
@@ -436,7 +453,7 @@ class TrainingWorkflow(Construct):
                 ),
             ],
         )
-        # A round that needs no more devices does not wait.
+        # InviteDevices returns its own task token if the round needs no more devices, so that the round does not wait.
         iam.Policy(
             self,
             "Answers",
@@ -444,7 +461,7 @@ class TrainingWorkflow(Construct):
             statements=[iam.PolicyStatement(actions=["states:SendTaskSuccess"], resources=[machine.state_machine_arn])],
         )
         grant_wake_sites(self, self._functions.invite_devices.role)
-        # A run that was stopped keeps no room in a privacy budget.
+        # ReservePrivacy looks up other runs' executions, so that a stopped run loses its reservation in a budget.
         other_runs = iam.Policy(
             self,
             "OtherRuns",

@@ -1,7 +1,7 @@
-"""The expiry of updates without noise: a function and its schedule.
+"""A function that deletes old updates without noise (`-c keep_updates_days=N`), and its hourly schedule.
 
-A lifecycle rule cannot do it, because no prefix separates a round's updates from its records,
-and because `verify` needs the cause.
+An S3 lifecycle rule cannot do this, because no prefix separates a round's updates from its records. The function also
+records each deletion, from which `edgetrain verify` learns why updates are missing.
 """
 
 from pathlib import Path

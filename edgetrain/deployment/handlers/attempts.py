@@ -1,5 +1,7 @@
-"""Runs the steps of a custom resource so that no failure and no delay reaches CloudFormation,
-which would roll the stack back.
+"""Run the steps of a custom resource with retries and a time limit, and return failures instead of raising them.
+
+If the function of a custom resource fails or times out, CloudFormation rolls the whole stack back. `setup_entry`
+therefore runs each step through `Attempts`, and reports a failure in an output of the stack.
 """
 
 import logging
@@ -18,7 +20,7 @@ logger = logging.getLogger(__name__)
 
 #: IAM is eventually consistent, and the function's role is only seconds old. For this long, a refusal may be temporary.
 ROLE_DELAY_SECONDS: Final = 60
-#: Of a step that fails for a reason which may pass, such as throttling.
+#: How often a step is tried if it fails for a transient reason, such as throttling.
 MAX_ATTEMPTS: Final = 3
 PAUSE_SECONDS: Final = 1
 #: A custom resource's whole response may have 4,096 bytes.
@@ -62,6 +64,7 @@ class Attempts:
         return None
 
     def _repeat(self, step: Callable[[], object]) -> None:
+        """Call `step` until it succeeds. Refusals of a role that is still new do not count towards `MAX_ATTEMPTS`."""
         failures = 0
         while True:
             try:

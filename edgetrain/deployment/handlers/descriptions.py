@@ -21,8 +21,9 @@ def new_session() -> Session:
 
 
 def timestamp_of(value: Any) -> datetime:
-    """Parse a time in a response as botocore does, but HTTP's dates without trying every other form first:
-    each object has one.
+    """Parse a time in a response as botocore does, with a shortcut for HTTP dates.
+
+    Each S3 object comes with such a date, and botocore would try every other format first.
     """
     if isinstance(value, str) and value.endswith(" GMT"):
         with suppress(ValueError):

@@ -1,4 +1,8 @@
-"""The mask keeper as a Lambda function, which answers questions. Answers are never logged."""
+"""The mask keeper of secure aggregation (`edgetrain.federated.masking.keeper`) as a Lambda function.
+
+The functions of a run invoke it with one of three questions: for its public key and terms, for the clients' seeds that
+it cannot decrypt, or for the sum of a cohort's masks. Its answers are never logged.
+"""
 
 import base64
 import os
@@ -21,16 +25,19 @@ QUESTION: TypeAdapter[KeeperQuestion] = TypeAdapter(KeeperQuestion)
 
 
 def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[], Keeper]:
-    """Return the keeper with its key from KMS and its table. If a name is missing, the cold start fails."""
+    """Return a function that creates the keeper on its first call, with its key from KMS and its table.
+
+    The environment is read at once, so that a missing variable fails the cold start.
+    """
     table, key_id = named(environment, "KEEPER_TABLE", "KEEPER_KEY")
     rows = TableRows(client("dynamodb", PATIENT), table)
     kms = client("kms", PATIENT)
-    fewest = int(environment.get("KEEPER_MIN_CLIENTS", MIN_MASKED))
+    min_clients = int(environment.get("KEEPER_MIN_CLIENTS", MIN_MASKED))
 
     @cache
     def keeper() -> Keeper:
         key = read_private(read_private_key(rows, kms, key_id, private_pem(new_key())))
-        return Keeper(key, KeptAnswers(rows), fewest)
+        return Keeper(key, KeptAnswers(rows), min_clients)
 
     return keeper
 

@@ -122,6 +122,11 @@ class Telemetry:
         return observed
 
     def _publish(self, ids: Mapping[str, Any]) -> None:
+        """Write the metrics that the invocation has recorded, with its `ids`.
+
+        Plain metrics share one log line. Those with a task or a reason have one more dimension, and each gets its own
+        line.
+        """
         measured = self._measures.take()
         # Ids are searchable metadata in the log; as dimensions each value would create a metric of its own.
         for name, value in ids.items():
@@ -151,9 +156,9 @@ class Telemetry:
     ) -> None:
         """Write one value with the function and one more dimension."""
         dimensions = {SERVICE: self._service, **dimension}
-        with single_metric(name, unit, value, namespace=self._namespace, default_dimensions=dimensions) as one:
+        with single_metric(name, unit, value, namespace=self._namespace, default_dimensions=dimensions) as metrics:
             for key, value in ids.items():
-                one.add_metadata(key, value)
+                metrics.add_metadata(key, value)
 
 
 def stem_of(service: str) -> str:

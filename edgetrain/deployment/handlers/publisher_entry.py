@@ -1,4 +1,7 @@
-"""Create the services that use the publisher's key. They need the layer with `cryptography`."""
+"""Create the services that use the publisher's key: the KMS key that signs versions and roll-outs for devices.
+
+They are not part of `Stores`, because they need `cryptography`, whose layer only some functions have.
+"""
 
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -17,14 +20,14 @@ KEEPER: Final = replace(PROMPT, read_timeout=20)
 
 
 def rollouts(stores: Stores) -> Rollouts | None:
-    """Return the roll-outs, or None if the API may not sign them; if a name is missing, the cold start fails."""
+    """Return the service for roll-outs, or None if the API may not sign them (`-c api_rollouts=no`)."""
     if not stores.can_roll_out:
         return None
     return Rollouts(stores.devices, stores.models, _publisher(stores), partial(datetime.now, UTC))
 
 
 def invitations(stores: Stores) -> Invitations:
-    """Return the maker of codes and invitations; if a name is missing, the cold start fails."""
+    """Return the service that invites devices and sites. A missing environment variable fails the cold start."""
     account, api = named(stores.environment, "OPERATOR_ACCOUNT", "API_URL")
     function = stores.environment.get("MASK_KEEPER")
     keeper = DeployedKeeper(client("lambda", KEEPER), function) if function else None

@@ -1,4 +1,13 @@
-"""Adapt API Gateway's events to routes."""
+"""Adapt API Gateway's events to routes.
+
+A route is a plain function from `Request` to `Response` in `edgetrain.server.api`, which knows nothing of Lambda. Each
+handler in `lambdas/api/` binds its route to the stores, and passes it to `serve_route`:
+
+    stores = Stores()
+    handler = serve_route(partial(list_tasks, stores.models))
+
+This module converts the event and the response, and turns expected errors into HTTP statuses.
+"""
 
 import base64
 import binascii
@@ -63,7 +72,10 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
 
 
 def _recorded(route: Route, table: str, failed: Callable[[], None]) -> Route:
-    """Wrap a route so that its calls go into the record of changes, as its declaration says."""
+    """Wrap a route so that its calls go into the record of changes in `table`, if its declaration asks for that.
+
+    `failed` is called if the result of a change cannot be recorded.
+    """
     from edgetrain.server.api.changes.recording import Recorder
     from edgetrain.server.api.routes import ROUTES
     from edgetrain.server.state.changes import ChangeStore
@@ -80,19 +92,22 @@ def serve_routes(**routes: Route) -> Handler:
     """
     from edgetrain.server.api.routes import ROUTES  # here, so that other functions start without every route's types
 
-    by_key = {
-        ROUTES[one].key: route for name, route in routes.items() for one in ROUTES.keys() & {name, f"{name}ByDevice"}
-    }
+    by_key = {}
+    for name, route in routes.items():
+        # A route may be declared for people, for devices, or for both.
+        for declared_name in ROUTES.keys() & {name, f"{name}ByDevice"}:
+            by_key[ROUTES[declared_name].key] = route
     return serve_route(lambda request: by_key[request.route](request))
 
 
 def serve_authoriser(authorise: Callable[[str], Mapping[str, str]]) -> Handler:
-    """Wrap a check of the header `Authorization` in a Lambda authoriser of an HTTP API (type REQUEST, payload 2.0,
-    simple answers).
+    """Wrap a check of the header `Authorization` in a Lambda authoriser of an HTTP API.
 
-    The check's result reaches the route as `Request.caller`.
-    If a service is unavailable, Lambda reports an error and the caller gets 500:
-    a caller is not refused just because the state table did not answer.
+    The authoriser has the type REQUEST, payload 2.0 and simple responses. `authorise` takes the header's value, and
+    returns who the caller is, which reaches the route as `Request.caller`.
+
+    If a service is unavailable, Lambda reports an error and the caller gets 500: a caller is not refused just because
+    the state table did not answer.
     """
     telemetry = Telemetry(Measures())
 
@@ -114,6 +129,7 @@ def request_of(event: Mapping[str, Any]) -> Request:
         RequestRefused: the body is marked as base64 but is not, or a site calls a route for devices.
     """
     caller = event.get("requestContext", {}).get("authorizer", {}).get("lambda") or {}
+    # Devices and sites pass the same authoriser, so the routes for devices have to refuse a site here.
     if "site" in caller and OF_SITES not in event.get("routeKey", ""):
         raise RequestRefused(f"this route is for devices: a site has the routes below {OF_SITES}", code="not_a_device")
     body = event.get("body") or ""
@@ -161,6 +177,7 @@ def _claims(event: Mapping[str, Any]) -> Mapping[str, str]:
 
 
 def _json(body: Any) -> str:
+    """Return a response's body as JSON text. Bytes are JSON already, and are passed on unparsed."""
     if isinstance(body, bytes):
         return body.decode("utf-8")
     if isinstance(body, Contract):

@@ -1,4 +1,9 @@
-"""Create the services of RunSchedules from its environment."""
+"""Create the services of RunSchedules from its environment.
+
+RunSchedules retrains, compares and promotes models on a schedule. It is deployed twice: in the stack Central for
+central trainings, and in the stack Edge for federated runs and roll-outs. Only the first has the variable
+`TRAINING_INSTANCE_TYPE`.
+"""
 
 import json
 
@@ -13,9 +18,8 @@ def connect_services(stores: Stores) -> Services:
     if (instance_type := stores.environment.get("TRAINING_INSTANCE_TYPE")) is not None:
         deployed_input = json.loads(stores.variable("RETRAIN_INPUT"))
         return CentralServices(stores, SageMakerJobs(stores.client("sagemaker")), instance_type, deployed_input)
-    from edgetrain.deployment.handlers.publisher_entry import (
-        rollouts,
-    )  # only this stack's function has the layer for it
+    # Imported here, because only the function in the stack Edge has the layer with `cryptography`.
+    from edgetrain.deployment.handlers.publisher_entry import rollouts
 
     machine = stores.variable("PROMOTION_ARN")
     signer = rollouts(stores)

@@ -17,7 +17,7 @@ from edgetrain.deployment.handlers.setup_resources import Clients, SetupResource
 
 logger = logging.getLogger(__name__)
 
-#: Of the function's time, this much is kept for the answer.
+#: The steps are interrupted this long before the function's time-out, so that it can still answer.
 RESERVE_SECONDS: Final = 20
 
 
@@ -27,7 +27,7 @@ def serve_setup() -> Handler:
 
     def handler(event: dict[str, Any], context: LambdaContext) -> dict[str, Any]:
         attempts = Attempts(context.get_remaining_time_in_millis() / 1000 - RESERVE_SECONDS)
-        return telemetry.observed(lambda given: answer_event(given, create_client, attempts))(event, context)
+        return telemetry.observed(lambda request: answer_event(request, create_client, attempts))(event, context)
 
     return handler
 
@@ -47,6 +47,7 @@ def answer_event(event: dict[str, Any], clients: Clients, attempts: Attempts) ->
 
 
 def _change_resource(event: dict[str, Any], clients: Clients, attempts: Attempts, command: str) -> str:
+    """Do what the event asks for, and return a sentence for the stack's output. `command` is the remedy."""
     properties = event["ResourceProperties"]
     is_deleted = event["RequestType"] == "Delete"
     if event["ResourceType"] != SETUP_TYPE:

@@ -1,4 +1,9 @@
-"""What the custom resources `Setup` and `Operator` do, with the steps of `edgetrain.server.setup`."""
+"""What the custom resources `Setup` and `Operator` do, with the steps of `edgetrain.server.setup`.
+
+`Setup` fills a new deployment with its *parts*: the web app, the sample digits and two pretrained detectors. Each part
+arrives as a zip file among the CDK's assets. `Operator` invites the first person who may sign in. Both return a
+sentence that becomes an output of the stack, also if they fail (docs/adr/0011).
+"""
 
 import io
 import logging
@@ -111,7 +116,7 @@ class SetupResource:
     def _require_earlier(self, part: Part) -> None:
         """Raise `LookupError` for a part without an archive, unless an earlier deployment has added it.
 
-        The web app changes.
+        An earlier web app does not count, because the web app changes between deployments.
         """
         if part == "digits" and is_sample_in_use(self._data, self._models):
             return

@@ -1,4 +1,9 @@
-"""Adapt the events of a site's three functions."""
+"""Adapt the events of a site's three functions to their logic in `edgetrain.clients.site`.
+
+SiteWake starts the site's state machine when the operator calls. SiteCourier exchanges files with the operator.
+SiteTrain reads the owner's data. Each `serve_...` imports only what its function needs, because the three have
+different layers.
+"""
 
 import os
 import tempfile
@@ -19,7 +24,7 @@ if TYPE_CHECKING:
     from edgetrain.common.cores import Limited
     from edgetrain.models.runtime.programs import Load
 
-#: The end of a function's time, in which it stores its result.
+#: The last seconds of a function's time, which are reserved for storing its result.
 LAST_SECONDS: Final = 30
 
 
@@ -78,8 +83,8 @@ def worker_step(load: "Load", limited: "Limited") -> Callable[[dict[str, Any], f
         if request.step == "read":
             worker.read(request.policy, request.attempt or "")
             return
-        do = worker.compare if request.step == "compare" else worker.work
-        do(request.policy, request.attempt or "", time.time() + seconds - LAST_SECONDS)
+        run_step = worker.compare if request.step == "compare" else worker.work
+        run_step(request.policy, request.attempt or "", time.time() + seconds - LAST_SECONDS)
 
     return step
 

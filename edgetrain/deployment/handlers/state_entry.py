@@ -1,4 +1,13 @@
-"""Adapt a state's events to steps, and create the stores that steps use."""
+"""Adapt a state's events to steps, and create the stores that steps use.
+
+A *step* is the logic of one state: a plain function in `edgetrain.server` that takes stores and a request, so that
+tests can run it in memory. A handler in `lambdas/` connects it to AWS in one line:
+
+    handler = serve_state(SealRoundRequest, partial(seal_round, round_stores()))
+
+That line runs when the handler is imported. So warm invocations reuse the boto3 clients, and a missing environment
+variable fails the cold start.
+"""
 
 import os
 from collections.abc import Callable, Mapping, Sequence
@@ -102,8 +111,10 @@ def describe_executions() -> Describe:
 
 
 class AssumedClients:
-    """`ClientSessions` that assume the role `CLIENT_ROLE_ARN` for each client,
-    with the client and the run as session tags.
+    """Opens the stores on behalf of one client of a run, so that IAM refuses access to other clients' data.
+
+    It implements `ClientSessions` by assuming the role `CLIENT_ROLE_ARN`, with the client and the run as session tags
+    (docs/adr/0017).
     """
 
     def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
@@ -116,10 +127,13 @@ class AssumedClients:
         *self._names, self._role = named(environment, *STORES, "CLIENT_ROLE_ARN")
 
     def open_stores(self, run_id: str, client: str) -> RoundStores:
-        """See `ClientSessions`. Ids contain only characters that session tags allow (`edgetrain.ids.ID_PATTERN`)."""
+        """Return the stores with the rights of one client in one run.
+
+        The ids need no escaping: they contain only characters that session tags allow (`edgetrain.ids.ID_PATTERN`).
+        """
         sessions, s3, dynamodb = self._shared
-        keys = sessions.keys(f"client-{client}", {"client": client, "run": run_id})
-        return _stores(self._names, acting(s3, keys), acting(dynamodb, keys))
+        credentials = sessions.keys(f"client-{client}", {"client": client, "run": run_id})
+        return _stores(self._names, acting(s3, credentials), acting(dynamodb, credentials))
 
     @cached_property
     def _shared(self) -> tuple[RoleSessions, Any, Any]:
@@ -155,6 +169,7 @@ class NoiseSeeds:
 
 
 def _stores(names: Sequence[str], s3: Any, dynamodb: Any) -> RoundStores:
+    """Return the stores of a round, with these boto3 clients. `names` has the values of the variables `STORES`."""
     data, runs, models, table = names
     return RoundStores(
         data=S3ObjectStore(s3, data),
@@ -180,8 +195,8 @@ def serve_state(request: type[Request], step: Callable[[Request], Contract | Map
             if is_about_key(error):
                 raise KeyUnusable(f"{message_of(error)}: {KEY_REMEDY}") from error
             raise
-        answered = reply.model_dump(mode="json") if isinstance(reply, Contract) else dict(reply)
-        telemetry.logger.info("done", extra={"reply": answered})
-        return answered
+        reply_json = reply.model_dump(mode="json") if isinstance(reply, Contract) else dict(reply)
+        telemetry.logger.info("done", extra={"reply": reply_json})
+        return reply_json
 
     return telemetry.observed(answer)

@@ -1,4 +1,8 @@
-"""The stores and settings that the environment of a route's function names."""
+"""The stores and settings that the environment of a route's function names.
+
+Each handler in `lambdas/api/` creates one `Stores`, and passes the parts that its route needs. The variables are set in
+`stacks/routes/functions.py`.
+"""
 
 import json
 import os

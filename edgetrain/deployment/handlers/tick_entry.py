@@ -1,4 +1,4 @@
-"""Adapt the calls of a rule, each minute, to a step of `edgetrain.server.operations`."""
+"""Adapt a *tick*, the call that an EventBridge rule makes each minute, to a step of `edgetrain.server.operations`."""
 
 from collections.abc import Callable
 from datetime import UTC, datetime

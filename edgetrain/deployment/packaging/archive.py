@@ -1,4 +1,7 @@
-"""Zip files whose bytes depend only on their entries, not on times, owners, modes or folder order."""
+"""Zip files whose bytes depend only on their entries, not on times, owners, modes or folder order.
+
+The CDK identifies an asset by its hash. With equal bytes for equal content, unchanged code is not deployed again.
+"""
 
 import hashlib
 import io
@@ -12,6 +15,7 @@ from edgetrain.common.whole_files import replace_file
 
 #: The oldest date that a zip file can hold.
 EPOCH: Final = (1980, 1, 1, 0, 0, 0)
+#: A regular file that every user may read. A zip file has the Unix mode in the upper 16 bits of `external_attr`.
 READABLE: Final = 0o100644 << 16
 
 
@@ -50,7 +54,7 @@ def digest(entries: Mapping[str, bytes]) -> str:
     total = hashlib.sha256()
     for path in sorted(entries):
         for part in (path.encode(), entries[path]):
-            total.update(len(part).to_bytes(8, "big"))
+            total.update(len(part).to_bytes(8, "big"))  # the length separates each part from the next
             total.update(part)
     return total.hexdigest()
 
@@ -63,9 +67,10 @@ def unpacked_bytes(archive: Path) -> int:
 
 @lru_cache(maxsize=64)
 def _sum_sizes(archive: Path, _state: tuple[int, ...]) -> int:
-    """Add the sizes in a zip file, once for each state of it.
+    """Add up the unpacked sizes of the files in a zip file.
 
-    A synthesis asks for a layer's size for each of its functions.
+    The result is cached, because a synthesis asks for a layer's size for each of its functions. `_state` is only a part
+    of the cache's key, so that a changed file is read again.
     """
     with zipfile.ZipFile(archive) as file:
         return sum(info.file_size for info in file.infolist())

@@ -40,8 +40,10 @@ class Compiler:
 
 @functools.cache
 def find_compiler(version: str) -> Compiler | None:
-    """Return a CPython of a version such as `3.13`: this one, one on the PATH or of pyenv,
-    or one that uv has installed.
+    """Return a CPython of a version such as `3.13`, or None if this machine has none.
+
+    It tries this interpreter, then one on the PATH or of pyenv, and then one that uv has installed. The version has to
+    be the functions' own, because Python ignores the bytecode of other versions.
     """
     environment = {**os.environ, "PYENV_VERSION": version}  # pyenv's programs on the PATH run only the selected version
     for python in _candidates(version):

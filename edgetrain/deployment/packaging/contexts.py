@@ -29,8 +29,10 @@ def site_context(target: Target, application: Path, requirements: Iterable[str] 
     `requirements` are the owner's further packages, as lines for pip.
     """
     engine = read_engine(aws_target("x86_64") if target.name == "aws" else target, application)
-    own = {OWNERS_REQUIREMENTS: "".join(f"{line}\n" for line in requirements).encode()}
-    return cached_folder(application / SITE_CACHE, read_files(application, artifacts.SITE_IMAGE) | engine | own)
+    owners_requirements = {OWNERS_REQUIREMENTS: "".join(f"{line}\n" for line in requirements).encode()}
+    return cached_folder(
+        application / SITE_CACHE, read_files(application, artifacts.SITE_IMAGE) | engine | owners_requirements
+    )
 
 
 def serving_context(application: Path) -> Path:
@@ -39,10 +41,10 @@ def serving_context(application: Path) -> Path:
 
 
 def contents(application: Path, patterns: Iterable[str]) -> dict[str, bytes]:
-    """Return name -> content for a build context, as the stacks in an earlier copy of the application ask for it.
+    """Return name -> content for a build context, for the stacks in a user's earlier copy of the application.
 
-    They list the parts of `edgetrain` for the training image by paths that have moved,
-    and get the whole package in their place.
+    Those stacks list the parts of `edgetrain` for the training image by paths that have moved since. They get the whole
+    package in place of these parts.
     """
     patterns = list(patterns)
     if any(find_current_name(pattern.removesuffix(".py").replace("/", ".")) for pattern in patterns):

@@ -1,10 +1,16 @@
-"""The functions' layers, each as a zip file in a cache whose keys depend on the sources.
+"""Build the functions' layers, each as a zip file in a cache whose keys depend on the sources.
 
-`dependencies` is for every handler, `runtime` has LiteRT and COCO's metrics (only for training and evaluation),
-`pictures` is Pillow (only for detection), `signatures` is cryptography (for devices' keys and tokens),
-`accounting` is dp-accounting with SciPy (only for private runs), `site` reads an owner's files (only at sites),
-`code` is the part of `edgetrain` that runs in Lambda, with its engine in C. Lambda's runtime includes boto3.
-Each layer has the bytecode of its modules.
+- `dependencies` is for every handler. It has no boto3, which Lambda's runtime includes.
+- `runtime` has LiteRT and COCO's metrics, for training and evaluation.
+- `pictures` has Pillow.
+- `signatures` has cryptography, for devices' keys and tokens.
+- `accounting` has dp-accounting with SciPy, for private runs.
+- `site` reads an owner's files at a site.
+- `code` is the part of `edgetrain` that runs in Lambda, with its engine in C.
+
+All except `code` are made by unpacking the wheels of a lock file in `requirements/`. Lambda limits the total size of a
+function's layers, so files that no import needs are dropped; the lists below name them. Each layer gets the bytecode of
+its modules.
 """
 
 import hashlib
@@ -113,8 +119,12 @@ class LayerArchives:
 
 
 def build_layers(target: Target, application: Path, cache: Path | None = None) -> LayerArchives:
-    """Return all layers of `target` for the application in a folder, from `cache` if possible,
-    which by default is in that folder.
+    """Return the zip files of all layers, after building those that are not in the cache.
+
+    Args:
+        target: The Python version and the platform of the functions.
+        application: The application's folder, which has the lock files.
+        cache: The folder of the zip files. Default: `CACHE` in the application's folder.
 
     Raises:
         LayerBuildFailed: the locked wheels could not be downloaded.
@@ -135,12 +145,14 @@ def lock_file(application: Path, layer: str) -> Path:
 
 
 def slim(names: Iterable[str], keep: tuple[str, ...]) -> Iterator[str]:
-    """Return those of `names` that belong in a layer. Exact matches in `keep` are never dropped."""
+    """Yield the file names that match a pattern of `keep`, and none of `DROPPED`.
+
+    A pattern that is in both lists drops nothing. That is how a layer gets files that the other layers drop.
+    """
     dropped = [pattern for pattern in DROPPED if pattern not in keep]
     for name in names:
-        if any(fnmatchcase(name, pattern) for pattern in keep) and not any(
-            fnmatchcase(name, pattern) for pattern in dropped
-        ):
+        is_wanted = any(fnmatchcase(name, pattern) for pattern in keep)
+        if is_wanted and not any(fnmatchcase(name, pattern) for pattern in dropped):
             yield name
 
 
@@ -177,6 +189,7 @@ def _wheel_layer(layer: str, application: Path, target: Target, cache: Path) -> 
 
 
 def _code_layer(application: Path, target: Target, cache: Path) -> Path:
+    """Return the layer with the functions' part of `edgetrain` and the engine, from the cache if possible."""
     files = read_files(application, artifacts.FUNCTIONS) | read_engine(target, application)
     entries = {SITE + name: body for name, body in files.items()}
     archive = cache / f"code-{_key(digest(entries).encode(), target)}.zip"
@@ -195,8 +208,10 @@ def _files(folder: Path) -> Mapping[str, Path]:
 
 
 def _key(content: bytes, target: Target) -> str:
-    """Return a hash of everything that determines a layer: its lock file or its sources, this builder,
-    the target, the compiler.
+    """Return a hash of everything that determines a layer.
+
+    That is `content` (its lock file, or the digest of its sources), the target, the version of the Python that compiles
+    it, and the source files of this package.
     """
     machine = sysconfig.get_platform() if target.name == "host" else ""
     compiler = find_compiler(target.python)

@@ -1,5 +1,7 @@
-"""Routes POST /devices/{device}/..., /fleets/{fleet}/...
-and /sites/{site}/...: `edgetrain.server.api.fleet.change_fleet`.
+"""The routes that change devices, fleets and sites: `edgetrain.server.api.fleet.change_fleet`.
+
+POST /devices/{device}/..., /fleets/{fleet}/... and /sites/{site}/... share this function, because they need the same
+grants.
 """
 
 import time

@@ -1,5 +1,6 @@
-"""Routes GET /labels/{task}, GET /predictions and GET /predictions/{task}:
-`edgetrain.server.api.models` and `.predictions`.
+"""The routes that describe what is served: `edgetrain.server.api.models` and `.predictions`.
+
+They are GET /labels/{task}, GET /predictions and GET /predictions/{task}.
 """
 
 from functools import partial

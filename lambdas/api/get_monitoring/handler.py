@@ -1,5 +1,6 @@
-"""Routes GET /monitoring and GET /models/{task}/{version}/monitoring:
-`edgetrain.server.api.monitoring.get_monitoring`.
+"""The routes that report how models do in use: `edgetrain.server.api.monitoring.get_monitoring`.
+
+They are GET /monitoring and GET /models/{task}/{version}/monitoring.
 """
 
 from datetime import UTC, datetime

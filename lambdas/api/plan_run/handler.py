@@ -1,5 +1,7 @@
-"""Routes POST /plans and GET /plans/options: `edgetrain.server.api.runs.plan_run` and `plan_options`;
-schedules; comparisons.
+"""The routes that plan runs, set schedules and compare versions.
+
+POST /plans and GET /plans/options are `edgetrain.server.api.runs.plan_run` and `plan_options`. This handler has two
+sets of stores: `STORES` are those that the steps of a run use, and `FLEET` are those of the other routes.
 """
 
 from datetime import UTC, datetime

@@ -1,5 +1,7 @@
-"""Routes POST /models/{task}/rollout and /rollback: `edgetrain.server.api.models.roll_out_model`;
-and a schedule's stages.
+"""The routes that decide which version devices get: `edgetrain.server.api.models.roll_out_model`.
+
+They are POST /models/{task}/rollout, POST /models/{task}/rollback, and the route that sets a schedule's stages.
+`ROLLOUTS` is None in a deployment whose API may not sign roll-outs.
 """
 
 from functools import partial

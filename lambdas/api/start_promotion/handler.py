@@ -1,5 +1,6 @@
-"""Routes POST /models/{task}/promotions and GET /models/{task}/promotions/{id}:
-`edgetrain.server.api.models.start_promotion`.
+"""The routes that start and follow a promotion: `edgetrain.server.api.models.start_promotion`.
+
+They are POST /models/{task}/promotions and GET /models/{task}/promotions/{id}.
 """
 
 from datetime import UTC, datetime

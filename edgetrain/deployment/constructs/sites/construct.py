@@ -1,4 +1,8 @@
-"""The construct `Site`: a data owner's part of a federation, in the owner's account."""
+"""The construct `Site`: a data owner's part of a federation, in the owner's account.
+
+The work is divided so that no function can both read the owner's data and reach the internet. This file creates the
+functions, `walls.py` has their grants and the isolated network, and `workflow.py` calls them in turn.
+"""
 
 import os
 from collections.abc import Mapping, Sequence
@@ -93,7 +97,7 @@ class Site(Construct):
         self.bucket: s3.IBucket = self._bucket
         self.state_machine: sfn.IStateMachine = machine
         self.functions: dict[str, lambda_.Function] = {
-            one.name: one.function for one in (wake, courier, train) if isinstance(one, LeastPrivilegeFunction)
+            part.name: part.function for part in (wake, courier, train) if isinstance(part, LeastPrivilegeFunction)
         }
         outputs = {
             "Bucket": self._bucket.bucket_name,
@@ -107,8 +111,9 @@ class Site(Construct):
             CfnOutput(self, f"{name}Output", value=value).override_logical_id(SITE_OUTPUT_PREFIX + name)
 
     def _create_trainer(self, rules: SitePolicy, layers: Layers) -> LeastPrivilegeFunction | SiteTrainingJob:
-        """Create what reads the data and trains, in an isolated VPC:
-        a function, or a SageMaker job if the policy has an instance type.
+        """Create the part that reads the data and trains, in an isolated VPC.
+
+        It is a Lambda function, or a SageMaker job if the policy has an instance type.
         """
         data = site_walls.build_data_grants(self, rules)
         grants = [statement for bucket, objects in data for statement in build_bucket_statements(objects, bucket)]
@@ -157,7 +162,7 @@ class Site(Construct):
         )
         wake.function.add_environment("STATE_MACHINE", machine.state_machine_arn)
         wake.function.add_environment("WAKES_PER_DAY", str(rules.wakes_per_day))
-        # The account, because the operator's roles are created anew with its stack.
+        # The whole account is admitted, because the operator's roles change whenever its stack is recreated.
         wake.function.add_permission("Operator", principal=iam.AccountPrincipal(rules.operator))
         return wake
 

@@ -1,5 +1,6 @@
-"""The SageMaker job that trains at a site instead of a Lambda function:
-its image, its role, and the request that starts it.
+"""The SageMaker job that trains at a site instead of a Lambda function, if the site's policy has an instance type.
+
+This file declares the job's image and role, and builds the request with which the site's state machine starts it.
 """
 
 import math

@@ -1,4 +1,8 @@
-"""The operator's only grant in the accounts of sites."""
+"""The operator's only grant in the accounts of sites.
+
+The operator cannot read or start anything else at a site. It only invokes the site's function SiteWake, and the site
+then asks the operator's API for its work.
+"""
 
 from aws_cdk import Aws
 from aws_cdk import aws_iam as iam

@@ -1,5 +1,8 @@
-"""Isolation within a site: what each function may do in the site's bucket,
-and the network from which only S3 can be reached.
+"""Isolation within a site: each function's grants on the site's bucket, and a network that reaches only S3.
+
+The function that trains (`TRAIN`) reads the owner's data, but has no route to the internet. The courier (`COURIER`)
+talks to the operator, but cannot read the data. They exchange files through the bucket: the courier writes to the inbox
+and reads the outbox, and the trainer does the reverse.
 """
 
 from collections.abc import Sequence
@@ -56,9 +59,7 @@ NO_FLOW_LOGS_REASON: Final = (
 
 
 def create_site_bucket(scope: Construct) -> s3.Bucket:
-    """Create the site's bucket, in which no record of the audit log can be replaced or deleted,
-    also after the stack is gone.
-    """
+    """Create the site's bucket, whose audit log cannot be replaced or deleted, even after the stack is gone."""
     rules = tuple(s3.LifecycleRule(prefix=prefix, expiration=TEMPORARY_LIFETIME) for prefix in layout.TEMPORARY)
     bucket = create_private_bucket(scope, "Bucket", key=None, rules=rules)
     bucket.add_to_resource_policy(deny_overwrites(bucket, AUDIT))
@@ -66,16 +67,13 @@ def create_site_bucket(scope: Construct) -> s3.Bucket:
         _deny_everyone("KeptAudit", ["s3:DeleteObject", "s3:DeleteObjectVersion"], bucket.arn_for_objects(AUDIT))
     )
     assert bucket.policy is not None  # noqa: S101 (it has the statements above)
-    bucket.policy.apply_removal_policy(
-        RemovalPolicy.RETAIN
-    )  # as the bucket, whose log would otherwise lose its protection
+    # The policy is retained like the bucket, whose audit log would otherwise lose its protection.
+    bucket.policy.apply_removal_policy(RemovalPolicy.RETAIN)
     return bucket
 
 
 def restrict_keys_to_courier(bucket: s3.Bucket, courier: iam.IRole) -> None:
-    """Deny access to the site's private keys to every principal, including administrators,
-    except the role of SiteCourier.
-    """
+    """Deny the site's private keys to every principal except SiteCourier's role, including administrators."""
     files = map(bucket.arn_for_objects, (layout.KEY_FILE, layout.PEER_KEY_FILE))
     statement = _deny_everyone("HiddenKey", ["s3:GetObject", "s3:GetObjectVersion", "s3:PutObject"], *files)
     statement.add_condition("ArnNotEquals", {"aws:PrincipalArn": courier.role_arn})

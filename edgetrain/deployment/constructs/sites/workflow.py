@@ -1,6 +1,10 @@
 """A site's state machine: ask for work, train, and send the result; after a run's last round, also compare models.
 
-Its definition contains the site's policy.
+    Ask -> Work? -> Train -> Send -> LastRound? -> Compare
+
+Ask and Send call SiteCourier, which talks to the operator. Train and Compare read the owner's data, in SiteTrain or in
+a SageMaker job. One piece of work is called an *attempt*, and its files are in the site's bucket. The definition
+contains the site's policy, and passes it to each step as a constant.
 """
 
 import json
@@ -51,7 +55,9 @@ class SiteWorkflow(Construct):
         self._policy = json.loads(policy.as_deployed())
         self._courier = courier
         self._train = train
-        functions = [one.function.function_arn for one in (courier, train) if isinstance(one, LeastPrivilegeFunction)]
+        functions = [
+            part.function.function_arn for part in (courier, train) if isinstance(part, LeastPrivilegeFunction)
+        ]
         grants = [iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=functions)]
         if isinstance(train, SiteTrainingJob):
             grants += build_job_grants(self, train.role, JOB_PREFIX)
@@ -113,7 +119,8 @@ class SiteWorkflow(Construct):
 
         If all retries fail, the failure is reported, so that the round does not wait.
         """
-        step, fail_step = ({"step": name, "policy": self._policy} for name in (state.lower(), "fail"))
+        step = {"step": state.lower(), "policy": self._policy}
+        fail_step = {"step": "fail", "policy": self._policy}
         task = create_invoke_state(
             self, state, self._courier, request, retriers=TRANSFER_RETRIERS, keeps_reply=keeps_reply, constants=step
         )
@@ -136,20 +143,18 @@ class SiteWorkflow(Construct):
         """
         train = self._train
         if isinstance(train, LeastPrivilegeFunction):
-            return [self._create_function_state(train, "Train", "work")], self._create_function_state(
-                train, "Compare", "compare"
-            )
+            train_state = self._create_function_state(train, "Train", "work")
+            compare_state = self._create_function_state(train, "Compare", "compare")
+            return [train_state], compare_state
         work = train.build_state_fields("work", "$.seconds")
         first = create_job_state(self, "Train", work)
         later = create_job_state(self, "TrainWhenFree", work, INSTANCE_QUOTA_RETRIERS)
         wait_for_instance(self, first, later=later, never=send)
-        # No ticket waits for a comparison, which trains all of the run's rounds again.
+        # A comparison trains all of the run's rounds again, and no round waits for it, so it has a fixed time limit.
         compare = train.build_state_fields("compare", limits.SITE_JOB_SECONDS + limits.SITE_JOB_SLACK_SECONDS)
         return [first, later], create_job_state(self, "Compare", compare, INSTANCE_QUOTA_RETRIERS)
 
     def _create_function_state(self, function: LeastPrivilegeFunction, state: str, step: str) -> tasks.LambdaInvoke:
-        """Create a state that invokes `function` for one `step` of the attempt, with the site's policy,
-        and discards its reply.
-        """
+        """Create a state that invokes `function` for one `step` of the attempt, and discards its reply."""
         constants = {"step": step, "policy": self._policy}
         return create_invoke_state(self, state, function, ATTEMPT, keeps_reply=False, constants=constants)
