@@ -9,8 +9,9 @@ from edgetrain.tasks.partition import ALPHA, CLIENTS, Split
 
 
 def own_data(task: Task, clients: int | None = None, alpha: float | None = None, seed: int = 0) -> Split | ClientSource:
-    """Return the default split of a task's own data: one role per client for `shakespeare` without `alpha`,
-    else a Dirichlet split.
+    """Return the default division of a task's own data among clients.
+
+    Without `alpha`, the task `shakespeare` gets one role for each client. All other cases get a Dirichlet split.
     """
     count = CLIENTS if clients is None else clients
     if isinstance(task, Shakespeare) and alpha is None:

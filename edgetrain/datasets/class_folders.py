@@ -1,4 +1,11 @@
-"""Read files that each have one class, such as images and sounds in folders of classes."""
+"""Read files that each have one class, such as images and sounds in folders of classes.
+
+`class_layout.py` finds each file's client and class. `ClassFolders` then holds out whole files for the test set, and
+encodes them one client at a time.
+
+A file's *side* is whether it trains or tests. It keeps its side in later imports, so that no published model is tested
+on files that it was trained on (ADR 61).
+"""
 
 import hashlib
 from collections import Counter, defaultdict
@@ -49,17 +56,17 @@ class ClassFolders(RecordingSource):
         layout = find_layout(
             folder, self.files, options.clients, options.owner, Classes(task.labels), options=options.labels
         )
-        new: dict[str, int] = {}
+        new_classes: dict[str, int] = {}
         if options.skips_new_classes:
-            counts = Counter(one.label for one in layout.files)
-            new = {label: counts[label] for label in Classes(task.labels).find_new(counts)}
-            note_other_classes(new, layout.remarks)
+            counts = Counter(file.label for file in layout.files)
+            new_classes = {label: counts[label] for label in Classes(task.labels).find_new(counts)}
+            note_other_classes(new_classes, layout.remarks)
         unreadable = len(layout.damaged) + layout.remarks.count(*set(self.files.unsupported.values()))
         self._counts = SourceCounts(unlabelled=layout.unlabelled, unreadable=unreadable)
-        for one in layout.files:
-            is_new = one.label in new
-            self._counts.add(not is_new, {one.label: 1} if is_new else {}, is_test=one.split is Split.TEST)
-        layout = replace(layout, files=[one for one in layout.files if one.label not in new])
+        for file in layout.files:
+            is_new = file.label in new_classes
+            self._counts.add(not is_new, {file.label: 1} if is_new else {}, is_test=file.split is Split.TEST)
+        layout = replace(layout, files=[file for file in layout.files if file.label not in new_classes])
         self._task = task
         self._options = options
         self._damaged = layout.damaged
@@ -67,9 +74,9 @@ class ClassFolders(RecordingSource):
         self._left_out = layout.remarks.sentences()
         self.notes = self._left_out
         self._by_client = defaultdict[str, list[Sorted]](list)
-        for one in layout.files:
-            self._by_client[one.client].append(one)
-        self._has_test = any(one.split is Split.TEST for one in layout.files)
+        for file in layout.files:
+            self._by_client[file.client].append(file)
+        self._has_test = any(file.split is Split.TEST for file in layout.files)
         if self._has_test and options.has_share and options.hold_out.share:
             raise own_test_set()
         self._hold_out = replace(options.hold_out, clients=len(self._by_client))
@@ -137,38 +144,43 @@ class ClassFolders(RecordingSource):
     def _number_classes(self, files: list[Sorted]) -> Array:
         """Return the number of each file's class, or raise `DataFileInvalid` if the task lacks one."""
         classes = Classes(self._task.labels)
-        for one in files:
-            if classes.number_of(one.label) is None:
-                where = one.path.parent if one.label in one.path.parent.parts else one.path
-                raise DataFileInvalid(f"{where}: {classes.refusal(one.label)}")
-        return np.array([classes.number_of(one.label) for one in files], np.int32)
+        for file in files:
+            if classes.number_of(file.label) is None:
+                where = file.path.parent if file.label in file.path.parent.parts else file.path
+                raise DataFileInvalid(f"{where}: {classes.refusal(file.label)}")
+        return np.array([classes.number_of(file.label) for file in files], np.int32)
 
     def _choose_test(self, sides: Sides, client: str, files: list[Sorted]) -> Mask:
         """Return which files are held out. Each keeps the side that it had with any input settings."""
         hold_out = self._hold_out
         if self._has_test or not hold_out.share:
-            return np.array([one.split is Split.TEST for one in files])
+            return np.array([file.split is Split.TEST for file in files])
         is_apart = isinstance(hold_out, ImportHoldOut) and hold_out.is_apart and self.has_owners
-        contents = [self.hash_file(one.path) for one in files]
+        contents = [self.hash_file(file.path) for file in files]
         if not isinstance(hold_out, ImportHoldOut):
             return hold_out.mark_by_content(client, len(files), contents)
         draws = draw_by_content(contents, hold_out.seed)
         earlier = np.full(len(files), UNKNOWN)
-        for settings in (find_settings(self._task), *self._earlier) if len(self.earlier_sides) else ():
-            found = [self._find_side(one.path, settings, client if is_apart else None) for one in files]
-            earlier = np.minimum(earlier, found)
-            if min(found) != UNKNOWN and settings in self._untraced:
+        # Earlier imports remember examples, not files. So a file is cut again with each of their settings.
+        all_settings = (find_settings(self._task), *self._earlier) if len(self.earlier_sides) else ()
+        for settings in all_settings:
+            file_sides = [self._find_side(file.path, settings, client if is_apart else None) for file in files]
+            earlier = np.minimum(earlier, file_sides)
+            if min(file_sides) != UNKNOWN and settings in self._untraced:
                 self._untraced.remove(settings)
         return sides.choose(hold_out, client, hash_contents(contents), draws, earlier)
 
     def _find_side(self, path: Path, settings: InputSettings | None, owner: str | None) -> int:
         """Return the side that a file had when it was cut with these settings, also if it has grown since."""
-        # silence may be in other files, too
+        # Constant examples, such as silence, may be in other files too. They count only if the file has no others.
         varying = list[int]()
         constant = list[int]()
         for batch in self._cut_file(path, settings):
             for example, key in zip(batch.x, hash_rows(batch.x).tolist(), strict=True):
-                (varying if np.ptp(example) else constant).append(key)
+                if np.ptp(example):
+                    varying.append(key)
+                else:
+                    constant.append(key)
         sides = self.earlier_sides.find(np.array(varying or constant, np.uint64), owner=owner)["side"]
         known = sides[sides != UNKNOWN]
         return int(known[len(known) // 2]) if len(known) else UNKNOWN
@@ -182,9 +194,10 @@ class ClassFolders(RecordingSource):
         examples = list[Array]()
         size = 0
         room = usable_memory() // COPIES
-        for one in files:
-            examples.append(self.encode_file(one.path, seen, is_training=is_training))
-            if (size := size + examples[-1].nbytes) > room:
+        for file in files:
+            examples.append(self.encode_file(file.path, seen, is_training=is_training))
+            size += examples[-1].nbytes
+            if size > room:
                 raise DataFileInvalid(
                     f"{where} give more than {room // 10**6:,} MB of examples, "
                     "which is all that fits into this machine's memory: move some to another folder"
@@ -194,11 +207,11 @@ class ClassFolders(RecordingSource):
         if not any(counts):
             return None
         if self._options.owner is not None:
-            origins = [(one.origin, count) for one, count in zip(files, counts, strict=True)]
+            origins = [(file.origin, count) for file, count in zip(files, counts, strict=True)]
             self.origins = {**self.origins, "test" if held_out else "train": origins}
             persons = np.repeat(hash_contents(x.tobytes() for x in examples).view(np.int64), counts)
         x, labels = checked_examples(self._task, where, np.concatenate(examples), np.repeat(y, counts))
-        paths = np.repeat(np.array([one.path for one in files], object), counts)
+        paths = np.repeat(np.array([file.path for file in files], object), counts)
         return ClientPart(client, held_out, x, labels, persons=persons, files=paths)
 
 

@@ -1,4 +1,9 @@
-"""Find the client, the class and the split of each file below a folder."""
+"""Find the client, the class and the split of each file below a folder.
+
+Images, sounds and logs with one class for each file all go through `sort_files`. The usual layouts are
+`CLIENT/CLASS/FILE` and `CLASS/FILE`, perhaps below splits such as `train/` and `test/`. The modules in `labels/` also
+find classes in the files' names or in a table. Only `ClassFiles.find_damage` looks into the sorted files.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -57,8 +62,9 @@ class ClassFiles:
 
 @dataclass(frozen=True)
 class Sorted:
-    """A file with its client's id, which is empty if it has no owner, its class,
-    and its split if the data have their own.
+    """A file with its client's id, its class and its split.
+
+    `client` is empty if the file belongs to no client. `split` is None unless the data have their own splits.
     """
 
     path: Path
@@ -110,14 +116,21 @@ def sort_files(
     classes: Classes | None,
     options: LabelOptions | None,
 ) -> Layout:
-    """Sort files by their folders, their names, or a table among the `other_files`. They may be in splits.
+    """Give each file its client, class and split: by its folders, its name, or a table. Skip unreadable files.
 
-    Files without real clients are divided among `clients`. With an `owner`, all are this client's,
-    however many there are. The task's `classes` show which layout it is. Files that cannot be read are skipped.
+    Args:
+        folder: The folder that has all files.
+        paths: The files to sort.
+        other_files: The folder's remaining files. A table among them may list the classes.
+        wanted: The kind of the files to sort.
+        clients: If given, the files are spread over this many clients, whatever their folders say.
+        owner: If given, all files are this client's, however many there are.
+        classes: The task's classes, if it exists. They show which level of folders has the classes.
+        options: What the user says about the place of the classes.
 
     Raises:
-        UsageError: there are no such files, their classes or splits are unclear, they are a detector's,
-            or a client has too many.
+        UsageError: there are no such files, their classes or splits are unclear, they are a detector's, or a client has
+            too many.
     """
     remarks = Remarks()
     found = find_splits(folder, paths, remarks)
@@ -125,15 +138,17 @@ def sort_files(
     search = LabelSearch(folder, found, other_files, options or LabelOptions(), names, wanted.are_logs)
     labelling = search.read_as_told() or _choose_labelling(search, clients, owner, classes)
     _note_unused(search, labelling, wanted, remarks)
-    owners = sorted({one.client for one in labelling.labels.values()} - {""})
+    owners = sorted({entry.client for entry in labelling.labels.values()} - {""})
     if labelling.labels_from == FOLDERS:
         _check_owners(folder, owners, remarks, are_one=owner is not None)
     has_owners = bool(owners) and clients is None and owner is None
     ids = client_ids(owners, remarks) if has_owners else {}
     files = [
-        Sorted(path, ids.get(own.client, owner or NO_CLIENT), own.label, own.split or split, own.client)
+        Sorted(
+            path, ids.get(labelled.client, owner or NO_CLIENT), labelled.label, labelled.split or split, labelled.client
+        )
         for path, split, _ in found
-        if (own := labelling.labels.get(path)) is not None
+        if (labelled := labelling.labels.get(path)) is not None
     ]
     has_splits = any(file.split is not None for file in files)
     files, damaged = _skip_damaged(files, wanted, folder, remarks)
@@ -150,11 +165,12 @@ def sort_files(
         files = _in_two_splits(files, folder, remarks)
     if owner is None:
         if not has_owners:
-            files = _spread_over_clients(files, clients or (CLIENTS if has_splits else _count_default_clients(found)))
+            default_clients = CLIENTS if has_splits else _count_default_clients(found)
+            files = _spread_over_clients(files, clients or default_clients)
         _check_counts(folder, files, wanted)
     used = replace(labelling, labels={file.path: labelling.labels[file.path] for file in files})
     reason = _explain_labels(used, sorted({file.client for file in files}) if has_owners else [])
-    unlabelled = sum(one.path not in labelling.labels for one in found)
+    unlabelled = sum(entry.path not in labelling.labels for entry in found)
     return Layout(files, has_owners, remarks, damaged, reason, labelling.tables, unlabelled)
 
 
@@ -229,7 +245,7 @@ def _check_counts(folder: Path, files: Sequence[Sorted], wanted: ClassFiles) -> 
 def _check_owners(folder: Path, owners: Sequence[str], remarks: Remarks, *, are_one: bool) -> None:
     """Refuse a client's folder that may be a test set, and note one that resembles it.
 
-    `are_one`: all have the same owner.
+    With `are_one`, all folders are read as one owner's, and a remark names them.
     """
     splits = splits_among_classes(owners)
     for name in owners:

@@ -15,9 +15,13 @@ KEPT_APART: Final = "Classes that differ only in spelling, and stay apart becaus
 
 
 def note_spellings(labels: Iterable[str], classes: Classes, remarks: Remarks, noun: str) -> None:
-    """Add remarks about the files' labels that differ from each other only by `plain`.
+    """Add remarks about labels that differ from each other only in letter case, spacing or Unicode form.
 
-    `noun` is what the files are called.
+    Args:
+        labels: The label of each file.
+        classes: The task's classes.
+        remarks: Receives the remarks.
+        noun: What messages call the files, such as `images`.
     """
     counts = Counter(labels)
     spellings = Counter(map(plain, counts))
@@ -32,25 +36,31 @@ def note_spellings(labels: Iterable[str], classes: Classes, remarks: Remarks, no
 
 
 def are_classes_second(folder: Path, places: Collection[Sequence[str]], classes: Classes) -> bool:
-    """Return whether the folders of files in `places` are `CLIENT/CLASS/`, and not `CLASS/` with subfolders.
+    """Return whether the layout is `CLIENT/CLASS/`, and not `CLASS/` with subfolders.
 
-    A class's name counts for more than its number, because clients are often numbered.
+    The level whose folders match the task's classes better has the classes. A class's name counts for more than its
+    number, because clients are often numbered.
+
+    Args:
+        folder: The top folder, for the error.
+        places: For each folder that has files, the parts of its path below `folder`.
+        classes: The task's classes.
 
     Raises:
-        DataFileInvalid: both fit, and give a file different classes.
+        DataFileInvalid: both layouts fit, and give a file different classes.
     """
     names = {*map(plain, classes.names)}
     first, second = ({place[depth] for place in places if len(place) > depth} for depth in (0, 1))
     with_files = {place[0] for place in places if len(place) == 1}
 
-    def rate(level: set[str]) -> tuple[bool, bool]:
+    def score(level: set[str]) -> tuple[bool, bool]:
         """Return whether any folder has a class's name, and whether most are classes."""
         known = sum(classes.number_of(name) is not None for name in level)
         return not names.isdisjoint(map(plain, level)), 2 * known > len(level)
 
-    if not any(rate(second)) or rate(second) < rate(first):
+    if not any(score(second)) or score(second) < score(first):
         return False
-    if rate(second) > rate(first) or None in map(classes.number_of, first):
+    if score(second) > score(first) or None in map(classes.number_of, first):
         return names.isdisjoint(map(plain, with_files))  # or else these files would be lost
     unclear = [place[:2] for place in places if len({*map(classes.number_of, place[:2])}) > 1]
     if unclear and with_files != first:

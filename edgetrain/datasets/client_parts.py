@@ -27,19 +27,27 @@ def make_parts(
     persons: npt.NDArray[np.int64] | None = None,
     files: Array | None = None,
 ) -> Iterator[ClientPart]:
-    """Check `x`, `y` and the weights, if there are any, and yield the client's parts.
+    """Check a client's examples, and yield its training part, and its test part if any example is held out.
 
-    For `persons` and `files` see `ClientPart`.
+    Args:
+        task: The task that the examples have to fit.
+        client: The client's id.
+        where: What errors call the data.
+        examples: All of the client's examples.
+        hold_out: The rule that chooses the test examples.
+        sides: Applies that rule, and keeps examples of earlier imports on their side of the split.
+        persons: See `ClientPart`.
+        files: See `ClientPart`.
 
     Raises:
-        DataFileInvalid: they do not fit the task.
+        DataFileInvalid: the examples do not fit the task.
     """
     x, y = checked_examples(task, where, *examples[:2])
     weights = None if examples[2] is None else checked_weights(task, where, examples[2], len(y))
     columns = columns_of(task)
-    tested = sides.choose_rows(
-        hold_out, client, x, y, persons, columns.drop_added(x) if columns and columns.added else None
-    )
+    # Earlier imports know a row by the inputs that it had before `tasks update` added columns or categories.
+    original_x = columns.drop_added(x) if columns and columns.added else None
+    tested = sides.choose_rows(hold_out, client, x, y, persons, original_x)
     yield ClientPart(
         client,
         False,

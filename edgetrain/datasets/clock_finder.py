@@ -1,8 +1,10 @@
-"""Find the columns that say when a table's rows were recorded: for the test set of a table,
-for windows and for forecasts.
+"""Find a table's *clock*: the column, or the columns together, that say when each row was recorded.
 
-All three have the same candidates. A table takes the first that is certain, and a log the finest,
-because that shows its rate.
+A table of examples needs its clock to choose the test set, and a log needs it to cut windows and forecasts. All have
+the same candidates, such as a date, a date with a time of day, `year` with `month`, or a counter of seconds. A table
+takes the first certain candidate. A log takes the finest, because that shows its rate (ADR 81).
+
+A *place* is a column's position. A *short date* is a period such as `2021-Q1`, or a date in digits such as `20210101`.
 """
 
 import re
@@ -86,9 +88,7 @@ class ClockColumns:
         return PLUS.join(self.names)
 
     def join(self, table: Table) -> tuple[Table, int]:
-        """Return the table with the times in one column, in which short dates are in ISO 8601,
-        and that column's position.
-        """
+        """Return the table with the clock in one column, and that column's position. Short dates become ISO 8601."""
         place = self.places[0]
         if len(self.places) > 1:
             place = len(table.names)
@@ -99,7 +99,10 @@ class ClockColumns:
 def find_log_clock(log: Table, taken: Collection[str] = (), given: str | None = None) -> ClockColumns | None:
     """Return the clock of a log, if it has one.
 
-    `taken` are the columns with other roles, and `given` is the user's choice.
+    Args:
+        log: The log.
+        taken: The names of the columns that have other roles.
+        given: The value of `--time-column`, which replaces the search.
 
     Raises:
         DataFileInvalid: the log lacks the `given` column.
@@ -110,6 +113,7 @@ def find_log_clock(log: Table, taken: Collection[str] = (), given: str | None = 
         return search.describe(*(log.place(name, f"one for {option('time_column')}") for name in names))
 
     def rank(clock: ClockColumns) -> tuple[bool, bool, int]:
+        """Prefer times that change, then a clock's name or notation, then the most different values."""
         top, place = clock.join(search.top)
         is_recognised = bool(NAME.fullmatch(plain(clock.name))) or Notation.detect(top, place) != Notation()
         different = len(distinct(top.columns[place])[0])
@@ -121,7 +125,10 @@ def find_log_clock(log: Table, taken: Collection[str] = (), given: str | None = 
 def find_table_clock(table: Table, taken: Collection[str], clients: Array | None = None) -> ClockColumns | None:
     """Return the clock of a table of examples, if it has one.
 
-    `clients` has a number for each row, if it is that of several.
+    Args:
+        table: The table.
+        taken: The names of the columns that have other roles.
+        clients: The number of each row's client, if the table has several clients.
     """
     return next(_Search(table, taken, is_log=False, clients=clients).list_candidates(), None)
 
@@ -213,9 +220,9 @@ class _Search:
         return any(":" in drop_midnight(expand_short_date(text) or text) for text in texts)
 
     def _join_parts(self, *, takes_names: bool) -> Iterator[ClockColumns]:
-        """Yield the clock of the year, the month and so on, up to the first that is missing.
+        """Yield the clock in columns named year, month, day and so on, up to the first that is missing.
 
-        If it `takes_names`, months have these.
+        With `takes_names`, the months are expected as names, and otherwise as numbers.
         """
         places = {name: at for at, name in self._names.items()}
 
@@ -232,14 +239,14 @@ class _Search:
     def _pair_years(self) -> Iterator[ClockColumns]:
         """Yield the clocks in which a column of years is followed by one of quarters, months or weeks."""
         years = [at for at, name in self._names.items() if YEAR_NAME.fullmatch(name)][:1]
-        for place, name in self._names.items() if years else ():
+        if not years:
+            return
+        for place, name in self._names.items():
             if name in (*PERIODS, "period") and self.can_read(clock := self.describe(*years, place)):
                 yield clock
 
     def _has_short_dates(self, place: int) -> bool:
-        """Return whether a column has periods, or digits that are dates by their values and their name
-        or their order.
-        """
+        """Return whether a column has periods, or digits that are valid dates and are named or ordered like dates."""
         if place not in self._forms:
             return starts_with_short_date(self.top, place, reads_digits=False)
         name = self._names[place]
@@ -253,7 +260,10 @@ class _Search:
         return len(self._list_values(place)) >= MIN_DIFFERENT and (self._is_log or is_in_order(values, self._clients))
 
     def _has_dates_in_digits(self, place: int, *, is_named: bool) -> bool:
-        """Return whether nearly all of a column's numbers are valid dates. Unless it `is_named` so, they need a day."""
+        """Return whether nearly all of a column's numbers are valid dates.
+
+        Unless the column `is_named` like a date, the digits have to include a day, as `20210101` does.
+        """
         if not starts_with_short_date(self.top, place, reads_digits=True):
             return False
         name = self.top.names[place]
@@ -305,7 +315,9 @@ def _are_times_of_log(name: str, values: Array, *, is_named: bool) -> bool:
     rows = np.flatnonzero(~np.isnan(values))  # `--missing 0` makes a gap of a counter's first value
     if len(rows) and np.array_equal(np.diff(clip_to_float32(values[rows])), np.diff(rows)) and not has_unit:
         return are_unix_times(values) or (is_named and values[rows[0]] - rows[0] > 1)
-    return (is_named and plain(name) != TEMPERATURE) or is_clock(name, values) or (has_unit and is_in_order(values))
+    if is_named and plain(name) != TEMPERATURE:
+        return True
+    return is_clock(name, values) or (has_unit and is_in_order(values))
 
 
 def _are_times_of_table(name: str, values: Array, clients: Array | None) -> bool:

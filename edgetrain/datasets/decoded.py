@@ -1,4 +1,8 @@
-"""Keep decoded images from one reading of a folder to the next."""
+"""Keep decoded images from one reading of a folder to the next.
+
+A client that reads its folder again and again then decodes only the files that are new or have changed. A reading calls
+`begin_reading`, then `get` for each image, and `forget_unused` if it succeeds.
+"""
 
 from collections.abc import Callable, Hashable
 from pathlib import Path
@@ -9,8 +13,8 @@ Pixels = TypeVar("Pixels")
 
 def read_version(path: Path) -> tuple[int, ...]:
     """Return numbers that change whenever a file does."""
-    about = path.stat()
-    return about.st_mtime_ns, about.st_ctime_ns, about.st_size
+    status = path.stat()
+    return status.st_mtime_ns, status.st_ctime_ns, status.st_size
 
 
 class Decoded:
@@ -27,9 +31,13 @@ class Decoded:
         decode: Callable[[], Pixels],
         place: Callable[[Pixels], Pixels] = lambda image: image,
     ) -> Pixels:
-        """Return an image, which is decoded if its file is new or has changed.
+        """Return an image, which is decoded only if its file is new or has changed.
 
-        `place` returns the copy of it that is kept.
+        Args:
+            path: The image's file.
+            shape: The shape to which it is scaled.
+            decode: Decodes and scales the file.
+            place: Gets the image, new or known, and returns the copy that is kept.
         """
         key = path, read_version(path), shape
         known = self._current.get(key, self._earlier.get(key))

@@ -1,4 +1,7 @@
-"""Find the classes, categories and columns that data have and their task lacks."""
+"""Find the *growth* of data: the classes, categories and columns that they have and their task lacks.
+
+`edgetrain tasks update` writes it into the task's file, by `task_editing.py` (ADR 65).
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
@@ -70,9 +73,9 @@ def compare_labels(task: Task, counts: Mapping[str, int]) -> Growth:
 
 
 def merge_counts(counts: Mapping[str, int]) -> dict[str, int]:
-    """Add up the spellings of each name.
+    """Add up the counts of names that differ only in spelling.
 
-    Numbers come first, in their order, because they may be positions of classes.
+    Names that are numbers come first, in numerical order, because they may be positions of classes.
     """
     totals = Counter[str]()
     for name, count in counts.items():
@@ -90,11 +93,11 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
         known_columns: Columns that the task leaves out on purpose. They are new only if the options keep them.
     """
     options = tables.options
-    own = columns_of(task)
+    task_columns = columns_of(task)
     has_classes = task.kind == "classification"
     label = options.label_column or (task.label_column if has_classes else None)
-    form = Form.create(task.name, task.kind, task.labels, label, own)
-    inputs = own.columns if own else ()
+    form = Form.create(task.name, task.kind, task.labels, label, task_columns)
+    inputs = task_columns.columns if task_columns else ()
     roles = (*form.learned, *(one.name for one in inputs), *options.ignored, options.client_column or "", SAMPLE_WEIGHT)
     kept = {*map(plain, (*options.kept, *options.texts))}
     texts = {*map(plain, options.texts)}
@@ -118,7 +121,7 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
                 if isinstance(column, Category):
                     chosen, gaps = read_categories(table, at, [*map(str, column.values)], alone=False)
                     categories[column.name].update(count_words(table, at, (chosen < 0) & ~gaps))
-        if own is not None:
+        if task_columns is not None:
             new_columns.add(table, place, options.client_column)
     if not rows or (inputs and not present):
         raise DataFileInvalid(f"no table has rows with a column of task {task.name}: expected data of this task")
@@ -126,7 +129,9 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
         new_columns.propose(compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees)),
         categories={name: [*merge_counts(counts)] for name, counts in categories.items() if counts},
         gone=tuple(one.name for one in inputs if one.name not in present),
-        incomplete=tuple(name for name, count in present.items() if count < rows and own and name not in own.added),
+        incomplete=tuple(
+            name for name, count in present.items() if count < rows and task_columns and name not in task_columns.added
+        ),
         header=tuple(header),
     )
 

@@ -1,6 +1,7 @@
 """Map named data to a model's inputs: the columns of tables and DataFrames, and dicts of arrays.
 
-`choose_columns` decides for all.
+A model takes one array, so the order of the columns has to be the same for every client and in every import.
+`choose_columns` decides that order, for files too. `Inputs` and `MemorySource` convert what a user passes in Python.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -40,23 +41,33 @@ def input_names(task: Task) -> tuple[str, ...]:
 
 
 def choose_columns(task: Task, where: str, names: Sequence[str], earlier: Sequence[str] = ()) -> Columns:
-    """Return the columns that a task's model gets from data with these names, in the order that holds for all clients.
+    """Return the columns that a task's model gets from named data, in the order that holds for all clients.
 
-    They are the task's `columns`. Without them, the order is that of the model's named inputs,
-    else of the task's `earlier` data, which its published models expect, else of `names`.
+    They are the task's `columns`. Without these, the order is that of the model's named inputs, else that of `earlier`,
+    else that of `names`.
+
+    Args:
+        task: The task.
+        where: What errors call the data.
+        names: The names of the data's columns.
+        earlier: The columns of the task's previous data, whose order its published models expect.
 
     Raises:
         DataFileInvalid: only some names are those of the model's inputs, and one of them would go to another input.
     """
-    if (own := columns_of(task)) is not None:
-        return own
+    if (task_columns := columns_of(task)) is not None:
+        return task_columns
     declared = input_names(task)
-    given = [*map(plain, names)]
+    plain_names = [*map(plain, names)]
     for order in (declared, earlier):
-        if sorted(order) == sorted(names) or (sorted(map(plain, order)) == sorted(given) == sorted({*given})):
+        if sorted(order) == sorted(names) or (
+            sorted(map(plain, order)) == sorted(plain_names) == sorted({*plain_names})
+        ):
             return Columns(*map(Number, order))
     wanted = [*map(plain, declared)]
-    if len(wanted) == len(given) and any(name in wanted and name != wanted[at] for at, name in enumerate(given)):
+    if len(wanted) == len(plain_names) and any(
+        name in wanted and name != wanted[place] for place, name in enumerate(plain_names)
+    ):
         raise DataFileInvalid(
             f"{where} has the columns {listed(names)}: expected the model's inputs, {listed(declared)}"
         )
@@ -65,8 +76,10 @@ def choose_columns(task: Task, where: str, names: Sequence[str], earlier: Sequen
 
 @dataclass
 class Inputs:
-    """Converts data in memory to a task's examples. The first data with names fix the `columns`;
-    arrays are taken as they are.
+    """Converts data in memory to a task's examples.
+
+    The first data with names fix the `columns` for all later ones. Arrays are taken as they are. For `earlier`, see
+    `choose_columns`.
     """
 
     task: Task
@@ -95,6 +108,7 @@ class Inputs:
                 self.remarks.name(remark, concerned)
             return examples
         wanted = self.columns.names if is_frame(x) else input_names(self.task) or self.columns.names
+        # Letter case and spacing are ignored, unless they are all that distinguishes two of the wanted names.
         compared = str if len({*map(plain, wanted)}) < len(wanted) else plain
         places = {compared(name): at for at, name in enumerate(names)}
         if len(places) < len(names) or places.keys() != {*map(compared, wanted)}:
@@ -134,7 +148,8 @@ class Inputs:
 
 class MemorySource(ArraySource):
     """Clients' `(x, y)` or `(x, y, sample_weight)` in memory.
-    They `are_owners` unless Edgetrain has divided the data.
+
+    `are_owners` is False if Edgetrain has divided the data among the clients.
     """
 
     def __init__(

@@ -1,6 +1,7 @@
 """Read the examples of a site or a device, as an import would for a client of its name.
 
-Only the task's `task.json` is needed.
+The *owner* is the site or device whose files these are. It has only the task's `task.json`, not its Python file, so
+`make_reader_task` builds a stand-in with which the readers of an import can work.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -29,14 +30,22 @@ from edgetrain.tasks.base import Examples, Task
 @dataclass(frozen=True)
 class ClientExamples:
     """A client's training examples and its test set, which may have no rows.
-    Labels are by name, and `y` may have `sample_weight`.
-    If a trainer has read them, both inputs are `OwnData`, and there are no labels.
 
-    `notes` say what was left out. They name files, lines and cells, so they are only for the owner.
-    `columns` are the names of an example's numbers, if they are from tables and the task does not describe them.
-    `persons` and `test_persons` have a number for each example that those of one person share,
-    if the owner names a `person_column`; or those of one file, if it can give several.
-    `files` and `test_files` have the path of each example's file. `counts` are unknown after a trainer's `read`.
+    If a trainer's own `read` has returned them, `x` and `test_x` are `OwnData`, and there are no labels.
+
+    Attributes:
+        x: The training inputs.
+        y: The training labels by name, and `sample_weight` if there are weights.
+        test_x: The test inputs.
+        test_y: The test labels by name.
+        notes: What was left out. They name files, lines and cells, so they are only for the owner.
+        columns: The names of an example's numbers, if they are from tables and the task does not describe them.
+        persons: A number for each training example, shared by those of one person if the owner names a `person_column`,
+            or by those of one file if a file can give several.
+        test_persons: The same for the test set.
+        files: The path of each training example's file.
+        test_files: The same for the test set.
+        counts: What the reader used and left out. They are unknown after a trainer's `read`.
     """
 
     x: Inputs
@@ -62,7 +71,7 @@ class ClientExamples:
         return len(self.test_x if self.test_persons is None else np.unique(self.test_persons))
 
     def split_off_test(self, held: npt.NDArray[np.bool_]) -> "ClientExamples":
-        """Return the examples with these of the training examples as their test set, which takes no weights."""
+        """Return a copy whose test set is the training examples that the mask `held` marks, without their weights."""
         y = {name: values[~held] for name, values in self.y.items()}
         test_y = {name: self.y[name][held] for name in self.test_y}
         persons = take_rows(self.persons, ~held)
@@ -80,9 +89,10 @@ class ClientExamples:
         )
 
     def keep_recent_tests(self, count: int, min_people: int) -> "ClientExamples":
-        """Return the examples with only the newest `count` of the test set, or as many more as belong to `min_people`.
+        """Return a copy with only the newest `count` test examples, or more if these are of fewer than `min_people`.
 
-        The time at which a file was changed decides, then its name, and then the place in it.
+        An example's age is the time at which its file was changed. Then the file's name decides, and then the place in
+        it.
 
         Raises:
             DataFileInvalid: their files are unknown, as after a trainer's `read`.
@@ -97,6 +107,7 @@ class ClientExamples:
         ages = {file: (file.stat().st_mtime_ns, file.name) for file in set(files)}
         newest = np.array(sorted(range(len(files)), key=lambda row: ages[files[row]]), np.int64)[::-1]
         if self.test_persons is not None:
+            # The position of each person's newest example shows how many examples it takes to include that person.
             firsts = np.sort(np.unique(self.test_persons[newest], return_index=True)[1])
             count = max([count, *(firsts[:min_people] + 1)])
         rows = np.sort(newest[:count])
@@ -116,7 +127,12 @@ def for_the_owner(words: Words) -> Iterator[None]:
 
 
 def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
-    """Read a folder that was opened for an owner. `words` are the owner's for the options of an import.
+    """Return the examples of a folder that was opened for an owner.
+
+    Args:
+        folder: The folder, with `FolderOptions.owner` set.
+        spec: The task's `task.json`.
+        words: What the owner calls the options of an import, for messages.
 
     Raises:
         DataFileInvalid: the files do not fit the task. The message may quote them, so it is only for the owner.
@@ -176,9 +192,9 @@ class _Described(Task):
 
 
 def make_reader_task(spec: TaskSpec) -> Task:
-    """Return the task that the readers take."""
-    known = spec.preprocessing
-    columns = Columns.of_json(known[TABLE_COLUMNS]) if TABLE_COLUMNS in known else None
+    """Return a stand-in for the task, without a model, that has all that the readers of data ask of it."""
+    preprocessing = spec.preprocessing
+    columns = Columns.of_json(preprocessing[TABLE_COLUMNS]) if TABLE_COLUMNS in preprocessing else None
     has_validation = spec.loss in ("regions", "soft_regions") or (spec.kind == "detection" and spec.trainer is not None)
     return _Described().changed(
         name=spec.task,
@@ -189,8 +205,8 @@ def make_reader_task(spec: TaskSpec) -> Task:
         y=spec.y,
         columns=columns,
         is_trainer=spec.trainer is not None,
-        preprocessing=known,
-        x_range=tuple(known[X_RANGE]) if X_RANGE in known else None,
+        preprocessing=preprocessing,
+        x_range=tuple(preprocessing[X_RANGE]) if X_RANGE in preprocessing else None,
         validation_share=limits.VALIDATION_SHARE if has_validation else 0.0,
     )
 

@@ -286,7 +286,7 @@ class Folder:
         return Tables(files, replace(options.tables, clients=options.clients, owner=options.owner))
 
     def open_annotated(self, name: str, classes: tuple[str, ...]) -> "AnnotatedFolder":
-        """Return the images with boxes in one of the formats of `BOXES`.
+        """Return the images with boxes in the format `name`, which is a key of `BOXES`.
 
         Without `classes`, the annotations define them.
 
@@ -335,9 +335,7 @@ class Folder:
         return [path for path in self.files if path.suffix.lower() in own_formats()]
 
     def _are_in_classes(self, images: list[Path], task: Task | None) -> bool:
-        """Return whether the path of an image has one of the task's classes;
-        without a task, whether the paths show several.
-        """
+        """Return whether the images' paths have one of the task's classes, or without a task show several classes."""
         folders = {path.relative_to(self.path).parts[:-1] for path in images} - {()}
         # A name such as cat.12.jpg begins with its class.
         prefixes = Counter(path.name.partition(".")[0] for path in images if "." in path.stem)

@@ -1,5 +1,7 @@
-"""Read a client's folder with its trainer's own `read`,
-and hold out its test set (docs/own_trainer.md#read-your-own-files).
+"""Read a client's folder with its trainer's own `read`, and hold out its test set.
+
+The trainer is the user's code, so its examples may be any object. Edgetrain only counts them, and chooses test examples
+by their positions (docs/own_trainer.md#read-your-own-files).
 """
 
 from dataclasses import replace
@@ -28,17 +30,22 @@ def read_own(
     has_share: bool = False,
     may_be_empty: bool = False,
 ) -> ClientExamples:
-    """Return a client's examples as `OwnData`, with empty labels.
+    """Run the trainer's `read`, and return a client's examples as `OwnData`, with empty labels.
 
-    This runs the trainer's code, and touches none of the items.
+    The test set is what `read` returns for its parameter `split`, or else for a subfolder such as `test`. Otherwise
+    `hold_out` chooses items by their positions, if the object is indexed by number. No item is accessed.
 
-    The test set is what `read` returns for its parameter `split`, or else for a subfolder such as `test`.
-    Otherwise `hold_out` chooses items by their numbers, if the object is indexed by number.
-    `has_share` says that a user has chosen its share or its way.
+    Args:
+        program: The trainer.
+        folder: The client's folder.
+        reader: The client for which `read` runs.
+        hold_out: The rule for the test set, if the data have none of their own.
+        has_share: Whether the user has chosen that rule, so that it must not be ignored.
+        may_be_empty: Whether a folder without examples is accepted.
 
     Raises:
-        DataFileInvalid: `read` fails, or returns no examples unless it `may_be_empty`.
-            The message may quote the files, so it is only for the owner.
+        DataFileInvalid: `read` fails, or returns no examples. The message may quote the files, so it is only for the
+            owner.
         UsageError: `hold_out` was chosen, and cannot be applied.
     """
     if not folder.is_dir():
@@ -47,7 +54,10 @@ def read_own(
     if places is not None and has_share:
         raise own_test_set()
     place = folder if places is None else places[0]
-    training, *tests = program.read({"train": place} | ({} if places is None else {"test": places[1]}), reader)
+    folders_by_split = {"train": place}
+    if places is not None:
+        folders_by_split["test"] = places[1]
+    training, *tests = program.read(folders_by_split, reader)
     if not len(training) and not may_be_empty:
         raise DataFileInvalid(f"the trainer's read returns no examples for {place}: expected at least one to train on")
     kind = training.kind
@@ -67,8 +77,9 @@ def read_own(
 
 
 def _split_folders(folder: Path) -> tuple[tuple[Path, Path] | None, list[str]]:
-    """Return the subfolders to train and to test on, if the folder has nothing but its splits,
-    and notes for the owner.
+    """Return the subfolders to train and to test on, and notes for the owner.
+
+    The pair of subfolders is None unless the folder has nothing but its splits.
     """
     folders = [one for one in folders_in(folder) if one.name not in METADATA]
     named = {SPLIT_NAMES[one.name.lower()]: one for one in folders if one.name.lower() in SPLIT_NAMES}

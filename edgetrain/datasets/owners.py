@@ -1,4 +1,8 @@
-"""Derive client ids from names, and spread examples without an owner."""
+"""Derive client ids from the names of files, folders and cells, and divide examples that have no owner.
+
+An id becomes part of storage keys, so it has few characters to choose from. A name gets the same id in every import,
+whichever other clients there are.
+"""
 
 import hashlib
 import re
@@ -59,9 +63,7 @@ def client_ids(names: Iterable[str], remarks: Remarks | None = None) -> Mapping[
 
 
 def _is_of_another_script(letter: str) -> bool:
-    """Return whether a character is a letter or digit that is not Latin, a pictogram,
-    or a byte that could not be decoded.
-    """
+    """Return whether a character is a non-Latin letter or digit, a pictogram, or a byte that could not be decoded."""
     counts = unicodedata.category(letter).startswith(("Lu", "Ll", "Lo", "N", "So", "Cs"))
     return counts and not letter.isascii() and not unicodedata.name(letter, "").startswith("LATIN")
 
@@ -76,19 +78,23 @@ def spread(images: int, clients: Sequence[str]) -> list[str]:
 def divide_rows(
     labels: npt.NDArray[Any], clients: int, alpha: float | None, hold_out: HoldOut
 ) -> dict[str, npt.NDArray[np.int64]]:
-    """Return each client's rows: an even random part, or one by Dirichlet's `alpha`.
+    """Return the positions of each client's rows, by the client's id.
 
-    A series, tested at its end, is cut into stretches.
+    Args:
+        labels: The label of each row.
+        clients: The number of clients.
+        alpha: The parameter of a Dirichlet split by label, or None for even random parts.
+        hold_out: Has the seed. If it tests on the last rows and there is no `alpha`, the rows are a series, and each
+            client gets a consecutive stretch of it.
 
     Raises:
         UsageError: there are too few examples, or alpha is invalid.
     """
     try:
-        parts = (
-            iid(len(labels), clients, hold_out.seed)
-            if alpha is None
-            else dirichlet(groups_of(labels), clients, alpha, hold_out.seed)
-        )
+        if alpha is None:
+            parts = iid(len(labels), clients, hold_out.seed)
+        else:
+            parts = dirichlet(groups_of(labels), clients, alpha, hold_out.seed)
     except ValueError as error:
         raise UsageError(str(error)) from error
     if hold_out.last and alpha is None:

@@ -1,4 +1,11 @@
-"""Write a proposed task file for tables and public data sets."""
+"""Write the source of a generated task for tables, and explain its settings.
+
+`task_source` turns a survey of the tables into a task file with their columns, and with trees or a small network. The
+network's size and its training follow from the numbers of rows, clients and classes. A task for private runs must not
+reveal the number of rows, so it gets the smallest network; `knows_rows` is then False.
+
+`task_text.py` has the pieces that the generated tasks of all kinds of input share.
+"""
 
 import json
 import math
@@ -32,7 +39,10 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Network:
-    """The network for tables with at least `rows` rows, and how it is trained. `momentum` is the server's."""
+    """The network for tables with at least `rows` rows, and how it is trained.
+
+    `widths` are the units of its hidden layers, `steps` a client's steps in a round, and `momentum` is the server's.
+    """
 
     rows: int
     widths: tuple[int, ...]
@@ -63,11 +73,11 @@ TEXT_NETWORKS: Final = (
 TEXT_WIDTHS: Final = {6: 64, 32: 128}
 #: A client's steps in a round are at least about its network's, and at most about MAX_STEPS,
 #: within the limits of epochs and batches.
-#: The weight decay is DECAY divided by the root of the number of rows.
 MAX_STEPS: Final = 200
 MAX_EPOCHS: Final = 20
 BATCH: Final = 20
 MAX_BATCH: Final = 256
+#: The weight decay is DECAY divided by the root of the number of rows.
 DECAY: Final = 0.5
 ROUNDS: Final = 30
 #: With `fedsgd` (ADR 71), the weight decay is FEDSGD_DECAY divided by the number of rows.
@@ -133,15 +143,19 @@ def task_source(
 ) -> str:
     """Return the source of a task for surveyed tables: their columns, and a network or trees.
 
-    `class_settings` are source lines in place of the proposed `class_thresholds` and `metrics`.
-    `is_weighted` means that rows have sample weights.
+    Args:
+        survey: What the tables contain.
+        origin: Where the task's values come from. Only a task from the clients' data depends on their number of rows.
+        is_weighted: Whether rows have sample weights.
+        has_trees: Whether the model is boosted trees instead of a network.
+        class_settings: Source lines in place of the proposed `class_thresholds` and `metrics`.
     """
     learned = survey.classes or (survey.label,)
-    column = ""
+    label_settings = ""
     if survey.classes and survey.label != "label":
-        column += f"label_column = {quote_text(survey.label)}\n"
+        label_settings += f"label_column = {quote_text(survey.label)}\n"
     if is_weighted:
-        column += "weighted = True\n"
+        label_settings += "weighted = True\n"
     kinds = ", ".join(sorted({"Columns", *(type(one).__name__ for one in survey.columns.columns)}))
     lines = [format_column(one) for one in survey.columns.columns]
     if survey.columns.missing:
@@ -161,7 +175,7 @@ def task_source(
 from edgetrain.tables import {kinds}
 
 {format_origin(origin)}
-{column}{format_assignment("labels", [*map(quote_text, learned)], "()")}
+{label_settings}{format_assignment("labels", [*map(quote_text, learned)], "()")}
 columns = Columns(
 {listed})
 {class_settings or format_class_settings(survey)}{model}
@@ -261,9 +275,7 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
 
 
 def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
-    """Return the largest network for which the tables have enough rows and classes,
-    or the smallest for private runs.
-    """
+    """Return the largest network for which the tables have enough rows and classes; for private runs the smallest."""
     networks = TEXT_NETWORKS if survey.columns.text_inputs else NETWORKS
     network = networks[0]
     if knows_rows and not _lacks_rare_rows(survey):
@@ -280,17 +292,21 @@ def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
 
 
 def format_known_columns(names: Sequence[str]) -> str:
-    """Return the source lines that list all columns seen so far,
-    so that an update can distinguish new columns from removed ones.
+    """Return the source lines that list all columns seen so far.
+
+    With them, `tasks update` can distinguish a new column from one that the user has removed.
     """
     remark = "# `edgetrain tasks update` does not add these again if they are not among the columns above."
     return f"\n\n{remark}\n{format_assignment(KNOWN_COLUMNS, [*map(quote_text, names)], '[]')}\n"
 
 
 def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) -> list[str]:
-    """Return the reasons for the settings of a task from tables.
+    """Return sentences that tell the user why a task from tables has its settings.
 
-    They name `--learn` and `--keep-column` if the user can give them.
+    Args:
+        survey: What the tables contain.
+        can_learn: Whether the user can give `--learn`, so that a sentence may advise it.
+        can_keep: The same for `--keep-column`.
     """
     what = "numbers"
     other = "classes"
@@ -350,9 +366,7 @@ def format_by_class(name: str, values: Mapping[str, float]) -> str:
 
 
 def public_task_source(dataset: "PublicFiles") -> str:
-    """Return the source of a task for a public data set: a small network for text or images,
-    or a logistic regression.
-    """
+    """Return the source of a task for a public data set: a small network for text or images, or a linear model."""
     if dataset.characters:
         rate = 0.5
         remark = "the numbers of the preceding characters"
@@ -416,7 +430,9 @@ def format_label_scale(numbers: Spread) -> str:
 def format_private_defaults(usual: Sequence[str], dp_sgd: DpSgd) -> str:
     """Return the source lines that set the `run_defaults` of a task from public values.
 
-    `usual` are the arguments for other runs.
+    Args:
+        usual: The arguments of `RunDefaults` for runs without privacy, as source.
+        dp_sgd: The settings for private runs.
     """
     fields = dp_sgd.model_dump(exclude={"clients_per_round"})
     listed = "".join(f"    {line},\n" for line in usual)
@@ -510,7 +526,14 @@ def format_value(value: Any) -> str:
 
 
 def format_assignment(name: str, values: Sequence[str], brackets: str, width: int = LINE_WIDTH) -> str:
-    """Format a list or tuple, on several lines if it is long."""
+    """Return the source line `name = [...]`, or several lines if it is longer than `width`.
+
+    Args:
+        name: The variable.
+        values: The entries, as source.
+        brackets: The opening and the closing bracket, such as `()`.
+        width: The limit of a line's length.
+    """
     comma = "," if len(values) == 1 and brackets == "()" else ""
     line = f"{name} = {brackets[0]}{', '.join(values)}{comma}{brackets[1]}"
     if len(line) <= width:
@@ -526,9 +549,9 @@ def format_assignment(name: str, values: Sequence[str], brackets: str, width: in
 
 
 def quote_text(text: str) -> str:
-    """Return text as a string in Python, in one line and in double quotes.
+    """Return text as a Python string literal, in one line and in double quotes.
 
-    Without these it is also safe inside a docstring.
+    With the quotes removed, it is also safe inside a docstring.
     """
     if text.isprintable():
         return json.dumps(text, ensure_ascii=False)

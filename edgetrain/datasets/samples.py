@@ -1,4 +1,8 @@
-"""Choose and explain the classes of a task that is generated from a sample, for any kind of input."""
+"""Choose and explain the classes of a task that is generated from a sample, for any kind of input.
+
+A *sample* is a little data that shows the form of the owners' files, when the real data stay at sites or on devices. It
+may lack some classes, so the user can name all of them with `--classes` (ADR 81).
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -41,8 +45,13 @@ def explain_classes(classes: Sequence[str], given: Sequence[str]) -> str:
 
 
 def check_whole_labels(name: str, counts: Counter[str]) -> None:
-    """Raise `UsageError` if labels that are whole numbers may as well be measurements,
-    of which a sample shows only a few.
+    """Raise `UsageError` if a sample cannot show whether its whole numbers are classes or measurements.
+
+    They are taken as classes if they are 0 and 1, or if each occurs more than once.
+
+    Args:
+        name: What the error calls the labels.
+        counts: The number of rows with each label.
     """
     if {*counts} <= {"0", "1"} or min(counts.values()) > 1:
         return

@@ -24,7 +24,7 @@ class SourceCounts:
     unknown_categories: int = 0
 
     def add(self, used: int, other: Mapping[str, int], *, is_test: bool = False) -> None:
-        """Count some labelled data. `is_test`: they belong to the data's own test set."""
+        """Count `used` examples, and `other` ones by class. With `is_test`, they are in the data's own test set."""
         self.used += used
         self.other.update(other)
         if is_test:
@@ -32,8 +32,9 @@ class SourceCounts:
             self.other_tests += sum(other.values())
 
     def estimate_other_tests(self, tested: int) -> int:
-        """Return how many examples of other classes belong to a test set that has `tested` examples of the
-        task's classes.
+        """Return how many examples of other classes a test set would have in addition to its `tested` examples.
+
+        The proportion is that of the data's own test set if there is one, and otherwise that of all data.
         """
         if self.used_tests:
             return round(tested * self.other_tests / self.used_tests)

@@ -1,4 +1,11 @@
-"""The interface of data that is divided by owner: an importer of clients yields one part after the other."""
+"""`ClientSource`, the interface that every reader of labelled data implements.
+
+A source yields *parts*: one client's training, validation or test examples. It yields one after the other, so that an
+import need not hold all clients in memory. A caller first sets what is known of the task's earlier data (the `earlier_`
+attributes), calls `fit`, and reads `read_parts`. The notes are complete only after that.
+
+An example's *side* is whether it trains or tests. It keeps its side in later imports (ADR 61).
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -20,8 +27,8 @@ from edgetrain.ids import checked_id
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_examples as checked_examples
 
-#: Raised with every change after which a reader returns other examples for the same files:
-#: they are then stored as a new data set.
+#: The version of the readers. Increase it with every change after which a reader returns other examples for the same
+#: files, so that these are stored as a new data set.
 ENCODING: Final = 11
 #: A whole client is in memory while its numbers are Python objects: some 32 bytes each.
 MAX_EXAMPLES: Final = 10_000
@@ -31,10 +38,12 @@ NO_CLIENT: Final = ""
 
 @dataclass(frozen=True)
 class SourceImage:
-    """The image from which an example was made:
-    `entry` and `objects` are its entries in COCO's `images` and `annotations`.
+    """The image from which a detector's example was made.
 
-    `read` returns its bytes; they are JPEG or PNG, as the extension of `entry["file_name"]` says.
+    Attributes:
+        entry: Its entry in COCO's `images`.
+        objects: Its entries in COCO's `annotations`.
+        read: Returns its bytes. They are JPEG or PNG, as the extension of `entry["file_name"]` says.
     """
 
     entry: Mapping[str, Any]
@@ -44,14 +53,18 @@ class SourceImage:
 
 @dataclass(frozen=True)
 class ClientPart:
-    """Some of one client's examples: `x` [n, ...] and `y` [n, ...], in the task's format.
-    `held_out`: they are for testing.
+    """One client's examples for training, validation or testing, in the task's format.
 
-    `x[:]` is always an array. `pictures` are the sources of the examples, if those are stored too.
-    `validation`: they are a detector's validation images, for neither training nor testing.
-    `sample_weight` are the weights of training examples, if they have any.
-    `persons` has a number for each example that those of one person share, if the owner names them.
-    `files` has the path of each example's file, at least for an owner.
+    Attributes:
+        client: The client's id, or `NO_CLIENT`.
+        held_out: Whether the examples are for testing.
+        x: The inputs [n, ...]. They may be read on demand, but `x[:]` is always an array.
+        y: The labels [n, ...].
+        pictures: The images from which the examples were made, if those are stored too.
+        validation: Whether they are a detector's validation images, for neither training nor testing.
+        sample_weight: The weights of training examples, if they have any.
+        persons: A number for each example that those of one person share, if the owner names the persons.
+        files: The path of each example's file, at least if they were read for an owner.
     """
 
     client: str
@@ -67,7 +80,9 @@ class ClientPart:
     @property
     def split(self) -> str:
         """Return `train`, `validation` or `test`."""
-        return "validation" if self.validation else "test" if self.held_out else "train"
+        if self.validation:
+            return "validation"
+        return "test" if self.held_out else "train"
 
 
 class ClientSource(ABC):
@@ -111,8 +126,8 @@ class ClientSource(ABC):
     has_client_folds: bool = False
     #: What `choose_default_test` has to tell the user.
     test_reason: str = ""
-    #: If all files are read for one owner without a hold-out: split -> whom an import would give its rows,
-    #: and how many in a row.
+    #: If all files are read for one owner without a hold-out: for each split, the runs of consecutive rows,
+    #: each as the client that an import would give it to, and its length.
     origins: Mapping[str, list[tuple[str, int]]] = MappingProxyType({})
     _counts: SourceCounts | None = None
 
@@ -158,9 +173,9 @@ class ClientSource(ABC):
             self.notes = [*self.notes, self.test_reason]
 
     def fit(self, task: Task, model: str | None = None) -> Task:
-        """Return the task as these data and the chosen model define it.
+        """Return the task with the labels and weights of these data, and with the named `model` if one is given.
 
-        From now on the parts have this task's format.
+        The parts that are read afterwards have the format of the returned task.
         """
         task = task if model is None else task.with_model(model)
         task = task.changed(weighted=True) if self.weighted else task
@@ -168,8 +183,9 @@ class ClientSource(ABC):
 
     @abstractmethod
     def description(self) -> Mapping[str, Any]:
-        """Return everything that determines the parts, as JSON:
-        files by hash, a generator by its settings and version.
+        """Return everything that determines the parts, as JSON.
+
+        Files are described by their hashes, and a generator by its settings and its version.
         """
 
     @abstractmethod

@@ -1,4 +1,9 @@
-"""A data set's own training, validation and test splits: their names, and the one split to which each image belongs."""
+"""Recognise a data set's own training, validation and test splits by the names of its files and folders.
+
+A name alone is weak evidence: `train` may be a class, and `test` a client. So most functions here judge a name together
+with its *siblings*, the other names in the same folder. `settle` then gives each image exactly one split, because
+public data sets often list an image in several.
+"""
 
 import re
 from collections import Counter, defaultdict
@@ -59,9 +64,7 @@ def is_held_out(name: str) -> bool:
 
 
 def resembles_held_out(name: str) -> bool:
-    """Return whether a name is one of a test or validation split,
-    apart from words such as those in `test_set` and `valdata`.
-    """
+    """Return whether a name means a test or validation split, also with a filler, as in `test_set` or `valdata`."""
     return splits_among_classes([name]).get(name, Split.TRAINING) is not Split.TRAINING
 
 
@@ -81,9 +84,7 @@ def find_held_out(siblings: Collection[str]) -> set[str]:
 
 
 def split_name(name: str) -> list[str]:
-    """Return the words and numbers in a name, in lower case:
-    `instances_train2017` and `TrainImages` both contain `train`.
-    """
+    """Return a name's words and numbers in lower case. Both `instances_train2017` and `TrainImages` give `train`."""
     return re.findall(r"[^\W\d_]+|\d+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).casefold())
 
 
@@ -113,8 +114,7 @@ def find_split_folders(siblings: Sequence[str]) -> dict[str, Split]:
 
 
 def splits_among_classes(siblings: Collection[str], *, have_subfolders: bool = False) -> dict[str, Split]:
-    """Return the folders that are named like splits where classes or clients may be,
-    which takes more than `find_split_folders` does.
+    """Return the folders that are named like splits, at a level whose folders may also be classes or clients.
 
     `test` and `Test set` always are. `seg_test` and `test1` need a training split with the same other words.
     If the folders `have_subfolders`, it is enough that all have a split's word, with training among several:
@@ -174,9 +174,15 @@ class FolderSplits:
 def settle(
     splits: Sequence[Split], contents: Sequence[Hashable], names: Sequence[str], remarks: Remarks
 ) -> list[Split | None]:
-    """Return the split in which each image is used; None: another split has the same image, as `contents` show.
+    """Return the split in which each image is used, or None if the same image is used in another split.
 
     A single split is the training split, whatever its name. Without a test split, the validation split is the test set.
+
+    Args:
+        splits: The split in which the data list each image.
+        contents: A value for each image that is equal for copies of it.
+        names: The name of each image, for the remarks.
+        remarks: Receives what was removed, and the sizes of the splits.
 
     Raises:
         DataFileInvalid: there are two splits, and neither is for training.

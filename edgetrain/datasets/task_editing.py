@@ -1,4 +1,8 @@
-"""Write new classes, categories and columns into the text of a task's file (ADR 65)."""
+"""Write new classes, categories and columns into the text of a task's file, for `edgetrain tasks update` (ADR 65).
+
+The user may have edited the file, so it is not generated again. Its syntax tree shows where each list ends, and the new
+entries are appended there. If that is not possible, the error says what to change by hand.
+"""
 
 import ast
 import re
@@ -93,52 +97,58 @@ class TaskFile(SourceFile):
         self.append(node, [*map(quote_text, texts)])
 
     def _weigh_classes(self, task: Task, growth: Growth) -> None:
-        """Give each new class the total weight of the most frequent one,
-        or the weight 1 if examples were not counted.
+        """Extend `class_weight`, so that each new class has the same total weight as the most frequent class.
+
+        A new class gets the weight 1 if examples were not counted.
         """
         node = self.find_value("class_weight")
         weights = class_weight_of(task)
         if not (growth.classes and isinstance(weights, tuple) and isinstance(node, ast.Dict | ast.List | ast.Tuple)):
             return
-        most, weight = max(zip((growth.counts.get(name, 0) for name in task.labels), weights, strict=True))
+        top_count, top_weight = max(zip((growth.counts.get(name, 0) for name in task.labels), weights, strict=True))
         entries = []
         for name, count in growth.classes.items():
-            own = most * weight / max(count, MIN_CLASS_ROWS) if most * weight * count else 1
-            entry = repr(float(f"{own:.3g}"))
+            new_weight = top_count * top_weight / max(count, MIN_CLASS_ROWS) if top_count * top_weight * count else 1
+            entry = repr(float(f"{new_weight:.3g}"))
             if isinstance(node, ast.Dict):
                 entry = f"{quote_text(name)}: {entry}"
             entries.append(entry)
         self.append(node, entries)
 
     def _extend_thresholds(self, task: Task, growth: Growth) -> None:
-        """Give each new class a threshold in proportion to its examples,
-        or that of the most frequent class if they were not counted.
+        """Extend `class_thresholds`, so that each new class has a threshold in proportion to its examples.
 
-        All are written anew with a sum of about 1, because only their ratios decide,
-        and those of the earlier classes have to stay.
+        If examples were not counted, it gets the threshold of the most frequent class. All thresholds are written anew
+        with a sum of about 1, because only their ratios decide, and those of the earlier classes have to stay.
         """
         node = self.find_value("class_thresholds")
         earlier = thresholds_of(task)
         if not (growth.classes and earlier and isinstance(node, ast.Dict | ast.List | ast.Tuple)):
             return
-        most, threshold = max(zip((growth.counts.get(name, 0) for name in task.labels), earlier, strict=True))
+        top_count, top_threshold = max(zip((growth.counts.get(name, 0) for name in task.labels), earlier, strict=True))
         thresholds = dict(zip(task.labels, earlier, strict=True))
         for name, count in growth.classes.items():
-            thresholds[name] = threshold * max(count, MIN_CLASS_ROWS) / most if most and count else threshold
+            thresholds[name] = (
+                top_threshold * max(count, MIN_CLASS_ROWS) / top_count if top_count and count else top_threshold
+            )
         total = sum(thresholds.values())
         entries = [
-            f"{quote_text(name)}: {min(float(f'{own / total:.3g}'), MAX_THRESHOLD)!r}"
-            for name, own in thresholds.items()
+            f"{quote_text(name)}: {min(float(f'{value / total:.3g}'), MAX_THRESHOLD)!r}"
+            for name, value in thresholds.items()
         ]
         self.replace(node, "{" + ", ".join(entries) + "}")
 
     def _widen_output(self, task: Task, classes: int) -> None:
-        """Let the last `Dense` follow the labels, if it has their earlier number."""
+        """Give the last `Dense` layer one unit for each of the `classes`, if the file has the earlier number there."""
         calls = [node for node in ast.walk(self.tree) if isinstance(node, ast.Call)]
         layers = [call for call in calls if ast.unparse(call.func).rpartition(".")[2] == "Dense"]
         if layers and task.kind == "classification":
             units = _find_argument(max(layers, key=lambda call: (call.lineno, call.col_offset)), "units", 0)
-            if isinstance(units, ast.Constant) and units.value == count_outputs(task) not in (1, classes):
+            if (
+                isinstance(units, ast.Constant)
+                and units.value == count_outputs(task)
+                and units.value not in (1, classes)
+            ):
                 self.replace(units, "len(labels)" if self.is_generated else str(classes))
 
     def _find_columns(self) -> ast.Call:

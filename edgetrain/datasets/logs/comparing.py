@@ -1,4 +1,7 @@
-"""Compare the logs of clients: their units and signs, and recordings that several have."""
+"""Compare the clients' logs during an import, to warn of different units or signs, and of copied recordings.
+
+A *stretch* is a run of consecutive windows from one file.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path

@@ -97,6 +97,7 @@ class Logs(Tables):
         return self._last_log is not None and self._last_log.is_test
 
     def _read_all(self, reading: Reading, remarks: Remarks) -> Iterator[tuple[str, Table]]:
+        """Yield each log with its client: first those in DataFrames, and then those in files."""
         for client, table in super()._read_all(reading, remarks):
             yield client, self.sensors.spread_rows(table)
         for log in self._logs:

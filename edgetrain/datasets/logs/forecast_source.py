@@ -1,4 +1,9 @@
-"""Import logs for a forecast: a window's label is a later reading of the same log."""
+"""Import logs for a forecast: a window's label is a later reading of the same log.
+
+A client's files are joined into one series if their dates continue each other. A *long table* has several series, such
+as one for each shop, and each is cut separately. The test set is each client's latest period, because a forecast is
+used on times after those that it has learned from.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
@@ -61,8 +66,9 @@ class ForecastSource(LogSource):
         """Keep the test on each client's latest period."""
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
-        """Yield all windows. Logs without dates are placed in time one after the other,
-        unless they are a long table's.
+        """Yield the windows of all logs, with the times by which the test set is chosen.
+
+        Logs without dates are placed in time one after the other, unless they are the series of a long table.
         """
         settings = self._settings
         spool = Spool()
@@ -126,13 +132,21 @@ class ForecastSource(LogSource):
                     values = np.concatenate([piece for _, piece in parser.read_values(log, rows)])
                     series = Series(parser.convert_to_utc(seconds), values)
                     name = table.name if client == owner else client
-                    own = Places()
-                    own.add_series(parser.places, part)
+                    series_places = Places()
+                    series_places.add_series(parser.places, part)
                     are_dated &= parser.is_dated
                     self._write_time = parser.describe_moment if are_dated else None
                     origin = tables.find_origin(table)
                     logs[client, person, part].append(
-                        _Log(series, log.where, name, origin, tables.last_file, parser.is_dated, own.describe(DIPS))
+                        _Log(
+                            series,
+                            log.where,
+                            name,
+                            origin,
+                            tables.last_file,
+                            parser.is_dated,
+                            series_places.describe(DIPS),
+                        )
                     )
             self._add_remarks(table, counts, places, first_files, remarks)
         return logs
@@ -146,6 +160,7 @@ class ForecastSource(LogSource):
         remarks: Remarks,  # noqa: ARG002
     ) -> tuple[Array, Array]:
         """Return which windows train, and which are the latest. A running total does not learn from its resets."""
+        # `choose_hold_out` sets `together` only if the user has not chosen a share.
         is_default = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.together
         share = TEST_SHARE if is_default else self._hold_out.share
         ends = np.concatenate([one.times for one in batches])
@@ -168,8 +183,8 @@ def _join_logs(client: str, logs: list[_Log], remarks: Remarks) -> Iterator[_Log
     elif (series := join_series([log.series for log in logs])) is not None:
         yield logs[0]._replace(series=series, name=client, dips="", where=f"the series that includes {logs[0].where}")
     elif len(folders) > 1:
-        for own in folders.values():
-            yield from _join_logs(client, own, remarks)
+        for folder_logs in folders.values():
+            yield from _join_logs(client, folder_logs, remarks)
     else:
         remarks.name(SEPARATE, client)
         yield from logs

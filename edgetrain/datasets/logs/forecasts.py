@@ -44,9 +44,9 @@ def join_series(parts: Sequence[Series]) -> Series | None:
 
 
 def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Iterator[tuple[Array, Array, Array]]:
-    """Yield batches of windows, their labels [n, 1] and the seconds at which they end.
+    """Yield batches of windows, each with their labels [n, 1] and the seconds at which they end.
 
-    Add what was irregular to `counts`.
+    No window or label reaches across a restart of the clock. Irregular rows are counted in `counts`, by remark.
     """
     restarts = np.flatnonzero(mark_restarts(settings, series.seconds))
     counts[RESTARTS] += len(restarts)
@@ -67,9 +67,9 @@ def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Ite
 
 
 def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Array, Array]:
-    """Return one row in each hop for which the later reading exists, and these readings.
+    """Return the rows at which windows end, and each one's label: the reading `settings.ahead` steps later.
 
-    None is made up to fill a gap.
+    Each hop gets its first row for which that reading exists. A label is never interpolated to fill a gap.
     """
     step = 1 / settings.rate
     if settings.is_total:
@@ -85,9 +85,10 @@ def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Ar
 
 
 def split_by_time(settings: Windows, ends: Array, share: float) -> tuple[Array, Array]:
-    """Return which windows train, and which test: the latest `share`.
+    """Return the masks of the training and of the test windows. The test set is the latest `share` by their `ends`.
 
-    No training label is later than a test window's end.
+    Windows whose label lies after the end of the first test window are in neither, so that training sees nothing that
+    the test asks the model to forecast.
     """
     count = min(math.ceil(round(share * len(ends), 6)), len(ends) - 1)
     first = np.sort(ends)[-count] if count else np.inf

@@ -1,4 +1,11 @@
-"""Cut a log with labels into windows, and choose test windows that share no row with training windows."""
+"""Cut a log with labels into windows, and choose test windows that share no row with training windows.
+
+A log is divided into *stretches* at each gap in time and each change of class, and no window reaches across two of
+them. Rows arrive in pieces, so a stretch keeps only those that later windows still need.
+
+Neighbouring windows overlap, so a random test set would test on rows that were trained on. Test windows are therefore
+chosen in runs, and `find_overlapping` finds the neighbours that have to be dropped (ADR 81).
+"""
 
 import math
 from collections import Counter, deque
@@ -34,21 +41,25 @@ class LabelledWindows(NamedTuple):
 def cut_labelled(
     settings: Windows, pieces: Iterable[tuple[Array, Array, Array]], counts: Counter[str], *, are_classes: bool
 ) -> Iterator[LabelledWindows]:
-    """Yield the windows of one log in batches, and add what was irregular to `counts`.
+    """Yield the windows of one log in batches.
 
-    Its `pieces` have seconds, values, and labels [rows, n], which are NaN where a row has none.
-    A window lies within one class; for numbers, its label is the last of them or their mean, as `label_at` says.
+    Args:
+        settings: How windows are cut.
+        pieces: The log's rows: seconds, values, and labels [rows, n], which are NaN where a row has none.
+        counts: Receives the numbers of irregular rows and windows, by remark.
+        are_classes: If so, a window lies within one class. Otherwise its label is the last of its numbers or their
+            mean, as `settings.label_at` says.
     """
     width = len(settings.channels)
-    own_counts = Counter[str]()
-    stretch = _Stretch(settings, 0, own_counts, are_classes=are_classes)
-    before = 0
+    cut_counts = Counter[str]()
+    stretch = _Stretch(settings, 0, cut_counts, are_classes=are_classes)
+    earlier_rows = 0
     last_time = np.nan
     last_class = -1.0
     for times, cells, are_last in _order_pieces(settings, pieces, counts):
         if len(times):
             is_first = np.diff(times, prepend=last_time) * settings.rate > settings.max_gap + SLACK
-            own_counts[GAPS] += int(is_first.sum())
+            cut_counts[GAPS] += int(is_first.sum())
             if are_classes:
                 classes = np.nan_to_num(cells[:, width], nan=-1)
                 is_first |= np.diff(classes, prepend=last_class) != 0
@@ -57,14 +68,14 @@ def cut_labelled(
             for begin, end in pairwise(sorted({0, *np.flatnonzero(is_first).tolist(), len(times)})):
                 if is_first[begin]:
                     yield from stretch.close()
-                    stretch = _Stretch(settings, before + begin, own_counts, are_classes=are_classes)
+                    stretch = _Stretch(settings, earlier_rows + begin, cut_counts, are_classes=are_classes)
                 yield from stretch.add(times[begin:end], cells[begin:end, :width], cells[begin:end, width:])
-            before += len(times)
+            earlier_rows += len(times)
             last_time = times[-1]
         if are_last:
             last_time = np.nan
     yield from stretch.close()
-    counts.update(own_counts)
+    counts.update(cut_counts)
 
 
 def _order_pieces(
@@ -89,6 +100,7 @@ class _Stretch:
         self._log_counts = counts
         self._counts = Counter[str]()
         self._grid = Grid(settings, self._counts)
+        # The seconds from a window's start to both ends of the rows that it is interpolated from.
         self._extent = (np.array([-self._grid.margin, settings.length + self._grid.margin]) - SLACK) / settings.rate
         #: The rows that further windows may need, and the position of the first in the log.
         self._times: Array = np.empty(0)
@@ -143,11 +155,12 @@ class _Stretch:
         )
         is_kept = bounds[:, 0] < bounds[:, 1]
         y = np.repeat(self._labels[:1], len(x), 0)
-        for at in () if self._are_classes else range(len(x)):
-            inside = self._labels[slice(*bounds[at])]
-            is_kept[at] = not np.isnan(inside).all(0).any()
-            if is_kept[at]:
-                y[at] = _find_last_numbers(inside) if settings.label_at == "end" else np.nanmean(inside, 0)
+        if not self._are_classes:  # a stretch has one class, but each window has its own numbers
+            for at in range(len(x)):
+                inside = self._labels[slice(*bounds[at])]
+                is_kept[at] = not np.isnan(inside).all(0).any()
+                if is_kept[at]:
+                    y[at] = _find_last_numbers(inside) if settings.label_at == "end" else np.nanmean(inside, 0)
         if not is_kept.all():
             self._counts[WITHOUT_NUMBER] += int((~is_kept).sum())
         reach = (settings.length + 2 * self._grid.margin - 1) / settings.rate
@@ -168,9 +181,12 @@ def _find_last_numbers(labels: Array) -> Array:
 
 
 def share_labels(labels: Array, order: Array, by_sensor: Iterable[Array]) -> None:
-    """Give the rows of each sensor that has no labels at all those of the row before them.
+    """Fill in the labels of sensors that have none at all: each of their rows gets those of the row before it.
 
-    `order` sorts the rows by time.
+    Args:
+        labels: The labels of all rows. They are changed in place.
+        order: The positions that sort the rows by time.
+        by_sensor: The rows of each sensor.
     """
     has_own = np.ones(len(labels), np.bool_)
     for rows in by_sensor:
@@ -194,15 +210,22 @@ def find_overlapping(chosen: Array, overlaps: Array) -> Array:
     """Return which windows share a row with one of the `chosen`, including these."""
     places = np.arange(len(chosen))
     before = np.append(0, chosen.cumsum())
+    # Window i overlaps those from firsts[i] to the last one that reaches back to i. The running count of chosen windows
+    # shows whether there is one in that range.
     firsts = places - overlaps
     return np.asarray(before[np.searchsorted(firsts, places, side="right")] > before[firsts])
 
 
 def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, end: float = 1) -> Array:
-    """Return which windows are test windows: the last `share` of each class, if that leaves it a window to train on.
+    """Return the mask of the test windows: the last `share` of each class, if that leaves it a window to train on.
 
-    Windows keep their `earlier` sides, so only new ones can fill up the share. With an `end` below 1,
-    the stretch ends at that part of the windows, and what does not fit before it is taken from the last ones.
+    Args:
+        classes: The class of each window.
+        overlaps: See `LabelledWindows`.
+        share: The share of each class that tests.
+        earlier: Each window's side in earlier imports, or UNKNOWN. It is kept, so only new windows fill up the share.
+        end: With a value below 1, the test windows end at that fraction of the class's windows. Those that do not fit
+            before it are taken from the last ones.
     """
     tested = earlier == TEST
     if tested.all():  # the whole client was a test client
@@ -210,9 +233,9 @@ def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, e
         earlier = np.full_like(earlier, UNKNOWN)
     is_free = (earlier == UNKNOWN) & ~find_overlapping(earlier < TEST, overlaps)
     for label in np.unique(classes):
-        own = np.flatnonzero(classes == label)
-        wanted = math.ceil(round(share * len(own), 6)) - int(tested[own].sum())
-        candidates = own[is_free[own] & (own - overlaps[own] > own[0])]
+        of_class = np.flatnonzero(classes == label)
+        wanted = math.ceil(round(share * len(of_class), 6)) - int(tested[of_class].sum())
+        candidates = of_class[is_free[of_class] & (of_class - overlaps[of_class] > of_class[0])]
         candidates = np.roll(candidates, -round(end * len(candidates)))
         tested[candidates[::-1][: max(wanted, 0)]] = True
     return np.asarray(tested)

@@ -1,4 +1,8 @@
-"""Choose the window, the hop and the horizon of a new task for logs, in samples."""
+"""Choose the window, the hop and the horizon of a new task for logs, in samples.
+
+The *window* is the length of an example, the *hop* is the distance from one window to the next, and the *horizon*
+(`--ahead`) is how far a forecast looks ahead. Users give them as times, and a `Calendar` converts these to samples.
+"""
 
 import math
 from itertools import count
@@ -18,9 +22,9 @@ TOLERANCE: Final = 0.05
 MIN_SAMPLES: Final = 32
 MIN_HORIZONS: Final = 4
 MAX_SHARE: Final = 1 / 3
-#: From this horizon on, in seconds, the same time of earlier days tells something,
-#: and from that one the same time of a year.
+#: From this horizon on, in seconds, a window includes whole days, because the same time of earlier days helps.
 MIN_SEASONAL_HORIZON: Final = 300
+#: From this horizon on, it includes a whole year.
 MIN_YEARLY_HORIZON: Final = 4 * WEEK
 #: The years of a window of weeks or months: at most, and by its unit if the logs' length is unknown.
 MAX_YEARS: Final = 6
@@ -29,8 +33,8 @@ USUAL_YEARS: Final = {"days": 1, "months": 3}
 MAX_SHARE_FOR_YEARS: Final = 0.5
 #: The fewest years that show a season. A log has them in its windows if it has a further year to learn from.
 SEASON_YEARS: Final = 2
-#: A forecast's default hop keeps the numbers of all windows, and the windows in which a reading is,
-#: within these bounds.
+#: A forecast's default hop is so long that all windows together have at most MAX_NUMBERS numbers,
+#: and a reading is in at most MAX_REPEATS windows.
 MAX_NUMBERS: Final = 2**26
 MAX_REPEATS: Final = 1024
 
@@ -63,10 +67,12 @@ def count_hop(given: object, calendar: Calendar) -> int:
 
 
 def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
-    """Return the samples of `--ahead`, and the calendar with the nearest rate at which they are exact,
-    or raise `UsageError`.
+    """Return `--ahead` in samples, and the calendar with the nearest rate at which that number is exact.
 
-    In steps of weeks or less, a month is the nearest whole number of them.
+    If a step is a week or less, a month is the nearest whole number of steps.
+
+    Raises:
+        UsageError: the horizon is not a whole number of steps, or is too long.
     """
     horizon = parse_length(given, "ahead")
     ahead = horizon.count_samples(calendar)
@@ -87,10 +93,11 @@ def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
 
 
 def choose_forecast_rate(given: object, clock: Clock) -> float:
-    """Return a forecast's rate for this `--ahead`: that of the log's archive if it fits,
-    so that all of its time is learned.
+    """Return a forecast's rate for the `given` value of `--ahead`.
 
-    Irregular rows get the nearest rate at which the horizon is a whole number of steps.
+    If much of the log has a lower rate (`Clock.archive_rate`) that fits the horizon, that rate is taken, so that the
+    model learns from the whole log. Irregular rows get the nearest rate at which the horizon is a whole number of
+    steps.
     """
     seconds = parse_length(given, "ahead").seconds
     if not seconds or 1 / clock.rate >= DAY:
@@ -116,8 +123,9 @@ def choose_lengths(options: DataOptions, rate: float, *, may_be_private: bool = 
 
 
 def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.inf) -> int:
-    """Return a forecast's default window:
-    whole seasons, as far as they fit into the limit and into a part of a client's `rows`.
+    """Return a forecast's default window, in samples.
+
+    It covers whole seasons (days or years), as far as they fit into the limit and into a part of a client's `rows`.
     """
     rate = calendar.rate
     day = DAY * rate
@@ -141,9 +149,9 @@ def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.in
 
 
 def choose_forecast_hop(length: int, calendar: Calendar, readings: int) -> int:
-    """Return a forecast's default hop for so many `readings` of all channels.
+    """Return a forecast's default hop, for windows of this `length` and this number of `readings` of all channels.
 
-    Its windows end at every time of the week in turn.
+    The hop has no common factor with the steps of a week, so the windows end at every time of the week in turn.
     """
     least = math.ceil(max(length / MAX_REPEATS, readings * length / MAX_NUMBERS))
     return next(hop for hop in count(least) if math.gcd(hop, max(1, calendar.count_steps(WEEK))) == 1)

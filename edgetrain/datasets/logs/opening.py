@@ -1,5 +1,12 @@
-"""Open a folder as logs: join the files of sensors, leave out side files,
-and find the labels in a column or around the files.
+"""Open a folder as logs, for an existing task or for a new one.
+
+A *log* is a table of readings in time. Opening decides three things, mostly from the first rows of each file:
+
+1. Which files make one log. Several sensors may have a file each, and *side files* such as a README are left out.
+2. Which columns have a role: the clock, the sensor's name, and the names of a long table's series.
+3. Where the labels are: in a column, or one class for each log in its path or in a table that lists the logs.
+
+The result is `Logs`, which reads the whole files later.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -65,9 +72,9 @@ def open_logs(folder: Folder, task: Task) -> Logs:
         label = task.preprocessing.get(LABEL_COLUMN) or label
     named = parse_sensors(folder.options.input_options.get("sensors"))
     if named is not None and {*map(plain, named)} != {*map(plain, settings.sensors)}:
-        own = listed(settings.sensors) or "none"
+        task_sensors = listed(settings.sensors) or "none"
         raise UsageError(
-            f"{option('sensors')} is for a new task: task {task.name} has {own}. {advise_generating(task)}"
+            f"{option('sensors')} is for a new task: task {task.name} has {task_sensors}. {advise_generating(task)}"
         )
     if not has_classes and folder.options.labels.labels_from is not None:
         raise UsageError(f"{option('labels_from')} gives classes, and task {task.name} predicts numbers: leave it out")
@@ -87,13 +94,17 @@ def open_new_logs(folder: Folder) -> Logs:
     Raises:
         UsageError: they do not show their sensors or their labels; the message names the options that do.
     """
-    given = folder.options.tables
-    opener = _Opener(folder, replace(given.reading, names=(*USUAL, *filter(None, [given.label_column])), is_log=True))
+    table_options = folder.options.tables
+    opener = _Opener(
+        folder, replace(table_options.reading, names=(*USUAL, *filter(None, [table_options.label_column])), is_log=True)
+    )
     first = opener.find_sensors()
     if "ahead" in folder.options.input_options:
-        return opener.label_by_column(given.label_column or _find_series(first, opener.list_free_columns(first)))
-    if given.label_column is not None or folder.options.labels.labels_from is not None:
-        label = given.label_column or USUAL[0]
+        return opener.label_by_column(
+            table_options.label_column or _find_series(first, opener.list_free_columns(first))
+        )
+    if table_options.label_column is not None or folder.options.labels.labels_from is not None:
+        label = table_options.label_column or USUAL[0]
         logs = opener.try_file_labels(label, folder.options.classes)
         return opener.label_by_column(label) if logs is None else logs
     places = opener.list_free_columns(first)
@@ -101,6 +112,7 @@ def open_new_logs(folder: Folder) -> Logs:
         return opener.label_by_column(first.names[usual])
     with_classes = [first.names[at] for at in places if may_have_classes(first, at)]
     last = first.names[places[-1]] if places else ""
+    # No column has a usual name for labels. Only the last one is taken without being named by the user.
     if with_classes == [last]:
         return opener.label_by_column(last)
     remedy = option("label_column")
@@ -148,7 +160,11 @@ def open_without_task(folder: Folder) -> Tables:
 
 
 class _Opener:
-    """The steps of opening a folder, or DataFrames. `reading` finds the headers."""
+    """The steps of opening a folder, or DataFrames, as logs.
+
+    First call `find_logs` if the sensors are known, or else `find_sensors`. One of the methods `label_by_column`,
+    `label_by_files` and `try_file_labels` then returns the `Logs`. `reading` is how the files' headers are found.
+    """
 
     def __init__(self, folder: Folder, reading: Reading) -> None:
         given = folder.options
@@ -175,9 +191,7 @@ class _Opener:
 
     @property
     def names_may_be_classes(self) -> bool:
-        """Whether the logs are more than numbered files at the top of the folder,
-        such as `pump1.csv` and `pump2.csv`.
-        """
+        """Whether the logs' paths may name classes. Those of `pump1.csv` and `pump2.csv` at the top do not."""
         are_numbered = len({DIGITS.sub("", name) for name in self._files.files}) == 1 and not self.has_only_subfolders
         return self.may_have_file_labels and not are_numbered
 
@@ -268,7 +282,11 @@ class _Opener:
         return Logs(logs, options, sensors, found.remarks(are_clients=are_clients))
 
     def try_file_labels(self, column: str, classes: Sequence[str]) -> Logs | None:
-        """Return the result of `label_by_files` if the user asks for it, or if it fits logs that lack the column."""
+        """Return the logs with one class for each, or None if their labels are expected in the `column`.
+
+        They get one class each if the user asks for that, if a side file has the column, or if the logs lack it and
+        their paths show some of the `classes`.
+        """
         if self._folder.options.labels.labels_from is not None:
             if self._folder.frames:
                 raise UsageError(f"{option('labels_from')} is for files: expected a column of labels in each DataFrame")
@@ -293,18 +311,24 @@ class _Opener:
         return self.label_by_files(column, classes, with_column)
 
     def label_by_files(self, column: str, classes: Sequence[str], with_column: Collection[str] = ()) -> Logs:
-        """Return the logs with the classes of their paths or of a table in a new column, except those `with_column`."""
+        """Return the logs, each with the class that its path or a table gives it.
+
+        Args:
+            column: The name of the new column in which the rows get that class.
+            classes: The task's or the user's classes, if they are known.
+            with_column: The logs that have the column already, and keep their own labels.
+        """
         layout = self._sort(classes, with_column)
         owner = self._options.owner
         clients = self._options.clients
         logs = [Log(name, self._logs[name], owner or "", name) for name in sorted(with_column)]
-        for one in layout.files:
-            name = one.path.relative_to(self._top).as_posix()
-            client = one.client if layout.has_owners else owner or "all"
-            logs.append(Log(name, self._logs[name], client, one.origin, one.label, one.split is Split.TEST))
+        for file in layout.files:
+            name = file.path.relative_to(self._top).as_posix()
+            client = file.client if layout.has_owners else owner or "all"
+            logs.append(Log(name, self._logs[name], client, file.origin, file.label, file.split is Split.TEST))
         client_column = self._find_client_column()
         if owner is None and client_column is None and not layout.has_owners:
-            clients = clients or max(2, len({one.client for one in layout.files if one.split is not Split.TEST}))
+            clients = clients or max(2, len({file.client for file in layout.files if file.split is not Split.TEST}))
         remarks = deepcopy(self._remarks)
         for name, path in self._files.files.items():
             if path in layout.tables:

@@ -1,4 +1,10 @@
-"""Generate a task for the windows of logs."""
+"""Generate a task for the windows of logs: a classifier, a regression, or with `--ahead` a forecast.
+
+`propose_task` opens the logs, measures their clock, surveys their columns as those of a table, and chooses how windows
+are cut. `task_files.py` then writes the file. The values come from one of three places, which become the task's origin:
+the clients' logs, a sample of them, or only the user's *public values* (`--rate` and `--bounds`), as private runs
+require.
+"""
 
 from collections.abc import Iterable
 from copy import copy
@@ -72,37 +78,34 @@ def propose_task(request: TaskRequest) -> Proposal:
         origin = TaskOrigin(kind="public", given=public.checksum)
     model = request.model or LINEAR
     _check_options(request, model, public)
-    tables = None if request.folder is None else open_new_logs(request.folder)
+    logs = None if request.folder is None else open_new_logs(request.folder)
     about_series = []
-    if tables is not None:
-        about_series = survey_series(tables, options.time_column, is_forecast=options.ahead is not None)
-    clock = _find_clock(tables, options, is_public=public is not None)
+    if logs is not None:
+        about_series = survey_series(logs, options.time_column, is_forecast=options.ahead is not None)
+    clock = _find_clock(logs, options, is_public=public is not None)
     calendar = Calendar(clock.rate)
     if options.ahead is not None:
         if options.rate is None:
             clock = replace(clock, rate=choose_forecast_rate(options.ahead, clock))
-        calendar = fit_horizon(options.ahead, _find_calendar(tables if public is None else None, clock, options))[1]
+        calendar = fit_horizon(options.ahead, _find_calendar(logs if public is None else None, clock, options))[1]
         clock = replace(clock, rate=calendar.rate)
     elif options.window is not None:
         choose_lengths(options, clock.rate)  # a refusal need not wait for the survey
-    survey = _survey_columns(None if tables is None else _hide_clock(tables, clock), request, public)
-    channels, left_out = _choose_channels(
-        tables,
-        survey.columns,
-        [survey.label, *survey.declared, *(public.bounds if public else list_texts(options.keep_column))],
-    )
-    sensors = Sensors(parse_sensors(options.sensors) or ()) if tables is None else tables.sensors
-    cutting = _choose_cutting(options, clock, calendar, survey, len(channels), origin, tables)
-    cutting["series_columns"] = () if tables is None else tables.series_columns
+    survey = _survey_columns(None if logs is None else _hide_clock(logs, clock), request, public)
+    named_by_user = public.bounds if public else list_texts(options.keep_column)
+    channels, left_out = _choose_channels(logs, survey.columns, [survey.label, *survey.declared, *named_by_user])
+    sensors = Sensors(parse_sensors(options.sensors) or ()) if logs is None else logs.sensors
+    cutting = _choose_cutting(options, clock, calendar, survey, len(channels), origin, logs)
+    cutting["series_columns"] = () if logs is None else logs.series_columns
     settings = _make_settings(clock, channels, survey, sensors, cutting)
-    if tables is not None and settings.is_forecast:
-        check_first_series(tables, settings)
+    if logs is not None and settings.is_forecast:
+        check_first_series(logs, settings)
         if public is None:
-            settings = settings.model_copy(update={"is_total": survey_total(tables, settings)})
-            settings = settings.model_copy(update={"zones": survey_zones(tables, settings)})
-    elif tables is not None and public is None:
-        settings = settings.model_copy(update={"slow_channels": find_slow_channels(tables, settings)})
-    if tables is not None and options.label_column is None:
+            settings = settings.model_copy(update={"is_total": survey_total(logs, settings)})
+            settings = settings.model_copy(update={"zones": survey_zones(logs, settings)})
+    elif logs is not None and public is None:
+        settings = settings.model_copy(update={"slow_channels": find_slow_channels(logs, settings)})
+    if logs is not None and options.label_column is None:
         survey = replace(survey, why_column="by its name" if plain(survey.label) in USUAL else "the last column")
 
     label, content, *others = explain_settings(survey, can_learn=public is None, can_keep=public is None)
@@ -112,7 +115,7 @@ def propose_task(request: TaskRequest) -> Proposal:
         bounds = None if public is None else public.find_bounds(survey.label)
         source = write_forecast_task(settings, origin, non_negative=(bounds or survey.numbers).low >= 0)
         return Proposal(source, [*others, *_explain_forecast(settings)])
-    reasons = [tables.label_reason] if tables is not None and tables.label_reason else [label, content]
+    reasons = [logs.label_reason] if logs is not None and logs.label_reason else [label, content]
     if survey.is_sample:
         reasons = [reasons[0], explain_label(survey, request.classes), *explain_columns(survey, channels)]
     reasons += [
@@ -218,9 +221,9 @@ def _hide_clock(logs: Logs, clock: Clock) -> Logs:
 
 
 def _choose_channels(logs: Logs | None, columns: Columns, wanted: Iterable[str]) -> tuple[list[Number], dict[str, str]]:
-    """Return the channels among a table's inputs, and why each other one is none.
+    """Return the inputs of a table that become channels, and for each other input the reason why it does not.
 
-    The user has named the `wanted` ones.
+    The `wanted` columns are those that the user has named. They are kept even if they are named like a clock.
     """
     channels = []
     left_out = {}
@@ -238,7 +241,9 @@ def _choose_channels(logs: Logs | None, columns: Columns, wanted: Iterable[str])
 
 def _show_word(logs: Logs | None, column: str) -> str:
     """Return the end of a sentence with a cell of the first log that is no number."""
-    for _, log in () if logs is None else islice(logs.read(logs.options.reading, Remarks()), 1):
+    if logs is None:
+        return ""
+    for _, log in islice(logs.read(logs.options.reading, Remarks()), 1):
         if (place := log.find(column)) is not None and (words := log.numbers(place).words).any():
             return f", and it has cells such as {quote_cell(log.columns[place][int(words.argmax())])}"
     return ""
@@ -264,8 +269,9 @@ def _choose_cutting(
     elif not knows_rows:
         length = choose_forecast_window(ahead, calendar)
     else:
-        series = (1 if survey.is_divided else survey.clients) * (1 if logs is None else logs.series_per_client)
-        length = choose_forecast_window(ahead, calendar, survey.rows / series)
+        owners = 1 if survey.is_divided else survey.clients
+        series_per_owner = 1 if logs is None else logs.series_per_client
+        length = choose_forecast_window(ahead, calendar, survey.rows / (owners * series_per_owner))
     if options.hop is not None:
         hop = count_hop(options.hop, calendar)
     else:

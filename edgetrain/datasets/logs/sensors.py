@@ -1,4 +1,9 @@
-"""Find out whether several sensors make the logs from which a task is generated."""
+"""Find out whether several sensors make the logs from which a task is generated.
+
+Sensors may have a file each, such as `anna_acc.csv` and `anna_gyro.csv`, or share a file in which a column names each
+row's sensor. Known words such as `gyro` decide. If other names may be sensors, the error asks the user, because they
+could also be separate logs. `edgetrain/inputs/logs/sensors.py` joins the sensors' rows.
+"""
 
 import re
 import shlex
@@ -52,8 +57,9 @@ def parse_sensors(given: str | Sequence[str] | None) -> tuple[str, ...] | None:
 
 
 def find_sensor_files(folder: LogFolder, given: Sequence[str] | None) -> tuple[str, ...]:
-    """Return the sensors that have a file each:
-    those of `--sensors`, or kinds of sensors in paths that are otherwise equal.
+    """Return the sensors that have a file each.
+
+    They are the `given` ones of `--sensors`, or else known kinds of sensors in paths that are otherwise equal.
 
     Raises:
         DataFileInvalid: files with other names may be the sensors of one log.
@@ -63,7 +69,8 @@ def find_sensor_files(folder: LogFolder, given: Sequence[str] | None) -> tuple[s
     for name, path in folder.files.items():
         found = split_sensor(name, kinds.values() if given is None else given)
         if found and _has_measurements(folder.read_head(path)):
-            by_log[found[1]].add(found[0])
+            sensor, log = found
+            by_log[log].add(sensor)
     if given is not None:
         return tuple(given) if {*given} in by_log.values() else ()
     if groups := Counter(tuple(sorted(sensors)) for sensors in by_log.values() if len(sensors) > 1):
@@ -75,15 +82,21 @@ def find_sensor_files(folder: LogFolder, given: Sequence[str] | None) -> tuple[s
 def find_sensor_column(
     log: Table, taken: Collection[str], given: Sequence[str] | None, *, may_ask: bool = True
 ) -> Sensors:
-    """Return the sensors that a column names, if any does. `taken` are the columns that have another role.
+    """Return the sensors that a column names. The result has no names if there is no such column.
+
+    Args:
+        log: The first log.
+        taken: The columns that have another role.
+        given: The names of `--sensors`. They are empty for `none`, and None if the option is not given.
+        may_ask: Whether a column that may name sensors or clients is an error. Otherwise it is passed over.
 
     Raises:
-        UsageError: no column has the `given` sensors, or the words of a column may be sensors or clients,
-            and it `may_ask`.
+        UsageError: no column has the `given` sensors, or a column is ambiguous.
     """
     others = {*map(log.find, taken)}
     top = log.rows(slice(limits.MAX_WINDOW_SAMPLES))
-    for place, name in enumerate(log.names if given is None or given else ()):
+    candidates = log.names if given is None or given else ()  # `--sensors none` leaves no candidates
+    for place, name in enumerate(candidates):
         if not name or place in others or len(distinct(top.columns[place])[0]) > limits.MAX_LOG_CHANNELS:
             continue
         if not given and Notation.detect(top, place) not in (None, Notation()):  # hours and dates take turns, too

@@ -1,4 +1,8 @@
-"""Find the series and the time zones of the logs from which a task is generated."""
+"""Find the series and the time zones of the logs from which a task is generated.
+
+A *long table* has several series in the same columns, such as the sales of many shops, and a further column that names
+each row's series. `edgetrain/inputs/logs/series_search.py` has the rules that recognise that column.
+"""
 
 from collections import Counter
 from collections.abc import Collection
@@ -30,9 +34,14 @@ from edgetrain.inputs.tables.table import Table
 def find_further_series(
     table: Table, known: Collection[str], taken: Collection[str], time_column: str | None, *, is_forecast: bool
 ) -> tuple[str, ...]:
-    """Return the columns that tell series apart in a table, besides the `known` ones.
+    """Return the columns that name a table's series, in addition to the `known` ones.
 
-    `taken` are those with other roles.
+    Args:
+        table: A log.
+        known: Columns that are known to divide it, such as the client column. Only their largest group is searched.
+        taken: The columns with other roles.
+        time_column: The value of `--time-column`.
+        is_forecast: Whether the log is a forecast's, whose times are taken to be exact.
     """
     log = replace(select_largest_series(table, known), notes=[])
     if (clock := find_log_clock(log, [*known, *taken], time_column)) is None:
@@ -54,10 +63,7 @@ def find_further_series(
 
 
 def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> list[str]:
-    """Set the `series_columns` and `series_per_client` of logs from the first one.
-
-    Return what the user should know about them.
-    """
+    """Set `series_columns` and `series_per_client` of the logs from the first one, and return notes for the user."""
     options = logs.options
     for _, table in islice(logs.read(options.reading, Remarks()), 1):
         clients = list_present(table, filter(None, [options.client_column]))
@@ -73,8 +79,10 @@ def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> 
 
 
 def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
-    """Return the zones of the first logs' times, if a forecast learns the hour of the day from them,
-    or their midnights are its days.
+    """Return the time zones of the first logs, for the setting `Windows.zones`.
+
+    They matter only if a forecast learns the hour of the day, or if its steps are days or months and its rows are at
+    midnight. Otherwise the result is empty.
     """
     if not settings.needs_dates:
         return ()

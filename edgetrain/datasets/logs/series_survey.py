@@ -1,4 +1,9 @@
-"""Recognise the calendar of a new forecast's logs, and whether its column is a running total."""
+"""Recognise the calendar of a new forecast's logs, and whether its column is a running total.
+
+The *calendar* says what one step of the series is: a fixed time, some days, a working day, or some months. A *running
+total* is a reading that only rises until it is reset, as that of an electricity meter does. Both become settings of the
+task (ADR 81).
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -64,8 +69,9 @@ def survey_calendar(logs: Logs, clock: Clock, *, is_rate_given: bool) -> Calenda
 
 
 def recognise_calendar(logs: Sequence[Array]) -> Calendar | None:
-    """Return the calendar of some logs' rising local times,
-    or None if their steps are neither whole days nor months.
+    """Return the calendar of some logs, or None if their steps are neither whole days nor whole months.
+
+    Each of the `logs` is an array of rising local times, in seconds.
     """
     days = _find_usual_step(logs, "days")
     months = _find_usual_step(logs, "months")

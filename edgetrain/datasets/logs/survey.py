@@ -1,4 +1,13 @@
-"""Measure the rate of the clock, and find the slow channels of the logs from which a task is generated."""
+"""Measure the clock of the logs from which a task is generated, and find their slow channels.
+
+A task cuts all logs at one rate, so the first few logs have to show it. `clock_finder.py` finds the column with the
+times. This module measures how far they advance from row to row, and guesses their unit if they are plain numbers. Real
+clocks have jitter, rounded times and gaps, so the rate is that of the usual steps, and not the number of rows divided
+by the duration.
+
+A *step* is the time from one row to the next, and the *period* is the usual step. A *slow channel* has readings too
+seldom to be interpolated, as a heart rate may have in the log of an accelerometer.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator
@@ -84,12 +93,16 @@ class Clock:
 
 
 def survey_clock(tables: Logs, window: float, rate: float | None, column: str | None) -> Clock:
-    """Return the clock of the first logs.
+    """Return the clock of labelled logs, as measured in the first ones.
 
-    `window` is in seconds, or 0 if it is in rows; `rate` and `column` are the user's, if given.
+    Args:
+        tables: The logs.
+        window: The length of a window in seconds, or 0 if the user gives it in rows. It helps to guess the times' unit.
+        rate: The value of `--rate`, which replaces the measured rate.
+        column: The value of `--time-column`.
 
     Raises:
-        DataFileInvalid: the logs do not show it; the message names the options that do.
+        DataFileInvalid: the logs do not show their clock; the message names the options that do.
     """
     taken = _list_taken_columns(tables)
     clocks = []
@@ -103,7 +116,17 @@ def survey_clock(tables: Logs, window: float, rate: float | None, column: str | 
 
 
 def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *, counts_rows: bool) -> Clock:
-    """Do the same as `survey_clock` for the column that is forecast. If the user `counts_rows`, times need no unit."""
+    """Return the clock of a forecast's logs, measured only at the rows that have a reading to forecast.
+
+    Args:
+        tables: The logs. Their label column is the one that is forecast.
+        rate: The value of `--rate`, which replaces the measured rate.
+        column: The value of `--time-column`.
+        counts_rows: Whether the user gives the window and the horizon in rows, so that times need no unit.
+
+    Raises:
+        DataFileInvalid: the logs do not show their clock, or none has two readings.
+    """
     label = tables.options.label_column or ""
     taken = _list_taken_columns(tables)
     clocks = []
@@ -179,16 +202,18 @@ def read_first_logs(logs: Logs) -> Iterator[Table]:
 
 
 def check_first_series(logs: Logs, settings: Windows) -> None:
-    """Raise `DataFileInvalid` if the first log is not one series,
-    so that the user need not wait for a build to hear that.
+    """Raise `DataFileInvalid` if the first log is not one series.
+
+    The import would refuse it too, but only after the user has waited for the model to be built.
     """
     for log in islice(_read_logs(logs), 1):
         RowParser(settings, Counter()).order_whole(log)
 
 
 def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
-    """Return the channels of the first logs that are too slow to be interpolated,
-    with the seconds for which a reading holds.
+    """Return the channels of the first logs that are too slow to be interpolated.
+
+    Each comes with the seconds for which one of its readings stays valid.
     """
     steps = defaultdict[str, list[float]](list)
     for log in islice(_read_logs(logs), MAX_LOGS):
@@ -197,9 +222,10 @@ def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
             continue
         seconds, rows = RowParser(settings, Counter()).order_whole(log)
         for name in sparse:
-            if len(own := measure_steps(seconds[~gaps[name][rows]])):
-                steps[name].append(float(np.quantile(own, REGULAR)))
-    usual = {name: median_low(own) for name, own in steps.items()}
+            channel_steps = measure_steps(seconds[~gaps[name][rows]])
+            if len(channel_steps):
+                steps[name].append(float(np.quantile(channel_steps, REGULAR)))
+    usual = {name: median_low(by_log) for name, by_log in steps.items()}
     longest = (settings.max_gap - 1) / settings.rate
     return {name: float(f"{VALID_STEPS * step:.3g}") for name, step in usual.items() if step > longest}
 
@@ -209,10 +235,11 @@ def measure_period(times: Array) -> float:
     steps = measure_steps(times)
     changes = np.diff(times)
     usual = float(np.median(steps))
-    if (is_near := np.abs(steps / usual - 1) < NEAR).mean() >= REGULAR and not (
-        abs(steps[~is_near] / usual - 1) < 1 / 3
-    ).any():
+    is_near = np.abs(steps / usual - 1) < NEAR
+    has_jitter = (abs(steps[~is_near] / usual - 1) < 1 / 3).any()
+    if is_near.mean() >= REGULAR and not has_jitter:  # the other steps are lost rows
         return float(steps[is_near].mean())
+    # Jitter, rounding and late rows cancel out in the mean of all changes, so only the gaps are left out of it.
     longest = LONG_STEP * np.quantile(np.abs(changes[changes != 0]), 0.9)
     return float(changes[np.abs(changes) <= longest].mean())
 
@@ -223,9 +250,7 @@ def _measure_series_period(times: Array) -> float:
 
 
 def _find_usual_period(times: Array) -> float | None:
-    """Return the step that most readings keep, exactly or with jitter, however many are missing;
-    None if there is none.
-    """
+    """Return the step that most readings keep, exactly or with jitter, or None if there is no such step."""
     steps = measure_steps(times)
     distances = np.abs(steps / np.quantile(steps, 1 / 2, method="lower") - 1)
     for tolerance in SERIES_TOLERANCES:
@@ -249,10 +274,11 @@ def _find_archive_rate(seconds: Array, period: float) -> float | None:
 
 
 def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterator[Table]:
+    """Yield each series of each client that has at least `fewest` rows, cut to the rows that are measured."""
     for _, table in tables.read(tables.options.reading, Remarks()):
         place = tables.places(table)[0]
         logs = [table] if place is None else table.split([rows for _, rows in group_rows(table, place)])
-        series = (own for log in logs for _, own in split_series(log, tables.series_columns))
+        series = (one_series for log in logs for _, one_series in split_series(log, tables.series_columns))
         yield from (log.rows(slice(MAX_MEASURED_ROWS)) for log in series if len(log) >= fewest)
 
 
@@ -269,9 +295,17 @@ def _select_readings(log: Table, taken: Collection[str]) -> Table:
 def _measure_clock(
     written: Table, found: ClockColumns, window: float, rate: float | None, *, is_series: bool = False
 ) -> Clock:
-    """Return the rate and the form of a log's clock.
+    """Return the rate and the form of one log's clock.
 
-    In a forecast's log, which `is_series`, rows with equal times count as one.
+    Args:
+        written: The log, as its file has it.
+        found: The columns of its clock.
+        window: As in `survey_clock`.
+        rate: The value of `--rate`. Here it only helps to guess the times' unit.
+        is_series: Whether the log is a forecast's. Its rows with equal times then count as one.
+
+    Raises:
+        DataFileInvalid: the times cannot be read, come in bursts, or are rounded too much.
     """
     log, place = found.join(written)
     if Notation.detect(log, place) is None and (words := log.numbers(place).words).any():
@@ -284,10 +318,10 @@ def _measure_clock(
         times = read_clock_numbers(log, place, None, alone=False)
     else:
         times = notation.read_seconds(log, place, day_first, alone=False)
-        if day_first is None and (
-            shown := day_orders(log.columns[place][:: max(1, len(log) // MAX_ORDER_ROWS)]).keys() - {None}
-        ):
-            day_first = True in shown
+        if day_first is None:
+            some_dates = log.columns[place][:: max(1, len(log) // MAX_ORDER_ROWS)]
+            if shown := day_orders(some_dates).keys() - {None}:
+                day_first = True in shown
     times = times[order_rows(times)]
     # A device that has not yet set its clock writes a few Unix times of 0.
     strays = int(MAX_STRAY_SHARE * len(times))
@@ -295,6 +329,7 @@ def _measure_clock(
     measure = _measure_series_period if is_series else measure_period
     if is_series:
         times = np.unique(times) if is_dated else times[np.diff(times, prepend=np.nan) != 0]
+    # A tick is the step between two different times. It is longer than the period if the times are rounded.
     ticks = np.diff(np.unique(times))
     if len(ticks) and (period := measure(times)) > 0:
         if notation.form == "number":
@@ -331,8 +366,10 @@ def _refuse_bursts(log: Table, clock: ClockColumns, steps: Array, longest: float
 
 
 def _guess_unit(log: Table, place: int, middle: float, period: float, window: float, rate: float | None) -> TimeUnit:
-    """Return the unit that fits the given rate, or else the only one in which a window has an allowed
-    number of rows.
+    """Return the unit of times that are plain numbers, whose median is `middle` and whose usual step is `period`.
+
+    A given `rate` decides. Otherwise it is the unit in which they are Unix times, or else the one in which a window has
+    an allowed number of rows.
     """
     if rate is not None:
         return choose_unit(period, rate, None)

@@ -88,9 +88,10 @@ def model():
 
 
 def _choose_deviation(channel: Number, survey: TableSurvey) -> float:
-    """Return a channel's scale.
+    """Return the deviation by which the model scales a channel.
 
-    A sample that lacks classes may show only rest, and too small a scale does more harm than too large.
+    A sample that lacks classes may show the sensor only at rest. Its deviation is then enlarged, because too small a
+    scale does more harm than too large a one.
     """
     if survey.lacks_classes and channel.name not in survey.declared:
         return float(f"{UNSEEN_SPREAD * channel.deviation:.4g}")

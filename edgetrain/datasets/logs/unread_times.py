@@ -1,6 +1,7 @@
-"""Refuse a new task's log if a column looks like time, but cannot be its clock.
+"""Refuse a new task's log if a column looks like time, but cannot be read as its clock.
 
-Counting the rows would hide their order and gaps.
+The alternative would be to treat the rows as evenly spaced. That would hide their gaps, and would forecast a file with
+the newest row first backwards (ADR 81).
 """
 
 import re
@@ -32,10 +33,13 @@ MAX_CELLS: Final = 50
 
 
 def refuse_unread_times(log: Table, taken: Collection[str], *, has_pace: bool) -> None:
-    """Raise `DataFileInvalid` for the first column that looks like time, besides the `taken` ones.
+    """Raise `DataFileInvalid` for the first column that looks like time.
 
-    If the log `has_pace` from another clock or from `--rate`, numbers such as a month's are channels,
-    and an index may have dates.
+    Args:
+        log: The log.
+        taken: The columns that have a role, and are not checked.
+        has_pace: Whether another clock or `--rate` gives the rows their times. Numbers such as a month's then count as
+            channels, and a column without a name may have dates.
     """
     top = log.rows(slice(FIRST_ROWS))
     others = {*map(plain, taken)}
@@ -70,9 +74,7 @@ def list_unread_times(log: Table) -> list[str]:
 
 
 def _find_written_time(top: Table, place: int) -> int | None:
-    """Return the first row with text if most of a column's texts look like times,
-    and the finder of the clock cannot use them.
-    """
+    """Return the first row with text, if most of a column's texts look like times that cannot be read."""
     name = plain(top.names[place])
     rows = np.flatnonzero(top.numbers(place).words)
     texts = [*map(read_cell_text, distinct(top.columns[place][rows])[0][:MAX_CELLS])]
@@ -95,8 +97,9 @@ def _resembles_time(text: str, *, is_named: bool) -> bool:
 
 
 def _find_part_of_date(top: Table, place: int) -> int | None:
-    """Return the first row with a number if a column is named as a part of a date,
-    and changes otherwise than by counting the rows.
+    """Return the first row with a number, if a column seems to be a part of a date, such as the month.
+
+    It has to be named so, and to have whole numbers that change, but do not just count the rows.
     """
     if not PART_NAME.fullmatch(plain(top.names[place])):
         return None

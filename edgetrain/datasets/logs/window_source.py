@@ -1,4 +1,13 @@
-"""Import logs: each window is an example."""
+"""Import labelled logs: each window is an example.
+
+`LogSource` reads one file at a time, divides it by client, person and series, and cuts each piece with `labelled.py`.
+The windows wait in a spool, so that they need not all be in memory. Each client's are then divided into a training and
+a test part. `forecast_source.py` has the subclass for forecasts.
+
+A window's *side* is whether it trains or tests, and it keeps it in later imports (ADR 61). If the task's window or hop
+has changed, the earlier windows no longer exist. So the log is also cut with the earlier settings, which *traces* the
+side of each row, and a new window takes the side of its rows.
+"""
 
 import math
 from collections import Counter, defaultdict
@@ -69,8 +78,16 @@ WITH_ONE_LABEL: Final = ", with one label; or a task with a shorter window"
 class WindowBatch(NamedTuple):
     """Consecutive windows of a client's log.
 
-    Those of labelled logs have `overlaps`, and the `sides` that their rows had with other input settings.
-    Forecasts have `times`.
+    Attributes:
+        client: The client's name, which is not yet its id.
+        person: A number for the person, or 0 if the logs name none.
+        file: The log's first file, or None for a DataFrame.
+        x: The windows.
+        y: Their labels.
+        overlaps: For labelled logs: see `LabelledWindows`.
+        sides: For labelled logs: the side that each window's rows had with earlier input settings, or UNKNOWN.
+        is_test: Whether the log is in the data's own test set.
+        times: For forecasts: the second at which each window ends.
     """
 
     client: str
@@ -98,7 +115,18 @@ class LogSource(RecordingSource):
         *,
         skips_new_classes: bool = False,
     ) -> None:
-        """`given` are the options for logs. Raises `UsageError` if they contradict the task."""
+        """Check the task and the options. No log is read yet.
+
+        Args:
+            task: The task, whose input is `Windows`.
+            tables: The logs.
+            hold_out: The rule for the test set.
+            given: The user's options for logs, such as `rate`, by their names in Python.
+            skips_new_classes: Whether rows of classes that the task lacks are skipped, instead of refused.
+
+        Raises:
+            UsageError: the options contradict the task.
+        """
         settings = require_settings(task, Windows)
         options = tables.options
         self._task = task
@@ -116,6 +144,7 @@ class LogSource(RecordingSource):
         self.has_owners = options.clients is None
         #: The columns that divide the log that was read last.
         self._series_columns: list[str] = []
+        #: The windows that `_collect_classes` has cut, so that `__iter__` need not cut them again.
         self._kept: tuple[list[WindowBatch], Remarks] | None = None
         if settings.is_forecast:
             _check_forecast(task, settings, label)
@@ -124,11 +153,11 @@ class LogSource(RecordingSource):
             raise UsageError(f"task {task.name} has several labels for a window: expected one class, or numbers")
         for name, samples in (("window", settings.length), ("hop", settings.hop), ("ahead", settings.ahead)):
             if name in given and parse_length(given[name], name).count_samples(settings.calendar) != samples:
-                own = describe_duration(samples / settings.rate, "") if samples else "none"
+                in_task = describe_duration(samples / settings.rate, "") if samples else "none"
                 if settings.steps and samples:
-                    own = settings.describe_samples(samples)
+                    in_task = settings.describe_samples(samples)
                 raise UsageError(
-                    f"{option(name)} is {given[name]}, and task {task.name} has {own}. {advise_generating(task)}"
+                    f"{option(name)} is {given[name]}, and task {task.name} has {in_task}. {advise_generating(task)}"
                 )
 
     def description(self) -> Mapping[str, Any]:
@@ -166,7 +195,7 @@ class LogSource(RecordingSource):
         for batch in self._kept[0]:
             classes[batch.client].update(batch.y.tolist() if self._has_classes else ())
         ids = client_ids(classes)
-        return {ids[name]: own for name, own in classes.items()}
+        return {ids[name]: numbers for name, numbers in classes.items()}
 
     def __len__(self) -> int:
         """Return the number of parts: two for each client, as far as the clients are known."""
@@ -182,6 +211,8 @@ class LogSource(RecordingSource):
         self._kept = None
         is_by_file = options.client_column is None and options.clients is None
         comparison = LogComparison(self._task, self._form)
+        # If files are clients, a client is complete when the next one begins. Otherwise any file may have more of its
+        # windows, and the constant key makes one group of all batches.
         for _, together in groupby(batches, lambda one: is_by_file and one.client):
             by_name = defaultdict[str, list[WindowBatch]](list)
             for batch in together:
@@ -195,22 +226,26 @@ class LogSource(RecordingSource):
         self.notes = [*comparison.list_sentences(), *remarks.sentences()]
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
-        """Yield all windows."""
+        """Yield the windows of all logs, and add what was skipped or irregular to the remarks.
+
+        Raises:
+            DataFileInvalid: a log is invalid or too large, or no log has a window.
+        """
         spool = Spool()
-        cut = Counter[str]()
+        windows_by_client = Counter[str]()
         first_files: dict[str, str] = {}
         settings = self._settings
-        read = SourceCounts()
+        row_counts = SourceCounts()
         total = 0
-        lack = ""
-        self._counts = read
+        no_window_message = ""
+        self._counts = row_counts
         self.origins = {"train": [], "test": []}
         self._earlier = self.restore_settings(settings)
         self._untraced = [*self._earlier]
         self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
         for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
             counts = Counter[str]()
-            before = total
+            total_before = total
             places = Places()
             for name, person, series, log in self._split_series(client, table):
                 parser = RowParser(settings, counts, self._rate, self._time_column)
@@ -222,22 +257,22 @@ class LogSource(RecordingSource):
                     share_labels(labels, rows, parser.sensors.group_rows(log).values())
                     unlabelled = int(np.isnan(labels).sum()) - skipped.total()
                     counts[WITHOUT_LABEL] += unlabelled
-                    read.unlabelled += unlabelled
-                read.add(int((~np.isnan(labels).any(1)).sum()), skipped, is_test=self._tables.is_last_a_test)
+                    row_counts.unlabelled += unlabelled
+                row_counts.add(int((~np.isnan(labels).any(1)).sum()), skipped, is_test=self._tables.is_last_a_test)
                 self._note_unused(log, parser, learned)
-                sides, copies = self._trace_rows(name, log, labels, has_clock=bool(parser.find_clock_columns(log)))
+                row_sides, copies = self._trace_rows(name, log, labels, has_clock=bool(parser.find_clock_columns(log)))
                 earlier_copies = counts[COPIES]
                 expected = estimate_windows(settings, seconds, labels[rows, 0], are_classes=self._has_classes)
-                self._check_size(name, expected + (cut[name] if self.has_owners else total))
+                self._check_size(name, expected + (windows_by_client[name] if self.has_owners else total))
                 for x, y, overlaps, spans in self._cut_log(parser, log, seconds, rows, labels):
                     total += len(x)
-                    cut[name] += len(x)
+                    windows_by_client[name] += len(x)
                     x, y = checked_examples(
                         self._task, f"client {name}", x, y[:, 0].astype(np.int64) if self._has_classes else y
                     )
-                    had = np.full(len(x), UNKNOWN)
+                    earlier_sides = np.full(len(x), UNKNOWN)
                     if self._earlier:
-                        had[:] = [sides[begin:end].min(initial=UNKNOWN) for begin, end in spans]
+                        earlier_sides[:] = [row_sides[begin:end].min(initial=UNKNOWN) for begin, end in spans]
                     yield WindowBatch(
                         name,
                         person,
@@ -245,22 +280,24 @@ class LogSource(RecordingSource):
                         spool.put(x),
                         y,
                         overlaps,
-                        had,
+                        earlier_sides,
                         self._tables.is_last_a_test,
                     )
-                lack = lack or explain_no_window(log.where, settings, seconds, counts, WITH_ONE_LABEL)
+                no_window_message = no_window_message or explain_no_window(
+                    log.where, settings, seconds, counts, WITH_ONE_LABEL
+                )
                 if copies - {counts[COPIES] - earlier_copies}:  # other channels have numbered the rows otherwise
                     self.has_traced_sides = False
-            if total == before:
+            if total == total_before:
                 remarks.name(WITHOUT_WINDOW, table.name)
             elif self._tables.options.owner:
                 split = "test" if self._tables.is_last_a_test else "train"
-                self.origins[split].append((self._tables.find_origin(table), total - before))
+                self.origins[split].append((self._tables.find_origin(table), total - total_before))
             self._add_remarks(table, counts, places, first_files, remarks)
         self.has_traced_sides &= not self._untraced
-        note_other_classes(read.other, remarks)
-        if lack and not total and not read.other:
-            raise DataFileInvalid(lack)
+        note_other_classes(row_counts.other, remarks)
+        if no_window_message and not total and not row_counts.other:
+            raise DataFileInvalid(no_window_message)
 
     def _note_unused(self, log: Table, parser: RowParser, learned: Iterable[int]) -> None:
         """Note the columns of a log that have no role. `learned` are the positions of its labels."""
@@ -309,9 +346,11 @@ class LogSource(RecordingSource):
             raise DataFileInvalid(f"{log.where}: {error}") from None
 
     def _trace_rows(self, name: str, log: Table, labels: Array, *, has_clock: bool) -> tuple[Array, set[int]]:
-        """Cut a client's log with the earlier settings.
+        """Cut a client's log with each of the earlier settings, to find the sides that its rows had.
 
-        Return the side of each ordered row, and the numbers of skipped copies.
+        Returns:
+            The side of each row in the order of time, and the different numbers of repeated rows that these cuts have
+                skipped. If the current settings skip another number, the rows' positions do not match.
         """
         sides = np.full(len(log), UNKNOWN, np.uint8)
         copies = set[int]()
@@ -324,6 +363,7 @@ class LogSource(RecordingSource):
                 for windows in self._cut_log(parser, log, *parser.order_whole(log), labels):
                     found = self.earlier_sides.find(hash_rows(windows.x), owner=owner)["side"]
                     for (begin, end), side in zip(windows.rows, found, strict=True):
+                        # Training has the lowest number, so a row that was in any training window counts as trained on.
                         sides[begin:end] = np.minimum(sides[begin:end], side)
                     if (found != UNKNOWN).any() and settings in self._untraced:
                         self._untraced.remove(settings)
@@ -338,8 +378,9 @@ class LogSource(RecordingSource):
         return client if is_apart and self.has_owners else None
 
     def _split_series(self, client: str, table: Table) -> Iterator[tuple[str, int, str | None, Table]]:
-        """Yield each series of the logs in a table, with its client, its person,
-        and its name if the client may have several.
+        """Yield the client, the person, the name and the rows of each series in a table.
+
+        The name is None unless a client may have several series.
         """
         client_column = plain(self._tables.options.client_column or "")
         for name, person, log in self._split_logs(client, table):
@@ -347,8 +388,8 @@ class LogSource(RecordingSource):
                 self._settings, log, self._rate, self._time_column, self._tables.options.ignored
             )
             self._series_columns = columns
-            for series, own in split_series(log, [one for one in columns if plain(one) != client_column]):
-                yield name, person, series, own
+            for series, rows in split_series(log, [one for one in columns if plain(one) != client_column]):
+                yield name, person, series, rows
 
     def _split_logs(self, client: str, table: Table) -> Iterator[tuple[str, int, Table]]:
         """Yield the logs in a table, each with its client and its person."""
@@ -387,9 +428,7 @@ class LogSource(RecordingSource):
         return labels, places
 
     def _make_parts(self, client: str, batches: list[WindowBatch], remarks: Remarks) -> Iterator[ClientPart]:
-        """Yield the training and the test part of a client,
-        or those of all clients if Edgetrain divides the windows.
-        """
+        """Yield a client's training and test part. With `--clients`, divide the windows among that many first."""
         options = self._tables.options
         x = JoinedRows([one.x for one in batches])
         sizes = [len(one.x) for one in batches]
@@ -452,13 +491,13 @@ class LogSource(RecordingSource):
 
 def _check_forecast(task: Task, settings: Windows, label: str | None) -> None:
     """Raise `UsageError` unless the task, and the user's label column, name the channel that is forecast."""
-    own = settings.channels[0]
-    if task.kind != "regression" or [*map(plain, task.labels)] != [plain(own)]:
+    channel = settings.channels[0]
+    if task.kind != "regression" or [*map(plain, task.labels)] != [plain(channel)]:
         raise UsageError(
             f"task {task.name} has `ahead`, and the labels {listed(task.labels)}: "
-            f"expected a regression of its first channel, {own}"
+            f"expected a regression of its first channel, {channel}"
         )
-    if label is not None and plain(label) != plain(own):
+    if label is not None and plain(label) != plain(channel):
         raise UsageError(
-            f"{option('label_column')} is {label}, and task {task.name} forecasts {own}. {advise_generating(task)}"
+            f"{option('label_column')} is {label}, and task {task.name} forecasts {channel}. {advise_generating(task)}"
         )

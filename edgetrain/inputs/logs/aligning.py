@@ -1,4 +1,8 @@
-"""Give the readings of sensors that write their own rows, or that are slow, a place in common rows."""
+"""Align the readings of several sensors in common rows.
+
+Sensors that write their own rows leave the other channels empty, so rows with equal times are merged. A slow sensor has
+no reading in most rows, so its latest one is repeated. `ordering.Timeline` does both.
+"""
 
 import numpy as np
 
@@ -7,10 +11,15 @@ from edgetrain.inputs.logs.spec import Windows
 
 
 def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Array, Array]:
-    """Merge rows with equal times into as few as their readings need. The times are sorted.
+    """Merge rows with equal times into as few rows as their readings need, and return the new seconds and values.
 
-    A channel with fewer readings at a time has them spread evenly over its rows.
-    So have labels, which follow the `channels`.
+    A time gets as many rows as its fullest channel has readings. Other channels, and the labels, have theirs spread
+    evenly over these rows.
+
+    Args:
+        seconds: The sorted times [n].
+        values: The channels and then the labels [n, width], with NaN for missing ones.
+        channels: The number of channels.
     """
     times, firsts, groups = np.unique(seconds, return_index=True, return_inverse=True)
     if len(times) == len(seconds):
@@ -22,15 +31,16 @@ def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Ar
     merged = np.full((sizes.sum(), values.shape[1]), np.nan)
     for column, counts in enumerate(readings.T):
         rows = np.flatnonzero(is_known[:, column])
-        own = groups[rows]
-        ranks = np.arange(len(rows)) - (counts.cumsum() - counts)[own]
-        merged[starts[own] + ranks * sizes[own] // counts[own], column] = values[rows, column]
+        row_groups = groups[rows]
+        ranks = np.arange(len(rows)) - (counts.cumsum() - counts)[row_groups]
+        merged[starts[row_groups] + ranks * sizes[row_groups] // counts[row_groups], column] = values[rows, column]
     return np.repeat(times, sizes), merged
 
 
 class SlowReadings:
     """Repeats the latest reading of each slow channel, for as long as the settings allow.
-    No later reading has a part in that.
+
+    It does not interpolate, because a stream cannot wait for the next reading (ADR 81).
     """
 
     def __init__(self, settings: Windows) -> None:

@@ -1,4 +1,8 @@
-"""Read the local times and the seasons from a log's dates, and sort its rows by them."""
+"""Read the local times and the seasons from a forecast's dates, and sort its rows by them.
+
+A *local time* is what the clock on the wall showed, in seconds since the year 2000. A forecast learns the hour and the
+weekday from it, and not from UTC. For `alone`, see `rows.py`.
+"""
 
 from dataclasses import replace
 from typing import Final
@@ -23,13 +27,13 @@ UNIX_START: Final = 946_684_800
 
 
 def read_local_times(table: Table, place: int, settings: Windows, *, alone: bool) -> Array:
-    """Return the seconds since the year 2000 on the clock that each row shows;
-    for Unix times in UTC, and for other numbers NaN.
+    """Return the local time of each row, from the column at `place`.
 
-    In steps of days or months, a row that is at midnight in one of the task's zones is on that clock.
+    Unix times count as UTC, and other numbers give NaN. In steps of days or months, a row that is at midnight in one of
+    the task's zones gets that zone's time, because it was evidently converted.
 
     Raises:
-        DataFileInvalid: a text is no date, or the column has only other numbers.
+        DataFileInvalid: a text is not a date, or the column has only numbers that are not Unix times.
     """
     zones = settings.zones if settings.steps else ()
     notation = Notation.detect(table, place)

@@ -1,6 +1,11 @@
 """Cut a log into windows while its rows arrive, in constant memory.
 
-The windows do not depend on the sizes of the pieces.
+Training, files, requests and streams all use this code, so the windows must not depend on the pieces in which the rows
+arrive (ADR 81). `ordering.Timeline` first puts the rows in order. `Grid` then gives each row a *position*, which is its
+time in samples since the last gap, and resamples each window from the rows near it. A window is cut only when `margin`
+further samples have arrived, so that no later row can change it.
+
+Forecasts cannot wait that long, and use `forecast_cutter.py`.
 """
 
 from collections import Counter
@@ -121,6 +126,7 @@ class Grid:
         if self._next + settings.length - 1 > position:
             return
         first = float(self._positions[0])
+        # Complete rows that lie exactly on the samples need no resampling, and a window is a slice of them.
         are_samples = first.is_integer() and first <= self._next and (np.diff(self._positions) == 1).all()
         are_samples = are_samples and not np.isnan(self._values).any()
         while (last := self._next + settings.length - 1) <= position:
@@ -143,7 +149,7 @@ class Grid:
             parts = [(positions, values)]
         else:
             parts = [(positions[known], values[known, at : at + 1]) for at, known in enumerate(is_known.T)]
-            lacking = [at for at, (own, _) in enumerate(parts) if self._has_gap(own)]
+            lacking = [at for at, (known_positions, _) in enumerate(parts) if self._has_gap(known_positions)]
             if lacking:
                 self._counts[INCOMPLETE.format(self._settings.channels[lacking[0]])] += 1
                 return None
@@ -152,9 +158,9 @@ class Grid:
         self._counts[FASTER] += readings > length * OTHER_RATE
         self._counts[SLOWER] += readings < length / OTHER_RATE
         channels = []
-        for own, numbers in parts:
-            is_new = np.diff(own, prepend=-np.inf) > 0
-            channels.append(resample(own[is_new], numbers[is_new], length))
+        for known_positions, numbers in parts:
+            is_new = np.diff(known_positions, prepend=-np.inf) > 0
+            channels.append(resample(known_positions[is_new], numbers[is_new], length))
         return np.hstack(channels)
 
     def _has_gap(self, positions: Array) -> bool:

@@ -1,7 +1,8 @@
 """Find the readings at which a running total dips, as when a meter writes a zero (ADR 81).
 
-When a total falls, only later readings show whether it was reset. So the fall is skipped until they do: the total rises
-from its new level, or stays there. No later row has a part in that, so files and streams skip the same readings.
+When a total falls, only later readings show whether it was reset. So low readings are skipped until one confirms the
+reset: the total rises from its new level, or stays there. Each reading is judged only by those before it, so files and
+streams skip the same readings.
 """
 
 import math

@@ -1,4 +1,8 @@
-"""Turn a log into the windows that want predictions."""
+"""Cut a log without labels into the windows for which a model gives predictions.
+
+This is the `encode.py` of logs (see `inputs/base.py`). Each batch has windows and their *spans*: the times at which
+they start and end, written as the log writes its times. Notes come in batches without windows.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -47,6 +51,7 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
         options = _read_clock_options(origin)
         columns = choose_series_columns(settings, first, *options)
         order = RowParser(settings, Counter(), *options).order_whole(select_largest_series(first, columns))[1]
+        # Pieces cannot be sorted, so this works only if the first one shows that the rows are in order.
         if (np.diff(order) > 0).all():
             return _encode_pieces(settings, chain([first], pieces), columns, origin)
     return encode_table(settings, read_table(path, reading), origin)
@@ -109,8 +114,9 @@ def _encode_pieces(
         return ExampleBatch(cut.x, readers.format_spans(series, cut))
 
     for table in pieces:
-        for series, log in split_series(table, columns) if len(table) else ():
-            yield from (make_batch(series, cut) for cut in readers.open(series).feed_in_batches(log))
+        if len(table):
+            for series, log in split_series(table, columns):
+                yield from (make_batch(series, cut) for cut in readers.open(series).feed_in_batches(log))
         yield from _report_notes(settings, table.notes, ())
     yield from (make_batch(series, readers.open(series).finish()) for series in readers)
     lacking = [series for series in readers if series is not None and series not in answered]

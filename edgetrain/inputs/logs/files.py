@@ -1,4 +1,9 @@
-"""Sort a folder's tables into logs: the files of several sensors are one log, and a logger's side files are none."""
+"""Group a folder's tables into logs.
+
+Usually each file is a log. If the task has several sensors, their files make one log together, such as `anna_acc.csv`
+and `anna_gyro.csv`. *Side files*, such as a README or a logger's metadata, are left out. The decision needs only each
+file's *head*: its header and its first rows.
+"""
 
 import re
 from collections import Counter, defaultdict
@@ -115,13 +120,14 @@ def read_log(files: LogFiles, reading: Reading, sensors: Sensors) -> Table:
 
 
 def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
-    """Return the sensor that a file's path names, and the path of its log.
+    """Return the sensor that a file's path names and the path of its log, or None if it names no sensor.
 
-    That of `anna_gyro.csv` and of `gyro/anna.csv` is `anna.csv`. That of `anna/gyro.csv` is named after its folder:
-    `anna/anna.csv`.
+    The log of both `anna_gyro.csv` and `gyro/anna.csv` is `anna.csv`. The log of `anna/gyro.csv` is named after its
+    folder: `anna/anna.csv`.
     """
     path = PurePosixPath(name)
     for sensor in sorted(sensors, key=len, reverse=True):
+        # The name must not be part of a longer word: `acc` is not in `accel`, and `imu1` is not in `imu12`.
         longer = r"[^\W_]" if sensor[-1].isdigit() else r"[^\W\d_]"
         pattern = rf"[ ._-]*(?<![^\W\d_]){re.escape(sensor)}(?!{longer})"
         rest, count = re.subn(pattern, "", str(path.with_suffix("")), flags=re.IGNORECASE)

@@ -1,4 +1,8 @@
-"""Follow a log while it is being written, and write a window as a log of its own."""
+"""Follow a log while it is being written, as a device does, and save a window as a log of its own.
+
+`LogStream` gets a few rows at a time, and returns the windows that they complete. Unlike the reader of a whole file, it
+skips an invalid row and goes on. `inputs/following.py` defines the interfaces.
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -54,7 +58,7 @@ class LogStream:
         self._where = origin.where
         self._readers = SeriesReaders(settings, *_parse_options(origin))
         #: The irregularities that have occurred in any series.
-        self._told = set[str]()
+        self._reported = set[str]()
         self._losses = _list_losses(settings)
         #: For some series, the end of the window that was answered before the next row could confirm its time.
         self._previewed: dict[str | None, float] = {}
@@ -98,17 +102,23 @@ class LogStream:
         return self._join_batches(batches)
 
     def _make_batch(self, series: str | None, outcomes: list[Cut | str], new: Counter[str], place: str) -> ExampleBatch:
-        """Return the windows with their times.
+        """Return the windows of one series with their times, and the messages about its rows.
 
-        Every loss is counted, and other irregularities are named when they first occur.
+        Args:
+            series: The series' name, or None if the log has only one.
+            outcomes: Windows, and a message for each invalid row.
+            new: The irregularities since the last batch. One that costs windows is reported each time, and any other
+                only when it first occurs.
+            place: Where in the log that was, for the messages.
         """
         cut = Cut.join([one for one in outcomes if isinstance(one, Cut)])
         previewed = self._previewed.pop(series, None)
+        # A window that was previewed has had its answer already.
         if len(cut) and cut.ends[0] == previewed:
             cut = Cut(cut.x[1:], cut.starts[1:], cut.ends[1:])
         where = f"{self._where}, {place}" if series is None else f"{self._where}, series {series}, {place}"
-        notes = [f"{remark}: first in {where}" for remark in new if remark not in (*self._told, *self._losses)]
-        self._told.update(new)
+        notes = [f"{remark}: first in {where}" for remark in new if remark not in (*self._reported, *self._losses)]
+        self._reported.update(new)
         return ExampleBatch(
             cut.x,
             self._readers.format_spans(series, cut),
@@ -132,7 +142,11 @@ class LogStream:
 
 
 def _try_rows(reader: LogReader, table: Table, *, has_columns: bool = False) -> Iterator[Cut | str]:
-    """Yield the windows of the valid rows, and a message for each other row, which is found by halving."""
+    """Yield the windows of the valid rows, and a message for each invalid row.
+
+    A reader takes all rows of a table or none, so a refused table is halved until the invalid rows stand alone.
+    `has_columns` means that the header is already known to be valid.
+    """
     try:
         yield reader.feed(table)
     except DataFileInvalid as error:
@@ -220,7 +234,7 @@ class LogFollower(Follower):
 def _list_losses(settings: Windows) -> set[str]:
     """Return the irregularities that cost windows.
 
-    A row without a forecast's series may be that of a faster channel.
+    A row without the forecast's reading counts only if there is one channel. Otherwise it may belong to a faster one.
     """
     losses = {*LOSSES, *map(INCOMPLETE.format, settings.channels)}
     if len(settings.channels) == 1:

@@ -1,6 +1,8 @@
-"""Cut the window that ends at each reading of a series, as soon as that arrives.
+"""Cut a forecast's windows: one that ends at each reading of the first channel, as soon as that reading arrives.
 
-No later row has a part in it (ADR 81).
+The splines of `cutter.py` need later rows, and waiting for ten hourly samples would take ten hours. So this cutter
+counts back from each reading in steps of `1 / rate`, and takes for each sample the reading at that time, or else the
+one before it. No later row affects a window (ADR 81).
 """
 
 import math
@@ -63,7 +65,10 @@ def find_readings(times: Array, wanted: Array, step: float, last: Array | int) -
 
 
 def _count_with_outliers(samples: Array) -> int:
-    """Return how many of [windows, length] have an outlier. None has one that is flat otherwise, as rain mostly is."""
+    """Return how many of the windows [n, length] have an outlier.
+
+    A window that is flat apart from its peaks, as one of rain mostly is, does not count.
+    """
     ordered = np.sort(samples)
     trimmed = math.ceil(TRIMMED * samples.shape[1])
     usual = ordered[:, -1 - trimmed] - ordered[:, trimmed]
@@ -71,22 +76,29 @@ def _count_with_outliers(samples: Array) -> int:
 
 
 def _mark_counts(samples: Array) -> Array:
-    """Return which of [windows, length] may be counts that reach 0:
-    whole numbers whose lowest is at most about half the highest.
+    """Return which of the windows [n, length] may be counts that sometimes reach 0.
+
+    These have whole numbers, of which the lowest is at most about half the highest.
     """
     lowest = samples.min(1)
     return np.asarray((samples % 1 == 0).all(1) & (lowest >= 0) & (2 * lowest <= samples.max(1) + 1))
 
 
 class _History:
-    """The recent readings of one channel. The first is a zero from infinitely long ago."""
+    """The recent readings of one channel.
+
+    The first entry is a zero from infinitely long ago, so that every time has a reading before it.
+    """
 
     def __init__(self) -> None:
         self.times: Array = np.array([-np.inf])
         self.values: Array = np.zeros(1)
 
     def add(self, seconds: Array, values: Array) -> Array:
-        """Add rows, and return for each the position of the last reading that is neither below it nor later."""
+        """Add rows, and return for each the position of the last reading that it may use.
+
+        That reading has arrived with the row or before it, and does not have a later time.
+        """
         is_new = mark_new_readings(seconds, values, self.times[-1])
         arrived = len(self.times) - 1 + is_new.cumsum()
         self.times = np.append(self.times, seconds[is_new])
@@ -163,6 +175,7 @@ class ForecastCutter:
         rows = np.flatnonzero(is_new & is_wanted)
         wanted = seconds[rows, None] + self._offsets
         places = find_readings(series.times, wanted, self._step, lasts[0][rows, None])
+        # A sample's age is the number of steps since the reading that it repeats.
         ages = (wanted - series.times[places]) / self._step
         is_whole = (ages < self._settings.max_gap - 1 + NEAR).all(1)
         rows, wanted, places, ages = (one[is_whole] for one in (rows, wanted, places, ages))
@@ -197,8 +210,9 @@ class ForecastCutter:
         self.counts[GAPS] += int((np.isfinite(steps) & (steps >= settings.max_gap + NEAR)).sum())
 
     def _count_windows(self, places: Array, ages: Array) -> None:
-        """Count the windows with too few, too many or outlying readings,
-        from the positions and ages of those that they use.
+        """Count the windows with too few, too many or outlying readings.
+
+        `places` and `ages` [n, length] are the position and the age of the reading that each sample uses.
         """
         settings = self._settings
         length = settings.length

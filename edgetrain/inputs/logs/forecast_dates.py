@@ -1,4 +1,9 @@
-"""Read a forecast's dates in the steps of its calendar, and write the times of its answers as the log has them."""
+"""Read a forecast's dates in the steps of its calendar, and write the times of its answers as the log has them.
+
+Months and working days differ in length. So their dates are placed on an axis on which all steps are equally long, and
+the cutter sees only the seconds on that axis (`timetable.py`). `ForecastDates` remembers enough about each row to turn
+such seconds back into a date in the log's own notation and zone.
+"""
 
 from collections import Counter
 from typing import Final
@@ -26,8 +31,8 @@ UNIX_UNITS: Final[dict[float, TimeUnit]] = dict(zip(UNITS, ("s", "ms", "us", "ns
 def choose_calendar(settings: Windows, notation: Notation | None) -> Calendar | None:
     """Return the calendar for a log in this notation, or None if fixed seconds give the right times.
 
-    A forecast without `steps` is cut in fixed seconds.
-    Its rate may still show that the time that is forecast follows a calendar.
+    A forecast without `steps` is cut in fixed seconds. If its rate is that of months, or of days in a log with time
+    zones, it still needs a calendar to write the time that is forecast.
     """
     if settings.steps is not None:
         return settings.calendar
@@ -47,8 +52,14 @@ class ForecastDates:
         self._unix_unit: TimeUnit = "s"
 
     def add(self, settings: Windows, times: Array, local: Array, readings: Array, counts: Counter[str]) -> Array:
-        """Remember rows with `times` in the log's notation, and return the seconds by which they are cut;
-        NaN to skip one.
+        """Remember further rows, and return the seconds by which they are cut, with NaN for a row that is skipped.
+
+        Args:
+            settings: The task's settings.
+            times: The rows' times, as the log's notation gives them.
+            local: Their local times (see `calendar.py`).
+            readings: Their readings of the first channel, with NaN for missing ones.
+            counts: Receives the numbers of skipped rows, by remark.
         """
         offsets = np.zeros(len(times))
         if self._notation.form != "number":

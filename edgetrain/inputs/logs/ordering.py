@@ -1,6 +1,8 @@
 """Give each row of a log a time of its own, in rising order.
 
-The result does not depend on the pieces in which rows arrive.
+Loggers write rows late, write them twice, and round their times so that many rows share one. `Timeline` holds rows back
+until no late row can come before them, drops the copies, and spaces rows with equal times evenly. Their mean would
+remove the signal (ADR 81). The result does not depend on the pieces in which the rows arrive.
 """
 
 import math
@@ -68,19 +70,20 @@ class Timeline:
         released = []
         begin = 0
         is_rising = len(seconds) > 0 and seconds[0] >= newest and (seconds[1:] >= seconds[:-1]).all()
-        if is_rising:
+        if is_rising:  # the usual case needs no loop over the rows
             newest = float(seconds[-1])
-        for row, time in enumerate([] if is_rising else seconds.tolist()):
-            if time >= newest:
-                newest = time
-            elif time >= newest - MAX_DELAY * self._period:
-                self.counts[LATE] += 1
-            else:
-                self.counts[RESTARTS] += 1
-                self._insert(seconds[begin:row], values[begin:row])
-                released.append(self.finish())
-                newest = time
-                begin = row
+        else:
+            for row, time in enumerate(seconds.tolist()):
+                if time >= newest:
+                    newest = time
+                elif time >= newest - MAX_DELAY * self._period:
+                    self.counts[LATE] += 1
+                else:
+                    self.counts[RESTARTS] += 1
+                    self._insert(seconds[begin:row], values[begin:row])
+                    released.append(self.finish())
+                    newest = time
+                    begin = row
         self._insert(seconds[begin:], values[begin:])
         return [*released, self._release(newest - MAX_DELAY * self._period)]
 
@@ -102,8 +105,10 @@ class Timeline:
         self._values = values[order]
 
     def _release(self, before: float) -> Rows:
-        """Return the rows before a time, except those of the last two times,
-        which show the pace of their neighbours.
+        """Return the rows before a time, without copies and evenly spaced.
+
+        Unless the log has ended, the rows of the last two times stay, because `_space` needs the two times after a
+        group.
         """
         are_last = before == math.inf
         if self._settings.joins_sensors:
@@ -142,21 +147,26 @@ class Timeline:
     def _space(self, times: Array, steps: Array, sizes: Array) -> tuple[Array, Array]:
         """Return the first time and the spacing of each group of rows that share a time.
 
-        A group fills the step to the next time.
-        Beside a gap it is incomplete, so it takes the pace of its neighbour, and joins it.
+        A group usually fills the step to the next time. Next to a gap, only a part of its rows exist, so it takes the
+        spacing of the neighbouring group, and is moved up to that group.
+
+        Args:
+            times: The time of each group.
+            steps: The seconds from each group to the next.
+            sizes: The number of rows in each group.
         """
         step_before = np.append(self._previous[0], steps[:-1])
         size_before = np.append(self._previous[1], sizes[:-1])
         step_after = np.append(steps[1:], math.inf)
         size_after = np.append(sizes[1:], 1)
-        own = steps / sizes
-        before = step_before / size_before
-        after = step_after / size_after
-        pace = np.minimum(before, after)
+        even_spacing = steps / sizes
+        spacing_before = step_before / size_before
+        spacing_after = step_after / size_after
+        pace = np.minimum(spacing_before, spacing_after)
         joins_next = (size_after > 1) & (steps <= UNUSUAL * step_after)
         is_first = joins_next & (step_before > UNUSUAL * steps)
-        is_sparse = (sizes > 1) & (own > UNUSUAL * pace)
-        spacings = np.where(is_first | is_sparse, np.minimum(own, pace), own)
+        is_sparse = (sizes > 1) & (even_spacing > UNUSUAL * pace)
+        spacings = np.where(is_first | is_sparse, np.minimum(even_spacing, pace), even_spacing)
         spacings[spacings > self._max_gap * self._period] = self._period
-        ends_at_next = is_first | (is_sparse & joins_next & (after < before))
+        ends_at_next = is_first | (is_sparse & joins_next & (spacing_after < spacing_before))
         return np.where(ends_at_next, times + steps - sizes * spacings, times), spacings

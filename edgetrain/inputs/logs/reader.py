@@ -1,4 +1,9 @@
-"""Cut the rows of a log without labels into windows: a whole table, or the pieces of a stream."""
+"""Cut the rows of a log without labels into windows: a whole table, or the pieces of a stream.
+
+`LogReader` connects three stages. `RowParser` turns cells into seconds and values, `StrayFilter` drops rows with a
+wrong time stamp, and a cutter makes the windows. All three add to one counter of *irregularities*, such as gaps and
+late rows, whose keys are the remarks that the user reads.
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -92,9 +97,10 @@ class LogReader:
         return self._cut(table, *self._strays.feed(*self._parser.parse_piece(table)))
 
     def preview(self) -> Cut:
-        """Return the forecast's window for a row that waits until the next one confirms its time.
+        """Return a forecast's window for the row that `StrayFilter` holds back until the next row confirms its time.
 
-        `feed` then repeats it.
+        The next row may be an hour away, so a copy of the cutter answers at once. If the time is confirmed, `feed`
+        returns the same window again.
         """
         waiting = self._strays.waiting
         if not self._settings.is_forecast or waiting is None or not len(waiting[0]):
@@ -181,9 +187,14 @@ def describe_irregularities(counts: Counter[str], places: Places) -> list[str]:
 
 
 def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Counter[str], further: str = "") -> str:
-    """Return the message for a log with these times that gives no window. `counts` are its irregularities.
+    """Return the message for a log that gives no window.
 
-    `further` ends the message, unless a channel is the cause.
+    Args:
+        where: What the message calls the log.
+        settings: The task's settings.
+        seconds: The times of its rows.
+        counts: Its irregularities.
+        further: Text for the end of the message. It is left out if the cause is one channel.
     """
     channel = max(settings.channels, key=lambda name: counts[INCOMPLETE.format(name)])
     if counts[INCOMPLETE.format(channel)]:

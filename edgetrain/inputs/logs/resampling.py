@@ -24,6 +24,7 @@ def resample(positions: Array, values: Array, length: int) -> Array:
     factor = math.ceil((inside - 1) / length - TOLERANCE)
     if factor <= 1:
         return _interpolate(positions, values, np.arange(length))
+    # Interpolate on an even grid that is `factor` times finer, filter that, and keep every `factor`th value.
     fine = _interpolate(positions, values, np.arange(-LOBES * factor, (length - 1 + LOBES) * factor + 1) / factor)
     offsets = np.arange(-LOBES * factor, LOBES * factor + 1) / factor
     weights = np.sinc(offsets) * np.sinc(offsets / LOBES)
@@ -40,9 +41,11 @@ def _interpolate(positions: Array, values: Array, wanted: Array) -> Array:
     left = np.minimum(left, last - 1)
     before = np.maximum(np.arange(last + 1) - 1, 0)
     after = np.minimum(np.arange(last + 1) + 1, last)
+    # The slope at a reading is that of the line through its two neighbours.
     slopes = (values[after] - values[before]) / (positions[after] - positions[before])[:, None]
     width = (positions[left + 1] - positions[left])[:, None]
     share = (wanted - positions[left])[:, None] / width
     rise = values[left + 1] - values[left]
+    # The spline is the straight line between two readings plus a cubic term, which is 0 at both.
     bend = (1 - share) * (slopes[left] * width - rise) - share * (slopes[left + 1] * width - rise)
     return np.asarray(values[left] + share * (rise + (1 - share) * bend))

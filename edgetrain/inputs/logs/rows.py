@@ -1,4 +1,15 @@
-"""Turn the cells of a log into seconds and values, for training, files and streams alike."""
+"""Turn the cells of a log into seconds and values, for training, files and streams alike.
+
+`RowParser` is used in one of two ways:
+
+- For a whole log, `order_whole` sorts its rows and drops those with wrong times. `read_values` then reads the channels.
+- For a stream, `parse_piece` takes a few rows at a time. If the times are numbers of unknown unit, the first rows wait
+  until their steps show it.
+
+The argument `alone` is True for a stream. Each cell is then read by itself, so that its value does not depend on the
+other rows of its piece. In a whole log, the other cells of a column may show its decimal mark or the order of its
+dates.
+"""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -53,7 +64,12 @@ SORTED: Final = "Rows that were sorted by their time"
 
 class RowParser:
     """Parses one log, at once or in pieces.
-    `rate` is for a log without times, and `time_column` replaces that of the task.
+
+    Args:
+        settings: The task's settings.
+        counts: Receives the numbers of irregular rows, by remark.
+        rate: The rows in a second, for a log without times.
+        time_column: The name of the log's clock, in place of the task's.
     """
 
     def __init__(
@@ -94,39 +110,42 @@ class RowParser:
         return Sensors.from_settings(self.settings, self._time_column)
 
     def spread_sensors(self, table: Table) -> Table:
-        """Return a table with a column for each channel, as `Sensors.spread_rows` does,
-        and count the rows of other sensors.
-        """
+        """Return the table with a column for each channel, and count the rows of sensors that the task lacks."""
         spread = self.sensors.spread_rows(table)
         self.counts[OTHER_SENSOR] += len(table) - len(spread)
         return spread
 
     def order_whole(self, table: Table) -> tuple[Array, Array]:
-        """Return the seconds of a whole log, and the positions of these rows in the table,
-        which has a column for each channel.
+        """Return the seconds of a whole log's usable rows in their order, and the position of each in the table.
+
+        The table has to have a column for each channel (see `spread_sensors`). Each sensor's rows are ordered and
+        checked separately, and then interleaved.
 
         Raises:
             DataFileInvalid: a column is missing, or a time is invalid.
         """
         self._find_channels(table)
         times = self.read_times(table, alone=False)
-        by_sensor = [own[order_rows(times[own])] for own in self.sensors.group_rows(table).values()]
+        by_sensor = [positions[order_rows(times[positions])] for positions in self.sensors.group_rows(table).values()]
         ordered = by_sensor or [order_rows(times)]
         self._choose_unit(times[max(ordered, key=len)[:PIECE_CELLS]])
         seconds = times * SECONDS[self.unit]
-        kept = [drop_strays(self.settings, seconds, own) for own in ordered]
+        kept = [drop_strays(self.settings, seconds, positions) for positions in ordered]
         rows = _interleave_sensors(times, kept) if by_sensor else kept[0]
         self.is_dated = bool(self.settings.steps) or (self._notation or Notation()).has_dates(times[rows])
         step = 1 / self.settings.rate
         if self.settings.is_forecast and self.is_dated:
-            misplaced = [find_misplaced(seconds, own, every, step) for own, every in zip(kept, ordered, strict=True)]
+            misplaced = [
+                find_misplaced(seconds, positions, all_positions, step)
+                for positions, all_positions in zip(kept, ordered, strict=True)
+            ]
             rows = sort_dated_rows(seconds, np.concatenate([rows, *misplaced]), step)
         if sum(map(len, ordered)) > len(rows):
             lone = np.concatenate([find_lone_rows(seconds, *pair) for pair in zip(kept, ordered, strict=True)])
             skipped = np.setdiff1d(np.concatenate(ordered), rows)
-            for remark, own in ((LONE, np.intersect1d(skipped, lone)), (STRAYS, np.setdiff1d(skipped, lone))):
-                self.counts[remark] += len(own)
-                self.places.add_rows(remark, table, own)
+            for remark, positions in ((LONE, np.intersect1d(skipped, lone)), (STRAYS, np.setdiff1d(skipped, lone))):
+                self.counts[remark] += len(positions)
+                self.places.add_rows(remark, table, positions)
         if self.settings.is_forecast:
             readings = read_channel(table, self._find_channels(table)[0], self.settings.decimal, alone=False)
             self._require_one_series(table, times, readings, rows)
@@ -155,7 +174,7 @@ class RowParser:
         return seconds - (parse_zone((self._notation or Notation()).zone) or 0)
 
     def describe_moment(self, seconds: float) -> str:
-        """Return for a reader the date of seconds that `convert_to_utc` has returned, as far as the steps show it."""
+        """Return a readable date for seconds that `convert_to_utc` has returned."""
         if self.settings.steps:
             return describe_position(self.settings.calendar, seconds)
         notation = self._notation or Notation()
@@ -166,9 +185,10 @@ class RowParser:
         return f"{moment}{zone or ''}"
 
     def read_values(self, table: Table, rows: Array) -> Iterator[tuple[slice, Array]]:
-        """Yield the values of these rows in pieces, each after its place among them.
+        """Yield the values of these rows in pieces of bounded size, each with the slice of `rows` that it covers.
 
-        Raises `DataFileInvalid` for an invalid cell.
+        Raises:
+            DataFileInvalid: a cell is invalid.
         """
         size = PIECE_CELLS // len(self.settings.channels)
         if len(table) <= size:
@@ -235,8 +255,9 @@ class RowParser:
         return self._time_column or self.settings.time_column
 
     def _prepare_clock(self, table: Table) -> tuple[Table, int | None]:
-        """Return the table with its times in one column and without short dates,
-        and the result of `_find_clock` for it.
+        """Return the table with its clock in one column and without short dates, and that column's position.
+
+        The position is None if the rows are evenly spaced.
         """
         table = join_clock(table, self._clock_name)
         if (place := self._find_clock(table)) is None:
@@ -344,8 +365,10 @@ def choose_series_columns(
     time_column: str | None = None,
     ignored: Sequence[str] = (),
 ) -> list[str]:
-    """Return the columns that divide a table into series:
-    the task's, and for a forecast any further ones that are not `ignored`.
+    """Return the columns that divide a long table into series.
+
+    They are those of the task. A forecast also searches the other columns, except for the `ignored` ones. For `rate`
+    and `time_column`, see `RowParser`.
 
     Raises:
         DataFileInvalid: the clock is missing, or a time is invalid.
@@ -368,8 +391,8 @@ def _interleave_sensors(times: Array, by_sensor: Sequence[Array]) -> Array:
     Those after a sensor's nth restart of the clock stay together.
     """
     restarts = []
-    for own in by_sensor:
-        steps = np.diff(times[own], prepend=times[own[:1]])
+    for sensor_rows in by_sensor:
+        steps = np.diff(times[sensor_rows], prepend=times[sensor_rows[:1]])
         usual = np.median(steps[steps > 0]) if (steps > 0).any() else 0
         restarts.append(np.cumsum(steps < -MAX_DELAY * usual))
     rows = np.concatenate(by_sensor)
@@ -388,9 +411,7 @@ def read_channel(table: Table, place: int, decimal: Mark | None, *, alone: bool)
 
 
 def read_clock_numbers(table: Table, place: int, decimal: Mark | None, *, alone: bool) -> Array:
-    """Do the same as `read_channel` for a clock, and raise `DataFileInvalid` for a number that is too
-    large for a time.
-    """
+    """Return a clock's numbers, as `read_channel` does. Raise `DataFileInvalid` if one is too large for a time."""
     times = read_channel(table, place, decimal, alone=alone)
     for row in np.flatnonzero(np.abs(times) > MAX_TIME)[:1]:
         raise DataFileInvalid(f"{table.cell(row, place)}: expected a time of at most {MAX_TIME:g}{for_gaps()}")

@@ -50,12 +50,12 @@ class Sensors:
         return replace(joined, where=" + ".join([joined.where, *others]))
 
     def spread_rows(self, table: Table) -> Table:
-        """Return a table whose rows name their sensors with a column for each channel.
+        """Give each sensor its own columns, in a table in which a column names each row's sensor.
 
-        One that has these stays as it is.
+        A table that already has a column for each channel is returned unchanged.
 
         Raises:
-            DataFileInvalid: it has neither form.
+            DataFileInvalid: the table has neither form.
         """
         if not self.names or self._are_channels(table.names):
             return table
@@ -65,10 +65,10 @@ class Sensors:
                 "names each row's, or a folder with a file for each, which has the sensor in its name"
             )
         cells, codes = distinct(table.columns[place])
-        found = np.array([plain(read_cell_text(cell)) for cell in cells], object)
-        rows = {name: np.flatnonzero((found == plain(name))[codes]) for name in self.names}
-        joined = self.join_tables({name: table.rows(own) for name, own in rows.items()})
-        for name in sorted({*found} - {*map(plain, self.names)}):
+        sensor_names = np.array([plain(read_cell_text(cell)) for cell in cells], object)
+        rows = {name: np.flatnonzero((sensor_names == plain(name))[codes]) for name in self.names}
+        joined = self.join_tables({name: table.rows(positions) for name, positions in rows.items()})
+        for name in sorted({*sensor_names} - {*map(plain, self.names)}):
             joined.notes.append((OTHER_SENSOR, name or "(no name)"))
         return joined.rows(np.argsort(np.concatenate([*rows.values()])))
 
@@ -93,10 +93,10 @@ class Sensors:
 
 def _rename_clock(table: Table, first: Table) -> Table:
     """Give a table's clock the name that the first table's has, if each has one column that is named like a clock."""
-    own = list_named_clocks(table, ())
-    usual = list_named_clocks(first, ())
-    if len(own) != 1 or len(usual) != 1:
+    clocks = list_named_clocks(table, ())
+    first_clocks = list_named_clocks(first, ())
+    if len(clocks) != 1 or len(first_clocks) != 1:
         return table
     names = [*table.names]
-    names[own[0]] = first.names[usual[0]]
+    names[clocks[0]] = first.names[first_clocks[0]]
     return replace(table, names=tuple(names))

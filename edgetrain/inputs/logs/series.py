@@ -1,4 +1,8 @@
-"""Divide a long table into its series, each of which is a log of its own."""
+"""Divide a long table into its series, each of which is a log of its own.
+
+A *long table* has several series in the same columns, such as the sales of many shops. One or more further columns name
+each row's series.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
@@ -25,9 +29,7 @@ def number_values(table: Table, place: int) -> Array:
 
 
 def combine_numbers(columns: Sequence[Array]) -> Array:
-    """Return for each row a number, from 0, that only rows with the same numbers in all of one or more
-    columns share.
-    """
+    """Number the rows from 0, so that two rows get the same number only if they agree in all of the columns."""
     keys = columns[0]
     for codes in columns[1:]:
         keys = np.unique(keys * (codes.max() + 1) + codes, return_inverse=True)[1]

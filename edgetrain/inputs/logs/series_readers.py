@@ -23,8 +23,9 @@ class SeriesReaders:
         self._unshared: set[str | None] = set()
 
     def __deepcopy__(self, _memo: dict[int, Any]) -> Self:
-        """Return a copy that shares each reader until it is used,
-        because a device copies its state for each few rows.
+        """Return a copy that shares each reader with the original until `open` is called for it.
+
+        A device copies its state every few rows, and these concern only a few of its series.
         """
         twin = copy(self)
         twin._readers = dict(self._readers)

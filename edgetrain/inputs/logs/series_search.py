@@ -1,8 +1,12 @@
-"""Find the columns that divide a long table into series: their groups overlap in time,
-and each has its own pace (ADR 81).
+"""Find the columns that divide a long table into several series, such as one for each shop (ADR 81).
 
-The groups of a weekday, a state or the weather overlap, too.
-But these rows keep a pace only together, and share no times.
+A candidate column divides the rows into groups. It names series in one of two cases:
+
+- Many rows share a time, and the column, alone or with others, leaves each group one row at a time.
+- The groups overlap in time, and each keeps a pace of its own.
+
+An overlap alone proves nothing, because the groups of a weekday, a state or the weather overlap too. But their rows
+share no times, and keep a pace only together.
 """
 
 import math
@@ -63,12 +67,14 @@ class _Candidate:
 def find_series_columns(
     table: Table, times: Array, taken: Collection[int | None], *, has_exact_times: bool
 ) -> tuple[str, ...]:
-    """Return the names of the columns that tell a table's series apart; none if it is one series.
+    """Return the names of the columns that name a table's series. The result is empty if it is one series.
 
-    `times` are seconds or other numbers, with NaN for unknown ones.
-    `taken` are the positions of the columns with other roles.
-    Unless the log `has_exact_times`, a counter could tell the rows of one second apart,
-    so numbers need the name of an id.
+    Args:
+        table: The table.
+        times: Each row's time in any unit, or NaN.
+        taken: The positions of the columns with other roles.
+        has_exact_times: False if the times may be rounded. A counter could then distinguish the rows of one second, so
+            a column of numbers counts only if it is named like an id.
     """
     rows = np.flatnonzero(~np.isnan(times))
     candidates = _list_candidates(table, rows, taken, has_exact_times=has_exact_times)
@@ -111,6 +117,7 @@ def _separate_simultaneous(candidates: list[_Candidate], times: Array) -> tuple[
     """Return the fewest columns that leave each series one row at a time; none if no columns do."""
     tried = np.flatnonzero(times >= np.sort(times)[-MAX_TRIED_ROWS:][0])
     ticks = np.unique(times[tried], return_inverse=True)[1]
+    # There have to be at least as many series as a time has rows on average.
     needed = (1 - MAX_REPEATED) * len(tried) / (ticks.max() + 1)
     for size in range(1, MAX_COLUMNS + 1):
         for chosen in combinations(candidates, size):
@@ -136,18 +143,18 @@ def _has_own_times(column: _Candidate, times: Array) -> bool:
     order = np.argsort(times, kind="stable")
     if np.count_nonzero(np.diff(codes[order])) < MIN_TURNS * (len(codes) - np.bincount(codes).max()):
         return False
-    alone = _measure_regularity(own_steps)
-    together = _measure_regularity(np.diff(times[order]))
+    group_regularity = _measure_regularity(own_steps)
+    mixed_regularity = _measure_regularity(np.diff(times[order]))
     if column.is_id:
-        return alone >= REGULAR or together < REGULAR
+        return group_regularity >= REGULAR or mixed_regularity < REGULAR
     usual = np.median(own_steps)
-    # So often a weekday, a shift or an hour returns.
+    # A weekday, a shift or an hour also returns at a steady pace: once a day, or once a week.
     if any(abs(usual / (days * SECONDS["d"]) - 1) < PACE_TOLERANCE for days in (1, 7)):
         return False
     is_sorted_by_column = np.count_nonzero(np.diff(codes)) == codes.max()
-    if is_sorted_by_column and together < REGULAR:
+    if is_sorted_by_column and mixed_regularity < REGULAR:
         return True
-    return column.has_words and alone >= max(REGULAR, together + MORE_REGULAR)
+    return column.has_words and group_regularity >= max(REGULAR, mixed_regularity + MORE_REGULAR)
 
 
 def _measure_own_steps(codes: Array, times: Array) -> Array:

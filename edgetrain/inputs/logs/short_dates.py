@@ -65,9 +65,7 @@ def expand_short_date(text: str) -> str | None:
 
 
 def drop_zero_fraction(text: str) -> str:
-    """Return `1990` for `1990.0`, as pandas writes the whole numbers of a column with gaps,
-    and any other text as it is.
-    """
+    """Return `1990` for `1990.0`, and any other text as it is. Pandas writes whole numbers so in a column with gaps."""
     whole = text.removesuffix(".0")
     return whole if whole.isdecimal() else text
 
@@ -93,9 +91,7 @@ def expand_short_dates(table: Table, place: int, *, reads_digits: bool) -> Table
 
 
 def _expand_if_valid(text: str) -> str:
-    """Return a valid short date in ISO 8601, and any other text as it is,
-    so that a refusal quotes what the file has.
-    """
+    """Return a valid short date in ISO 8601. Keep any other text, so that an error quotes what the file has."""
     expanded = expand_short_date(text) or text
     try:
         date.fromisoformat(expanded[: len("2024-12-31")])

@@ -1,4 +1,12 @@
-"""The description of logs."""
+"""Declare logs as a kind of input: the settings `Windows`, and the registry's entry `LOGS`.
+
+A *log* is a table of readings in time, and each of its measured columns is a *channel*. An example is a *window*:
+`length` evenly spaced samples of all channels. Its label is a class or a number from the log, or for a forecast a later
+reading of the first channel. `InputSettings` in `inputs/base.py` says who calls each method.
+
+The constants name *features* of the protocol. A device or site that lacks one cannot read a task that needs it, and is
+left out of its runs.
+"""
 
 import math
 import re
@@ -176,11 +184,11 @@ class Windows(InputSettings):
         return self.has_calendar or self.steps is not None
 
     def count_samples(self, season: float) -> int:
-        """Return the samples in a season of so many seconds; 0 unless it has several, and fits into a window."""
+        """Return the samples in a `season`, given in seconds. It is 0 unless it has several and fits into a window."""
         return self._fit_season(self.calendar.count_steps(season))
 
     def count_year(self) -> int:
-        """Do the same as `count_samples` for a year."""
+        """Return the samples in a year. It is 0 unless a year has several and fits into a window."""
         return self._fit_season(self.calendar.count_year())
 
     def _fit_season(self, samples: int) -> int:
@@ -199,8 +207,11 @@ class Windows(InputSettings):
         return "the weekday" if self.steps else "the hour and the weekday"
 
     def compute_naive_answers(self, x: "Array", /) -> "dict[str, Array]":
-        """Return each channel's last value; for a forecast that of the first, its last change,
-        and its latest in each season.
+        """Return simple answers for the windows `x`, by name, with which a model's answers are compared.
+
+        They are each channel's last value. For a forecast, they are the last value of the first channel, its value at
+        the same time of each season before, and the continuation of its last change. A running total repeats each
+        season's change instead of its value.
         """
         if not self.is_forecast:
             return {f"the column {name}": x[:, -1, at] for at, name in enumerate(self.channels)}
@@ -215,14 +226,20 @@ class Windows(InputSettings):
         return answers
 
     def name_summed_answers(self) -> list[str] | None:
-        """Return the naive answers of a forecast of version 1, which are all that its earlier clients know."""
+        """Return the names of the naive answers whose errors owners add up, or None for all of them.
+
+        These sums have a fixed size under secure aggregation, so a forecast of version 1 keeps the answers that its
+        earlier clients know (ADR 81).
+        """
         if self.version > 1:
             return None
         return [LAST_VALUE, *(f"the same time {one} before" for one in self._list_seasonal_lags(has_year=False))]
 
     def _list_seasonal_lags(self, *, has_year: bool) -> dict[str, int]:
-        """Return how far before a window's end the time that is forecast last recurred,
-        by distances such as "a week".
+        """Return, for each season, the sample of a window that lies whole seasons before the time that is forecast.
+
+        The key is that distance in words, such as "a week". The value counts samples back from the window's last one.
+        With hourly samples and `ahead=1`, "a day" has the lag 23.
         """
         seasons = {"day": self.count_samples(DAY), "week": self.count_samples(WEEK)}
         if has_year:
@@ -235,9 +252,10 @@ class Windows(InputSettings):
         return lags
 
     def _repeat_change(self, series: "Array", lag: int, samples: int) -> "Array":
-        """Return the last values, continued at the pace of some samples that ended `lag` before them.
+        """Return a naive forecast for each window of `series`: its last value, continued at an earlier pace.
 
-        A reset is no change.
+        That pace is the change over `samples` samples that ended `lag` samples before the last one. The reset of a
+        running total counts as no change.
         """
         change = series[:, -1 - lag].astype(float) - series[:, -1 - lag - samples]
         if self.is_total:
@@ -246,9 +264,10 @@ class Windows(InputSettings):
         return repeated
 
     def estimate_times(self, x: "Array", /) -> list[float] | None:
-        """Return the seconds from a forecast's first window to each.
+        """Return the seconds from the first of a forecast's consecutive windows to each one; None for other tasks.
 
-        Only a calendar shows gaps, and only their part of a week.
+        Stored windows have no times, so they are taken to be one hop apart. The calendar's channel, if there is one,
+        also shows gaps, but not the whole weeks in them.
         """
         if not self.is_forecast:
             return None
@@ -259,7 +278,7 @@ class Windows(InputSettings):
         return [*accumulate(steps, initial=0.0)]
 
     def list_features(self) -> tuple[str, ...]:
-        """Return the features of those settings that the first clients for logs lack."""
+        """Return the features of the protocol that a device or site needs for these settings."""
         clock = self.time_column or ""
         has_parts = BETWEEN_COLUMNS.search(clock) is not None
         is_unnamed = clock.isdigit() and not all(map(str.isdigit, self.channels))
@@ -279,9 +298,10 @@ class Windows(InputSettings):
         return (*self.channels, self.sensor_column) if self.sensors else self.channels
 
     def count_repeats(self) -> float:
-        """Return in how many windows a sample is.
+        """Return how many windows count as one independent example, because they overlap.
 
-        Each of a forecast's has a label of its own, and only their horizons overlap.
+        That is the number of windows in which a sample is. A forecast's number is smaller: each of its windows has a
+        label of its own, and only their horizons overlap.
         """
         if self.is_forecast:
             return 1 + math.sqrt(self.ahead / self.hop) / 2
@@ -345,7 +365,10 @@ class Windows(InputSettings):
         return row
 
     def convert_examples(self, stored: Self, x: "Array", /) -> "Array | None":
-        """Pick its channels by name from stored windows of the same rate and length; None if that is impossible."""
+        """Return windows `x` with the `stored` settings as windows with these settings, or None if that is impossible.
+
+        Only channels can be left out or reordered, by their names.
+        """
         places = {plain(name): at for at, name in enumerate(stored.channels)}
         if (stored.rate, stored.length) != (self.rate, self.length) or self._list_new_channels(stored):
             return None
@@ -361,9 +384,9 @@ class Windows(InputSettings):
         return x if stored.channels == self.channels else x[..., chosen]
 
     def list_refusals(self, old: Self, /) -> list[str]:
-        """Return what logs for the old settings may lack now.
+        """Return phrases that say why a log that a model with the `old` settings accepted may be refused now.
 
-        Another rate is resampled, but a log without times cannot show it.
+        A new rate alone is no reason, because logs are resampled. Only a log without times then needs its rate.
         """
         added = self._list_new_channels(old)
         seconds = self.length / self.rate

@@ -52,10 +52,10 @@ def join_columns(table: Table, name: str, places: Sequence[int]) -> Table:
 
 
 def _write_time(parts: tuple[str, ...], letter: str) -> str:
-    """Return one text from a year and its period, or from a date or its three parts,
-    which a time or its numbers may follow.
+    """Join the cells of one row's clock into one text.
 
-    `letter` says which period a number after a year is.
+    The cells are a year and its period, or a date, or a year, a month and a day. A time of day, or its hour, minute and
+    second, may follow the date. `letter` says which period a number after a year is, as in `1990 Q1`.
     """
     if not YEAR.fullmatch(parts[0]):
         date = drop_midnight(parts[0])
