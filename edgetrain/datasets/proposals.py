@@ -7,13 +7,10 @@ reveal the number of rows, so it gets the smallest network; `knows_rows` is then
 `task_text.py` has the pieces that the generated tasks of all kinds of input share.
 """
 
-import json
 import math
-from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import Final
 
-from edgetrain import limits
 from edgetrain.contracts import DpSgd, FedSgd, TaskOrigin
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.tables.class_counts import (
@@ -25,16 +22,26 @@ from edgetrain.datasets.tables.class_counts import (
     has_rare_classes,
 )
 from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.datasets.task_text import (
+    CLASS_METRICS,
+    LABEL_RESCALING,
+    OF_CLIENTS,
+    format_assignment,
+    format_by_class,
+    format_column,
+    format_known_columns,
+    format_label_scale,
+    format_origin,
+    format_private_defaults,
+    format_value,
+    quote_text,
+)
 from edgetrain.errors import UsageError
-from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.inputs.tables.cells import is_number
-from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Text, describe_column
+from edgetrain.inputs.tables.columns import TREND, Date, Text
 from edgetrain.inputs.tables.dates import START
-from edgetrain.inputs.tables.survey import MAX_CATEGORIES, Spread, explain_left_out
+from edgetrain.inputs.tables.survey import MAX_CATEGORIES, explain_left_out
 from edgetrain.notes import find_note
-
-if TYPE_CHECKING:
-    from edgetrain.datasets.public.files import PublicFiles
 
 
 @dataclass(frozen=True)
@@ -85,10 +92,6 @@ FEDSGD_DECAY: Final = 6
 MAX_FEDSGD_DECAY: Final = 0.05
 #: A table with fewer rows and no rare class gets twice that decay, and half the rounds.
 FEW_ROWS: Final = 1_000
-#: The last characters of an example that a proposed network reads.
-CONTEXT_CHARACTERS: Final = 16
-LINE_WIDTH: Final = 120
-INDENT: Final = 4
 #: With fewer rare rows, a table gets the smallest network, however many other rows it has.
 MANY_RARE_ROWS: Final = 500
 #: The server's momentum if classes are rare, whose gradients are small.
@@ -104,22 +107,9 @@ TREE_SETTINGS: Final = {
     "min_examples": "the fewest rows in a leaf; None chooses by the size of the table",
     "version": "2 starts from a linear model; devices and sites before 0.8 need 1",
 }
-#: Devices and sites count by class only for a metric that needs it. A schedule then notices a lost class.
-CLASS_METRICS: Final = 'metrics = ("accuracy", "balanced_accuracy")  # the second gives results by class'
-LABEL_RESCALING: Final = "layers.Rescaling(label_scale.deviation, label_scale.mean),"
 TREES_ARE_BETTER: Final = "The model is a network. Boosted trees often learn more from a table, in less time"
-KNOWN_COLUMNS: Final = "known_columns"
 #: The variable with the columns that have too many categories for a generated network.
 WIDE_COLUMNS: Final = "wide_columns"
-OF_CLIENTS: Final = TaskOrigin(kind="clients")
-#: How a linear layer on features of a fixed length is trained (ADR 52). `{examples}` is their noun.
-ONE_STEP_ROUNDS: Final = f"""\
-# In each round a client takes one step on all its {{examples}}, so it does not matter which client has which classes.
-run_defaults = RunDefaults(rounds=100, strategy="fedadam")
-client = ClientSettings(
-    epochs=1, batch_size={limits.WHOLE_BATCH:_}, optimizer="sgd", learning_rate={{rate}}, schedule=Schedule(name="cosine", final=0)
-)"""  # noqa: E501
-ONE_STEP_RATE: Final = 0.4
 
 
 def chooses_trees(model: str | None) -> bool:
@@ -291,15 +281,6 @@ def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
     return network
 
 
-def format_known_columns(names: Sequence[str]) -> str:
-    """Return the source lines that list all columns seen so far.
-
-    With them, `tasks update` can distinguish a new column from one that the user has removed.
-    """
-    remark = "# `edgetrain tasks update` does not add these again if they are not among the columns above."
-    return f"\n\n{remark}\n{format_assignment(KNOWN_COLUMNS, [*map(quote_text, names)], '[]')}\n"
-
-
 def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) -> list[str]:
     """Return sentences that tell the user why a task from tables has its settings.
 
@@ -360,89 +341,6 @@ metrics = ("balanced_accuracy", "accuracy")
 """  # noqa: E501
 
 
-def format_by_class(name: str, values: Mapping[str, float]) -> str:
-    """Return the assignment of a dictionary with a number for each of these classes."""
-    return format_assignment(name, [f"{quote_text(label)}: {value!r}" for label, value in values.items()], "{}")
-
-
-def public_task_source(dataset: "PublicFiles") -> str:
-    """Return the source of a task for a public data set: a small network for text or images, or a linear model."""
-    if dataset.characters:
-        rate = 0.5
-        remark = "the numbers of the preceding characters"
-        inner = [
-            f"Embedding({len(dataset.characters)}, 8)",
-            f"Cropping1D(({dataset.shape[0] - CONTEXT_CHARACTERS}, 0))",
-            "Flatten()",
-        ]
-        inner += ['Dense(128, activation="relu")']
-    elif len(dataset.shape) > 1:
-        rate = 0.05
-        remark = "pixels from 0 to 255"
-        inner = ["Rescaling(1 / 255)"]
-        for filters in (16, 32):
-            inner += [f'Conv2D({filters}, 3, activation="relu")', "MaxPooling2D()"]
-        inner += ["Flatten()", 'Dense(64, activation="relu")']
-    else:
-        rate = 0.05
-        remark = "standardised numbers"
-        inner = []
-    listed = "".join(f"            layers.{layer},\n" for layer in (*inner, "Dense(len(labels))"))
-    kind = "Images" if is_like_image(dataset.shape) else "Arrays"
-    return f'''"""Classifies the examples of the data set {dataset.name}. Generated by Edgetrain; edit it as you like."""
-
-from edgetrain.contracts import ClientSettings, TaskOrigin
-from edgetrain.inputs import {kind}
-
-{format_origin(TaskOrigin(kind="public"))}
-{format_assignment("labels", [*map(quote_text, dataset.labels)], "()")}
-{CLASS_METRICS}
-input_kind = {kind}()
-client = ClientSettings(epochs=1, optimizer="sgd", learning_rate={rate})
-
-
-def model():
-    from keras import Sequential, layers
-
-    return Sequential(
-        [
-            layers.Input({dataset.shape}),  # {remark}
-{listed}        ]
-    )
-'''  # noqa: E501
-
-
-def format_origin(origin: TaskOrigin) -> str:
-    """Return the line of a task's file that says where its values come from."""
-    fields = ", ".join(f"{name}={format_value(value)}" for name, value in origin.model_dump().items())
-    remark = "  # the values below come from the data, so private runs refuse them" if origin.kind == "clients" else ""
-    return f"task_origin = TaskOrigin({fields}){remark}"
-
-
-def format_label_scale(numbers: Spread) -> str:
-    """Return the source line with the scale of a regression's labels."""
-    mean, deviation = numbers.scale
-    return (
-        f"label_scale = LabelScale(mean={mean!r}, deviation={deviation!r})  # the model learns on standardised labels\n"
-    )
-
-
-def format_private_defaults(usual: Sequence[str], dp_sgd: DpSgd) -> str:
-    """Return the source lines that set the `run_defaults` of a task from public values.
-
-    Args:
-        usual: The arguments of `RunDefaults` for runs without privacy, as source.
-        dp_sgd: The settings for private runs.
-    """
-    fields = dp_sgd.model_dump(exclude={"clients_per_round"})
-    listed = "".join(f"    {line},\n" for line in usual)
-    return f"""run_defaults = RunDefaults(
-{listed}    # With --example-epsilon, or at sites with a privacy budget, a run gets these values in place of those above and of `client`.
-    dp_sgd=DpSgd({", ".join(f"{name}={value!r}" for name, value in fields.items())}),
-)
-"""  # noqa: E501
-
-
 def _list_local_defaults(network: Network) -> list[str]:
     """Return the arguments of `RunDefaults` for local training."""
     usual = [f"rounds={ROUNDS}"]
@@ -500,61 +398,3 @@ def _format_client_settings(survey: TableSurvey, network: Network, *, knows_rows
     weight_decay={DECAY * network.decay / math.sqrt(survey.rows):.2g},
     schedule=Schedule(name="cosine", final=0.1),
 )"""
-
-
-def format_column(column: Column) -> str:
-    """Return a column as an argument of `Columns`."""
-    fields = describe_column(column)
-    unnamed = [format_value(fields.pop(name)) for name in ("name", "values", "parts") if name in fields]
-    named = [f"{name}={format_value(value)}" for name, value in fields.items() if name != "kind"]
-    line = f"{type(column).__name__}({', '.join([*unnamed, *named])})"
-    if len(line) < LINE_WIDTH - INDENT or not isinstance(column, Category):
-        return line
-    values = (
-        format_assignment("values", [*map(quote_text, column.values)], "[]", LINE_WIDTH - 3 * INDENT)
-        .removeprefix("values = ")
-        .replace("\n", "\n" + " " * 2 * INDENT)
-    )
-    return "Category(" + "".join(f"\n        {part}," for part in (unnamed[0], values, *named)) + "\n    )"
-
-
-def format_value(value: Any) -> str:
-    """Return a text, a number or a list of them in Python."""
-    if isinstance(value, list):
-        return f"[{', '.join(map(format_value, value))}]"
-    return quote_text(value) if isinstance(value, str) else repr(value)
-
-
-def format_assignment(name: str, values: Sequence[str], brackets: str, width: int = LINE_WIDTH) -> str:
-    """Return the source line `name = [...]`, or several lines if it is longer than `width`.
-
-    Args:
-        name: The variable.
-        values: The entries, as source.
-        brackets: The opening and the closing bracket, such as `()`.
-        width: The limit of a line's length.
-    """
-    comma = "," if len(values) == 1 and brackets == "()" else ""
-    line = f"{name} = {brackets[0]}{', '.join(values)}{comma}{brackets[1]}"
-    if len(line) <= width:
-        return line
-    lines = list[str]()
-    last = ""
-    for value in values:
-        if last and len(last) + len(value) > width:
-            lines.append(last)
-            last = ""
-        last += f"{' ' if last else '    '}{value},"
-    return "\n".join([f"{name} = {brackets[0]}", *lines, last, brackets[1]])
-
-
-def quote_text(text: str) -> str:
-    """Return text as a Python string literal, in one line and in double quotes.
-
-    With the quotes removed, it is also safe inside a docstring.
-    """
-    if text.isprintable():
-        return json.dumps(text, ensure_ascii=False)
-    # JSON would write a character beyond U+FFFF as a pair of surrogates, which Python does not join.
-    escaped = (json.dumps(one)[1:-1] if one <= "\uffff" else ascii(one)[1:-1] for one in text)
-    return f'"{"".join(escaped)}"'

@@ -11,13 +11,8 @@ from typing import Final
 
 from edgetrain.common.text.source_edits import SourceFile
 from edgetrain.datasets.growth import Growth
-from edgetrain.datasets.proposals import (
-    KNOWN_COLUMNS,
-    format_column,
-    format_known_columns,
-    quote_text,
-)
 from edgetrain.datasets.tables.class_counts import MIN_CLASS_ROWS
+from edgetrain.datasets.task_text import KNOWN_COLUMNS, format_column, format_known_columns, quote_text
 from edgetrain.errors import TaskInvalid
 from edgetrain.inputs.tables.columns import name_category
 from edgetrain.tasks.base import Task

@@ -11,17 +11,17 @@ from edgetrain.common.text.names import merge_spellings
 from edgetrain.contracts import SAMPLE_WEIGHT, DpSgd
 from edgetrain.datasets.from_options import parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
-from edgetrain.datasets.proposals import (
+from edgetrain.datasets.proposals import ROUNDS
+from edgetrain.datasets.samples import check_whole_labels, choose_classes, explain_classes
+from edgetrain.datasets.task_text import (
     CLASS_METRICS,
     LABEL_RESCALING,
-    ROUNDS,
     format_assignment,
     format_label_scale,
     format_origin,
     format_private_defaults,
     quote_text,
 )
-from edgetrain.datasets.samples import check_whole_labels, choose_classes, explain_classes
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.arrays.examples import checked_inputs
 from edgetrain.inputs.tables.survey import Spread

@@ -12,7 +12,9 @@ from edgetrain.datasets.audio.source import FILES, count_samples
 from edgetrain.datasets.class_layout import Sorted, find_layout
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.labels.choosing import advise_label_places
-from edgetrain.datasets.proposals import (
+from edgetrain.datasets.samples import list_class_files
+from edgetrain.datasets.splits import Split
+from edgetrain.datasets.task_text import (
     CLASS_METRICS,
     ONE_STEP_RATE,
     ONE_STEP_ROUNDS,
@@ -20,8 +22,6 @@ from edgetrain.datasets.proposals import (
     format_origin,
     quote_text,
 )
-from edgetrain.datasets.samples import list_class_files
-from edgetrain.datasets.splits import Split
 from edgetrain.errors import HubUnavailable, UsageError
 from edgetrain.inputs.audio.silence import DEFAULT_SILENCE_DB, find_background
 from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE, Sound, explain_lengths

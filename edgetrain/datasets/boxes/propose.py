@@ -6,8 +6,8 @@ from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.opening import Folder
-from edgetrain.datasets.proposals import format_assignment, format_origin, quote_text
 from edgetrain.datasets.samples import OWNER, explain_classes
+from edgetrain.datasets.task_text import format_assignment, format_origin, quote_text
 from edgetrain.errors import UsageError
 from edgetrain.models.detection.model_choice import DINOV2, LARGE, PRETRAINED
 from edgetrain.tasks.builtin.detection import OBJECTS_WITHOUT_DATA

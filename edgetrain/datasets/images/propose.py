@@ -23,9 +23,9 @@ from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.labels.base import LabelOptions
 from edgetrain.datasets.labels.choosing import advise_label_places
 from edgetrain.datasets.opening import BOXES, Folder
-from edgetrain.datasets.proposals import OF_CLIENTS
 from edgetrain.datasets.samples import list_class_files
 from edgetrain.datasets.splits import Split
+from edgetrain.datasets.task_text import OF_CLIENTS
 from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, NodeMissing, PackageMissing, UsageError
 from edgetrain.tasks.files.model_file import MODEL
 from edgetrain.tasks.pretrained.table import (

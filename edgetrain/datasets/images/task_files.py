@@ -6,7 +6,7 @@ from typing import Final
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.images.networks import SMALL_SIDE
 from edgetrain.datasets.images.survey import USUAL_PIXELS
-from edgetrain.datasets.proposals import (
+from edgetrain.datasets.task_text import (
     CLASS_METRICS,
     OF_CLIENTS,
     ONE_STEP_RATE,

@@ -44,14 +44,12 @@ from edgetrain.datasets.logs.survey import (
 )
 from edgetrain.datasets.logs.task_files import DESCRIPTIONS, LINEAR, SMALL, write_forecast_task, write_window_task
 from edgetrain.datasets.options import DataOptions
-from edgetrain.datasets.proposals import (
-    OF_CLIENTS,
-    explain_settings,
-)
+from edgetrain.datasets.proposals import explain_settings
 from edgetrain.datasets.public_values import parse_public_values
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables
 from edgetrain.datasets.tables.samples import explain_columns, explain_label, survey_sample
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
+from edgetrain.datasets.task_text import OF_CLIENTS
 from edgetrain.errors import UsageError
 from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.spec import Windows

@@ -3,16 +3,16 @@
 from typing import Final
 
 from edgetrain.contracts import TaskOrigin
-from edgetrain.datasets.proposals import (
+from edgetrain.datasets.proposals import format_class_settings
+from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.datasets.task_text import (
     LABEL_RESCALING,
     format_assignment,
-    format_class_settings,
     format_label_scale,
     format_origin,
     format_value,
     quote_text,
 )
-from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.tables.columns import Number
 

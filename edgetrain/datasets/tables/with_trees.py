@@ -10,10 +10,11 @@ from itertools import count
 from pathlib import Path
 
 from edgetrain.common.text.names import plain
-from edgetrain.datasets.proposals import OF_CLIENTS, format_assignment, format_by_class, quote_text, task_source
+from edgetrain.datasets.proposals import task_source
 from edgetrain.datasets.tables.class_counts import replace_class_weights
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.datasets.task_editing import TaskFile
+from edgetrain.datasets.task_text import OF_CLIENTS, format_assignment, format_by_class, quote_text
 from edgetrain.ids import is_id
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.tasks.base import Task, columns_of

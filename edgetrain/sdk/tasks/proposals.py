@@ -1,4 +1,9 @@
-"""Generates a task for users' data, and writes it to a file."""
+"""Generate a task for a user's data, and write it to a file.
+
+An import or a simulation that names an unknown task gets a new one: the module for the data's kind of input *proposes*
+the source of a task file, with the reasons for its choices. The file is the user's from then on. For a task that
+exists, this module only checks that the options do not contradict it.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
@@ -31,12 +36,17 @@ def open_or_generate_task(
     seed: int = 0,
     model: str | None = None,
 ) -> Iterator["Task"]:
-    """Yield the task of this name.
-
-    If it does not exist, generate it from the files, these `frames` or a public data set.
+    """Yield the task of this name. If it does not exist, generate it from the data.
 
     The file of a generated task is removed if the block raises, because the data may have been wrong.
-    `seed` is that of the import, and `model` the user's choice of a model, which a generated task gets.
+
+    Args:
+        name: The task's name or file.
+        options: The data options, which name files or a public data set.
+        reporter: Gets the notes on what was generated, and why.
+        frames: DataFrames by client, in place of files.
+        seed: The seed of the import.
+        model: The user's choice of a model, which a generated task gets.
 
     Raises:
         UsageError, TaskNotFound, TaskInvalid: the task does not exist, and cannot be generated.
@@ -44,7 +54,7 @@ def open_or_generate_task(
     """
     from edgetrain.contracts.learners import Trees
     from edgetrain.datasets.from_options import find_public_files, open_named_data
-    from edgetrain.datasets.proposals import public_task_source
+    from edgetrain.datasets.public.task_files import public_task_source
     from edgetrain.datasets.public_values import parse_classes
     from edgetrain.tasks.files.new_task import note_hidden_module
     from edgetrain.tasks.registry import choose_new_task_file, get_task_lazily
@@ -137,9 +147,10 @@ def _load_generated_task(path: str, reporter: Reporter) -> "Task":
 
 
 def _refine_draft(draft: str, refine: Callable[["Task"], Proposal], file: Path, reporter: Reporter) -> Proposal:
-    """Return the final proposal for a task's file.
+    """Load a draft of a task's file, and return the final proposal that `refine` makes from it.
 
-    The draft is hidden, because after a kill it would be taken for the task.
+    The draft is written into a hidden folder. Under the file's real name, it would be taken for the task if this
+    process were killed.
     """
     from edgetrain.tasks.files.memory import stop_recording
 

@@ -14,9 +14,9 @@ import pytest
 import edgetrain
 from edgetrain import DataOptions
 from edgetrain.common.reporter import SILENT
-from edgetrain.datasets.proposals import public_task_source
 from edgetrain.datasets.public.catalogue import DATASETS
 from edgetrain.datasets.public.files import PublicFiles
+from edgetrain.datasets.public.task_files import public_task_source
 from edgetrain.errors import HubUnavailable
 from edgetrain.inputs.registry import KINDS
 from edgetrain.models.runtime.frozen import answers_of

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 import edgetrain
 from edgetrain.common.text.python_sources import read_sources
-from edgetrain.datasets.proposals import quote_text
+from edgetrain.datasets.task_text import quote_text
 from tests.helpers.planted import encode_image, encode_sound
 
 CLASSES = ("no.txt", "yes.txt")
