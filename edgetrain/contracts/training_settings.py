@@ -166,6 +166,9 @@ class ClientSettings(OptimizerSettings):
         """Return the settings with these values.
 
         Earlier settings that contradict them, or are for another optimiser, are removed.
+
+        Args:
+            given: The new values by the names of their fields, such as `{"epochs": 2}`.
         """
         own = OPTIMIZERS[given.get("optimizer", self.optimizer)]
         removed: dict[str, Any] = dict.fromkeys(OptimizerSettings.model_fields.keys() - own.keys())

@@ -138,6 +138,9 @@ class ClientSource(ABC):
     def hold_out_clients(self, choice: ClientChoice) -> None:
         """Make whole clients the test set of `read_parts`. The source itself must hold out nothing.
 
+        Args:
+            choice: The share of the clients to hold out, or their names.
+
         Raises:
             UsageError: the choice does not fit the clients.
         """
@@ -146,9 +149,11 @@ class ClientSource(ABC):
         self.test_clients = choice.choose(self.list_clients())
 
     def choose_default_test(self, earlier: DataIndex | None) -> None:  # noqa: B027 (most sources have no such default)
-        """Set `test_clients` or `has_client_folds`, if that is the default.
+        """Set `test_clients` or `has_client_folds`, if that is the default for these data.
 
-        The clients of the task's `earlier` data keep their sides.
+        Args:
+            earlier: The index of the task's earlier data, if it has any. Their clients keep their sides: training or
+                test.
         """
 
     def list_clients(self) -> set[str]:
@@ -176,6 +181,10 @@ class ClientSource(ABC):
         """Return the task with the labels and weights of these data, and with the named `model` if one is given.
 
         The parts that are read afterwards have the format of the returned task.
+
+        Args:
+            task: The task that the data are for.
+            model: The name of one of its models, if one was chosen.
         """
         task = task if model is None else task.with_model(model)
         task = task.changed(weighted=True) if self.weighted else task

@@ -55,7 +55,11 @@ class InputSettings(Contract):
         return ()
 
     def explain_misfit(self, shape: tuple[int, ...]) -> str | None:
-        """Return which input is expected, if a model with this input shape cannot take the examples; otherwise None."""
+        """Return which input is expected, if a model cannot take the examples; otherwise None.
+
+        Args:
+            shape: The shape of the model's input for one example.
+        """
         return None if self.shape in (None, shape) else f"Input(input_kind.shape), which is {self.shape}"
 
     def to_json(self) -> dict[str, Any]:
@@ -81,13 +85,18 @@ class InputSettings(Contract):
     def describe_protection(self, *, by_owners: bool) -> str | None:  # noqa: ARG002 (for subclasses)
         """Say what an epsilon per example protects, unless that is simply a row or a file.
 
-        `by_owners`: at sites and on devices.
+        Args:
+            by_owners: Whether the data are at sites or on devices, and not imported.
         """
         return None
 
     def explain_shared_data(self, *, by_owners: bool) -> str | None:  # noqa: ARG002 (for subclasses)
-        """Say why DP-SGD would train on several examples with the same data, and which settings prevent that;
-        None if it would not.
+        """Say why DP-SGD would train on several examples with the same data, or return None if it would not.
+
+        The sentence also names the settings that prevent it.
+
+        Args:
+            by_owners: Whether the data are at sites or on devices, and not imported.
         """
         return None
 
@@ -100,12 +109,21 @@ class InputSettings(Contract):
         return {"data": "<a file as base64>"}
 
     def count_most_examples(self, shape: tuple[int, ...], /) -> int:
-        """Return how many examples of this shape one request may give."""
+        """Return how many examples one request may give.
+
+        Args:
+            shape: The shape of one example.
+        """
         return limits.PREDICTION_WINDOW_NUMBERS // math.prod(shape)
 
     def convert_examples(self, stored: Self, x: "Array", /) -> "Array | None":
-        """Return examples that were made with other settings as these would give them;
-        None if they lack the information.
+        """Return examples that were made with other settings as these settings would give them.
+
+        The result is None if they lack the information.
+
+        Args:
+            stored: The settings with which the examples were made.
+            x: The examples.
         """
         return x if stored.describe_encoding() == self.describe_encoding() else None
 

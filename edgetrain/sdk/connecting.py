@@ -80,11 +80,14 @@ def up(
 
     folder = choose_data_dir(data_dir)
     reporter = choose_reporter(progress)
-    before = process.status(folder)
-    running = before or start_on_port(partial(process.start, folder), folder, port, reporter.note)
+    already_running = process.status(folder)
+    running = already_running or start_on_port(partial(process.start, folder), folder, port, reporter.note)
     connection = Connection.embedded(running.endpoint)
     try:
-        if before is None and (warning := warn_if_restored(folder, lambda: pause_schedules(connection))) is not None:
+        if (
+            already_running is None
+            and (warning := warn_if_restored(folder, lambda: pause_schedules(connection))) is not None
+        ):
             reporter.note(warning)
         only = [stacks] if isinstance(stacks, str) else stacks
         context = keeper_context(folder, None, reporter.note)
@@ -92,7 +95,8 @@ def up(
         if stacks is None:
             register_first_detector(connect_federation(connection), reporter.note)
     except BaseException:
-        if before is None:
+        # Stop only a cloud that this call has started.
+        if already_running is None:
             process.stop(folder)
         raise
     return Deployment(lambda: connection, reporter)
@@ -100,7 +104,11 @@ def up(
 
 @word_for_python()
 def down(data_dir: str | Path | None = None) -> None:
-    """Stop the embedded cloud of a data directory, if one runs. Its data stay."""
+    """Stop the embedded cloud of a data directory, if one runs. Its data stay.
+
+    Args:
+        data_dir: Its data directory. Default: `.edgetrain` in the project.
+    """
     from edgetrain.deployment import process
 
     process.stop(choose_data_dir(data_dir))

@@ -1,4 +1,8 @@
-"""`Deployment`: Edgetrain in a cloud, for programs and for the commands."""
+"""`Deployment`: Edgetrain in a cloud, for programs and for the commands.
+
+The class only puts the API together. Its methods come from one base class for each topic (`methods.py` in the topic's
+folder), and its attributes, such as `models`, from the topics' `public.py`. All of them share one `Session`.
+"""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -45,6 +49,12 @@ class Deployment(PredictionMethods, RunMethods, DataMethods, CloudMethods):
     """
 
     def __init__(self, connect: "Callable[[], Connection]", reporter: Reporter) -> None:
+        """Prepare a deployment without contacting it. Programs get one from `edgetrain.connect` or `edgetrain.up`.
+
+        Args:
+            connect: Returns the connection to the cloud. It is called when a method first needs it.
+            reporter: Shows notes and progress bars.
+        """
         self._session = Session(connect, reporter)
         self.models: Models = Models(self._session)
         self.privacy: Privacy = Privacy(self._session)

@@ -186,8 +186,9 @@ class TrainDocument(Document):
 
 @dataclass(frozen=True)
 class _Saver:
-    """The function that saves a training's model.
-    It needs a connection, so it is no part of a document's value or of its deep copies.
+    """Holds the function that saves a training's model.
+
+    That needs a connection, so it is not part of a document's value or of its deep copies.
     """
 
     save: Callable[..., Path] | None = field(default=None, compare=False)

@@ -1,4 +1,9 @@
-"""The state of a `Deployment`: a lazy connection, and the tasks that this program imported."""
+"""`Session`: what all parts of a `Deployment` share.
+
+It connects on first use, and remembers the tasks that this program has imported. Its *federation* is the set of clients
+for the deployment's buckets, state table and state machine. A task is given as the user has *typed* it: by its name or
+by its file.
+"""
 
 import os
 from collections.abc import Callable

@@ -26,7 +26,9 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
     """Return a frozen network from images [28, 28, 1], paper 1.0 and ink 0.0, to 576 features.
 
     It recognises characters that are 7 to 18 pixels high.
-    With `pretrained=False` the same layers have new weights and can be trained.
+
+    Args:
+        pretrained: If False, the same layers have new weights and can be trained.
     """
     from keras import Sequential, layers
 
@@ -60,13 +62,17 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
 
 
 def efficientnet(side: int = 224) -> "keras.Model":
-    """Return a frozen EfficientNet-B0 from images [side, side, 3], with pixels from 0 to 255,
-    to 4,976 features for a classifier.
+    """Return a frozen EfficientNet-B0 that turns an image into 4,976 features for a classifier.
 
-    The features are the averages of six of its layers, normalised to a vector of length 10.
-    The weights (21 MB, Apache-2.0) are those of `timm/efficientnet_b0.ra_in1k`, trained on ImageNet. They
-    are downloaded once from the Hugging Face hub, or read from the folder that `EDGETRAIN_PRETRAINED_FOLDER` names.
+    It takes images [side, side, 3] with pixels from 0 to 255. The features are the averages of six of its layers,
+    normalised to a vector of length 10.
+
+    The weights (21 MB, Apache-2.0) are those of `timm/efficientnet_b0.ra_in1k`, trained on ImageNet. They are
+    downloaded once from the Hugging Face hub, or read from the folder that `EDGETRAIN_PRETRAINED_FOLDER` names.
     Versions of a model that contains this network get its notice as their `LICENSE`.
+
+    Args:
+        side: The height and width of the images, in pixels.
 
     Raises:
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
@@ -79,14 +85,16 @@ def efficientnet(side: int = 224) -> "keras.Model":
 def mobilenet(side: int = 320, *, tuned: bool = False, pooled: bool = False) -> "keras.Model":
     """Return a frozen MobileNetV2 from images [side, side, 3], with pixels from 0 to 255, to three feature maps.
 
-    Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance.
-    The weights are those of the pretrained detector `objects` (Apache-2.0);
-    versions of a model that contains this network get its notice as their `LICENSE`.
+    Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance. The weights are those of the
+    pretrained detector `objects` (Apache-2.0); versions of a model that contains this network get its notice as their
+    `LICENSE`.
 
-    With `tuned=True` it has only the first two maps, and its seven blocks of stride 16 learn.
-    They need a learning rate below 0.001.
-    With `pooled=True` it returns features for a classifier, as `efficientnet` does:
-    they are worse, but need no download.
+    Args:
+        side: The height and width of the images, in pixels.
+        tuned: If True, it has only the first two maps, and its seven blocks of stride 16 learn. They need a learning
+            rate below 0.001.
+        pooled: If True, it returns features for a classifier, as `efficientnet` does. They are worse, but need no
+            download.
 
     Raises:
         PackageMissing: the pretrained detector is not installed.
@@ -99,13 +107,16 @@ def mobilenet(side: int = 320, *, tuned: bool = False, pooled: bool = False) -> 
 def dinov2(
     side: int | tuple[int, int] = 224, *, blocks: Sequence[int] = (3, 6, 9, 12), pooled: bool = False
 ) -> "keras.Model":
-    """Return a frozen DINOv2-small from images [side, side, 3], with pixels from 0 to 255,
-    to a feature map for each of the `blocks`.
+    """Return a frozen DINOv2-small from images [side, side, 3], with pixels from 0 to 255, to feature maps.
 
-    `side` may also be a height and a width. Maps have stride 14, and 384 channels of unit variance; later blocks
-    are not built. With `pooled=True` it returns features for a classifier: their class tokens and average patches,
-    as a vector of length 10. The weights are those of `facebook/dinov2-small` (88 MB, of which a model keeps 23;
-    Apache-2.0), and are found as those of `efficientnet` are.
+    The maps have stride 14, and 384 channels of unit variance. The weights are those of `facebook/dinov2-small` (88 MB,
+    of which a model keeps 23; Apache-2.0), and are found as those of `efficientnet` are.
+
+    Args:
+        side: The images' side in pixels, or their height and width.
+        blocks: The numbers of the blocks that each give a map. Later blocks are not built.
+        pooled: If True, it returns features for a classifier: the blocks' class tokens and average patches, as a vector
+            of length 10.
 
     Raises:
         UsageError: a side is no multiple of 14, or the blocks are not different numbers from 1 to 12.
@@ -122,12 +133,16 @@ def motion(
     """Return a frozen network from a window [length, channels] of a log to a few hundred features for a last layer.
 
     They are statistics, spectra and the responses of random kernels, so nothing was trained and nothing is downloaded.
-    `means` and `deviations` give the rough scale of each channel. Readings beyond 50 deviations are clipped.
-    If the scale may be far off, as that of a small sample, `clip=False` compresses large readings instead.
 
-    For a number at the window's end, `trends` adds features of its last samples,
-    and some of the slopes that are about this large.
-    The others are about as large as 1, and `Linear` prefers larger ones if that fits better.
+    Args:
+        length: The number of samples in a window.
+        means: The rough mean of each channel.
+        deviations: The rough standard deviation of each channel.
+        trends: For predicting a number at the window's end: adds features of its last samples, and some of the slopes
+            that are about this large. The other features are about as large as 1, and `Linear` prefers larger ones if
+            that fits better.
+        clip: Whether readings beyond 50 deviations are clipped. False compresses large readings instead, which suits a
+            scale that may be far off, such as that of a small sample.
     """
     from edgetrain.tasks.pretrained.motion import build_network
 
@@ -135,13 +150,15 @@ def motion(
 
 
 def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model":
-    """Return the whole model of a forecast, for an `input_kind` with `ahead`: fixed features, and a layer for `Linear`.
+    """Return the whole model of a forecast: fixed features, and a layer for `Linear`.
 
-    The layer gives the change since the last reading, in units of the window's usual change.
-    So series of any level learn together.
-    In steps of a week or more, it corrects exponential smoothing instead.
-    A running total is not forecast below its last reading.
-    With `non_negative`, a window without a negative reading gets no negative forecast.
+    The layer gives the change since the last reading, in units of the window's usual change. So series of any level
+    learn together. In steps of a week or more, it corrects exponential smoothing instead. A running total is not
+    forecast below its last reading.
+
+    Args:
+        windows: The task's `input_kind`, which has to have `ahead`.
+        non_negative: If True, a window without a negative reading gets no negative forecast.
 
     Raises:
         TaskInvalid: the windows have no `ahead`.
@@ -154,12 +171,14 @@ def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model"
 
 
 def whisper(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model":
-    """Return two frozen blocks of Whisper-tiny's encoder,
-    from sound [samples] at 16 kHz to 384 features for a classifier.
+    """Return two frozen blocks of Whisper-tiny's encoder, which turn a sound into 384 features for a classifier.
 
-    The features are averages over time, and do not depend on the sound's level.
-    Frequencies above `highest_hz` are left out. The weights are those of `openai/whisper-tiny` (151 MB,
-    of which a model keeps 8; Apache-2.0), and are found as those of `efficientnet` are.
+    The features are averages over time, and do not depend on the sound's level. The weights are those of
+    `openai/whisper-tiny` (151 MB, of which a model keeps 8; Apache-2.0), and are found as those of `efficientnet` are.
+
+    Args:
+        samples: The length of a sound, in samples at 16 kHz.
+        highest_hz: Higher frequencies are left out.
 
     Raises:
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
@@ -173,6 +192,10 @@ def cepstra(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model
     """Return fixed features of sound, with the input of `whisper`: they are worse, but fast, and need no download.
 
     They are the largest responses of 384 random kernels to mel cepstra, normalised to a vector of length 10.
+
+    Args:
+        samples: The length of a sound, in samples at 16 kHz.
+        highest_hz: Higher frequencies are left out.
     """
     from edgetrain.tasks.sound import build_kernel_network
 
@@ -182,10 +205,13 @@ def cepstra(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model
 def mute_silence(
     features: "keras.KerasTensor", sound: "keras.KerasTensor", *, below_db: float, edge: int = 0
 ) -> "keras.KerasTensor":
-    """Return the features of a sound, with zeros if it is inaudible, or steady and quieter than `below_db`,
-    relative to full scale.
+    """Return the features of a sound, with zeros if the sound is inaudible, or steady and quiet.
 
-    The first and last `edge` samples of the sound do not count.
+    Args:
+        features: The output of a backbone, such as `whisper`.
+        sound: The model's input, from which these were computed.
+        below_db: The level below which a steady sound is silence, in decibels relative to full scale.
+        edge: This number of samples at each end of the sound does not count.
     """
     from edgetrain.tasks.sound import MuteSilence
 
@@ -195,10 +221,14 @@ def mute_silence(
 def answer_silence(
     logits: "keras.KerasTensor", features: "keras.KerasTensor", labels: Sequence[str]
 ) -> "keras.KerasTensor":
-    """Return the logits, with a fixed answer for the examples whose `features` `mute_silence` has set to zero.
+    """Return the logits, with a fixed answer for silence.
 
-    That answer is the class named background or silence among the `labels`.
-    Without one, all classes are equally likely.
+    That answer is the class named background or silence. Without one, all classes are equally likely.
+
+    Args:
+        logits: The output of the model's last layer.
+        features: The result of `mute_silence`, whose zeros mark silence.
+        labels: The task's classes.
     """
     from edgetrain.tasks.sound import AnswerSilence
 

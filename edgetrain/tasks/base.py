@@ -156,7 +156,11 @@ class Task(ABC):
     counts_own_data: ClassVar[bool] = False
 
     def changed(self, **attributes: Any) -> Self:
-        """Return the same task with other attributes."""
+        """Return a copy of the task with other attributes.
+
+        Args:
+            **attributes: The new values of its class attributes, by name.
+        """
         kind = type(self)
         other = copy(self)
         names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
@@ -174,6 +178,9 @@ class Task(ABC):
     def with_labels(self, labels: tuple[str, ...]) -> Self:
         """Return the same task with the data's classes.
 
+        Args:
+            labels: The names of the data's classes, in the order of their numbers.
+
         Raises:
             UsageError: the task defines its own classes.
         """
@@ -184,19 +191,36 @@ class Task(ABC):
         return self
 
     def with_objects(self, most: int) -> Self:  # noqa: ARG002 (for detectors)
-        """Return the task with room for `most` objects in an image, if the data define this limit."""
+        """Return the task with room for this many objects in an image, if the data define this limit.
+
+        Args:
+            most: The most objects that one image has.
+        """
         return self
 
     def model_for(self, *, is_generated: bool) -> str | None:  # noqa: ARG002 (for subclasses)
-        """Return the default model for generated or other data, if it depends on them."""
+        """Return the default model for generated or other data, if it depends on them.
+
+        Args:
+            is_generated: Whether Edgetrain has generated the data.
+        """
         return None
 
     def with_model(self, name: str) -> "Task":  # noqa: ARG002 (for subclasses)
-        """Return the task with the input and the settings of this one of its models, if they differ between models."""
+        """Return the task with the input and the settings of this one of its models, if they differ between models.
+
+        Args:
+            name: The model's name, a key of `models`.
+        """
         return self
 
     def with_shapes(self, x: TensorSpec, y: tuple[TensorSpec, ...]) -> "Task":  # noqa: ARG002 (for subclasses)
-        """Return the task as it was fitted to data that are stored with these shapes."""
+        """Return the task as it was fitted to data that are stored with these shapes.
+
+        Args:
+            x: The description of one stored example.
+            y: The descriptions of its labels.
+        """
         return self
 
     @abstractmethod

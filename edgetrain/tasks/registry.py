@@ -31,6 +31,9 @@ def get_task(name: str) -> Task:
     A name also finds `NAME.py` in the current folder.
     If an installed package's task has the same name as one of Edgetrain's, Edgetrain's is used.
 
+    Args:
+        name: A task's name, or the path of its file.
+
     Raises:
         TaskNotFound: there is no such task or file.
         TaskInvalid: the file, or the installed package, does not define one complete task with a unique name.

@@ -135,6 +135,9 @@ class FederatedTraining(Construct):
         """Allow a role, a function or a user to start runs with Step Functions' `StartExecution`.
 
         It grants no access to data.
+
+        Args:
+            grantee: The role, function or user that gets the permission.
         """
         return self.state_machine.grant_start_execution(grantee)
 
@@ -170,6 +173,9 @@ class FederatedTraining(Construct):
 
     def grant_predict(self, grantee: iam.IGrantable) -> iam.Grant:
         """Allow a role, a function or a user to query the live version of every task with SageMaker's `InvokeEndpoint`.
+
+        Args:
+            grantee: The role, function or user that gets the permission.
 
         Raises:
             UsageError: `add_serving` has not been called.

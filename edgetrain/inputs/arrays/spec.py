@@ -14,7 +14,11 @@ class Arrays(InputSettings):
     kind: ClassVar[str] = "arrays"
 
     def describe_instance(self, interface: ModelInterface, /) -> str:
-        """Describe an array by its shape and range."""
+        """Describe an array by its shape and range.
+
+        Args:
+            interface: What the model takes and answers.
+        """
         bounds = "" if interface.x_range is None else " from {:g} to {:g}".format(*interface.x_range)
         alternative = "" if interface.ink is None else ", or an image of a digit"
         return f"an array of {' x '.join(map(str, interface.shape))} numbers{bounds}{alternative}"

@@ -81,7 +81,11 @@ class Sound(InputSettings):
         return "recording"
 
     def explain_shared_data(self, *, by_owners: bool) -> str | None:
-        """Say that imported examples overlap or have copies, if they do."""
+        """Say that imported examples overlap or have copies, if they do.
+
+        Args:
+            by_owners: Whether the data are at sites or on devices, and not imported.
+        """
         if by_owners or (self.hop == self.window and not self.copies):
             return None
         return (
@@ -90,7 +94,11 @@ class Sound(InputSettings):
         )
 
     def describe_protection(self, *, by_owners: bool) -> str:
-        """Say that an epsilon per example is that of one file, or of one imported clip or window."""
+        """Say that an epsilon per example is that of one file, or of one imported clip or window.
+
+        Args:
+            by_owners: Whether the data are at sites or on devices, and not imported.
+        """
         if by_owners:
             return "One protected example is a whole recording, not a speaker. A round trains on one window of each."
         return (
@@ -103,7 +111,12 @@ class Sound(InputSettings):
         return {"data": f"<a {FORMATS} file as base64>"}
 
     def convert_examples(self, stored: Self, x: "Array", /) -> "Array | None":
-        """Return stored test examples if they have its length; otherwise None."""
+        """Return stored test examples if they have its length; otherwise None.
+
+        Args:
+            stored: The settings with which the examples were made.
+            x: The examples.
+        """
         return x if stored.window == self.window else None
 
 

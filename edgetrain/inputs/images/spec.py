@@ -29,7 +29,11 @@ class Images(InputSettings):
     kind: ClassVar[str] = "images"
 
     def explain_misfit(self, shape: tuple[int, ...]) -> str | None:
-        """Return which input is expected, unless this is the shape of an image."""
+        """Return which input is expected, unless this is the shape of an image.
+
+        Args:
+            shape: The shape of the model's input for one example.
+        """
         return None if is_like_image(shape) else "Input((height, width, 3)), or 1 channel for grey"
 
     def make_example(self) -> dict[str, Any]:

@@ -68,9 +68,12 @@ class Number:
         return [(self.mean or 0.0, self.deviation)]
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
-        """Return the inputs [rows, n], and which rows are gaps.
+        """Return the column's inputs [rows, n], and which rows are gaps.
 
-        With `alone`, no row is read in the light of another.
+        Args:
+            table: A table that has been read.
+            place: The column's position in it.
+            alone: Read each cell as it would be without the other rows, as a prediction does.
         """
         bare = without_unit(table, place, self.unit)
         remedy = "" if self.mean is None else for_gaps()
@@ -106,7 +109,13 @@ class Category:
         return [(0.0, 1.0)] * len(self.values)
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
-        """See `Number`."""
+        """Return an input for each value, which is 1 in the rows that have it, and which rows are gaps.
+
+        Args:
+            table: A table that has been read.
+            place: The column's position in it.
+            alone: Read each cell as it would be without the other rows, as a prediction does.
+        """
         chosen, gaps = read_categories(table, place, [*map(str, self.values)], alone=alone)
         return chosen[:, None] == np.arange(len(self.values)), gaps
 
@@ -148,7 +157,13 @@ class Date:
         return scales
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
-        """See `Number`."""
+        """Return the inputs [rows, n] for the date's `parts`, and which rows are gaps.
+
+        Args:
+            table: A table that has been read.
+            place: The column's position in it.
+            alone: Read each cell as it would be without the other rows, as a prediction does.
+        """
         rule = DateRule(self.day_first, self.zone, needs_day=set(self.parts) != {"hour"}, alone=alone)
         seconds = read_seconds(table, place, rule)
         inputs = list[Array]()
@@ -185,7 +200,13 @@ class Text:
         return [(0.0, 1.0)] * self.buckets
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:  # noqa: ARG002
-        """See `Number`. Each cell is always read alone."""
+        """Return the inputs [rows, buckets] for the hashed words, and which rows are gaps.
+
+        Args:
+            table: A table that has been read.
+            place: The column's position in it.
+            alone: It makes no difference, because each cell of text is always read by itself.
+        """
         return read_words(table, place, self.buckets)
 
 
@@ -194,11 +215,14 @@ KINDS: Final[Mapping[str, type[Column]]] = {"number": Number, "category": Catego
 
 
 class Columns:
-    """The columns that a model gets, in this order. `missing` are further texts that stand for a gap, such as `-999`.
+    """The columns that a model gets, and how they are encoded.
 
-    `added` names what the task got after its first version: columns, and categories as `COLUMN=VALUE`.
-    They have no part in choosing test rows, and tables with labels may lack such a column.
-    `ignored` names columns that are left out on purpose, and so get no note in a prediction.
+    Args:
+        *columns: A `Number`, `Category`, `Date` or `Text` for each column, in the order of the model's inputs.
+        missing: Further texts that stand for a gap, such as `-999`.
+        added: What the task got after its first version: columns, and categories as `COLUMN=VALUE`. They have no part
+            in choosing test rows, and tables with labels may lack such a column.
+        ignored: Columns that are left out on purpose, and so get no note in a prediction.
     """
 
     added: tuple[str, ...] = ()  # for columns that an earlier version has cached
@@ -226,7 +250,11 @@ class Columns:
 
     @classmethod
     def of_json(cls, document: Mapping[str, Any]) -> Self:
-        """Return the columns that `to_json` has described."""
+        """Return the columns that `to_json` has described.
+
+        Args:
+            document: The result of `to_json`.
+        """
         columns = (
             KINDS[entry["kind"]](**{key: entry[key] for key in entry.keys() - {"kind"}})
             for entry in column_entries(document)
@@ -259,6 +287,9 @@ class Columns:
         """Return examples as the task's first version encoded them.
 
         The result is `x` itself if no input was added, or if all were.
+
+        Args:
+            x: Examples as `encode` returns them.
         """
         added = {*self.added}
         kept = list[bool]()
@@ -272,7 +303,11 @@ class Columns:
         return x.reshape(len(x), self.width)[:, kept] if any(kept) and not all(kept) else x
 
     def fill_added(self, table: Table) -> Table:
-        """Return a table with gaps for the added columns that it lacks, and note them."""
+        """Return a table with gaps for the added columns that it lacks, and note them.
+
+        Args:
+            table: A table that has been read. It gets the notes.
+        """
         lacking = [name for name in self.names if name in self.added and table.find(name) is None]
         if not lacking:
             return table
@@ -290,11 +325,15 @@ class Columns:
     def encode(
         self, table: Table | Any, places: Sequence[int] | None = None, *, alone: bool = False
     ) -> npt.NDArray[np.float32]:
-        """Return the examples [rows, width]. The columns are found by their names, unless `places` has their positions.
+        """Return the examples [rows, width].
 
-        A DataFrame is read as for a prediction: each row as it would be without the others.
-        `alone` does this for an import's table.
         `edgetrain.encode` takes a model's folder instead of its columns, and also files and dicts.
+
+        Args:
+            table: A DataFrame, or a table that an import has read.
+            places: The positions of the columns in the table. By default they are found by their names.
+            alone: Read each row as it would be without the others, as a prediction does. A DataFrame is always read in
+                this way.
 
         Raises:
             DataFileInvalid: a column is missing, a cell does not fit its column, or there are too many rows of text.

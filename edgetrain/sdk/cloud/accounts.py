@@ -1,6 +1,7 @@
-"""Additional accounts of an embedded cloud, such as a site's or the mask keeper's.
+"""Start, deploy to and connect to the additional accounts of an embedded cloud.
 
-`data_dir` is always the first account's.
+On AWS, a site or the mask keeper lives in another account than the operator. The embedded cloud imitates that with one
+more process for each account. `data_dir` is always the data directory of the first account, the operator's.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -93,6 +94,10 @@ def fetch_account_id(connection: Connection) -> str:
 
 
 def _connection(running: "RunningCloud") -> Connection:
-    """Any access key works, but the CDK remembers one account for each."""
+    """Return a connection to a running account.
+
+    The embedded cloud would accept any access key. Each additional account gets its own, because the CDK remembers one
+    account for each key.
+    """
     connection = Connection.embedded(running.endpoint, running.region)
     return connection if running.account == FIRST.account else replace(connection, access_key=running.account)

@@ -1,4 +1,8 @@
-"""Find the cloud that a command or a program means, and deploy the application into an embedded one."""
+"""Find the cloud that a command or a program means, and deploy the application into an embedded one.
+
+There are three cases: AWS, if the user asks for it; the endpoint in `AWS_ENDPOINT_URL`, if that is set; and otherwise
+the embedded cloud that runs on the *data directory*, the folder with all its state.
+"""
 
 import os
 import shlex

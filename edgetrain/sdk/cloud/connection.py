@@ -1,4 +1,4 @@
-"""Connections to AWS or an embedded cloud."""
+"""`Connection`: which cloud the SDK talks to, and with which credentials. It makes all boto3 clients."""
 
 import os
 from collections.abc import Mapping
@@ -67,11 +67,10 @@ class Connection:
         return str(self.client("sts").get_caller_identity()["Account"])
 
     def resolve(self) -> "Connection":
-        """Return the connection with the region and the endpoint of the user's profile,
-        for programs that may read it differently.
+        """Return the connection with the region and the endpoint of the user's profile filled in.
 
-        If the profile's role needs an MFA code, it also has the session's keys.
-        Otherwise each program would ask for another code.
+        This is for other programs that we start, which may read the profile differently. If the profile's role needs an
+        MFA code, the result also has the session's keys, so that each program does not ask for another code.
         """
         from edgetrain.sdk.cloud.credentials import load_credentials, needs_mfa_code, open_settings
 

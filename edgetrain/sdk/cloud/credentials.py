@@ -37,7 +37,8 @@ class Problem:
 
 def open_settings() -> Any:
     """Return a botocore session with the profile that the CDK selects.
-    botocore would prefer `AWS_DEFAULT_PROFILE` to `AWS_PROFILE`.
+
+    botocore by itself would prefer `AWS_DEFAULT_PROFILE` to `AWS_PROFILE`.
     """
     return Session(session_vars={"profile": (None, ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"], None, None)})
 
@@ -74,9 +75,7 @@ def needs_mfa_code() -> bool:
 
 
 def explain_credentials(error: BaseException) -> Problem | None:
-    """Return the cause and the remedy if this is botocore's or AWS's error about the user's settings,
-    and otherwise None.
-    """
+    """Return the cause and the remedy of an error about the user's AWS settings, or None for any other error."""
     if isinstance(error, exceptions.ClientError):
         return _explain_refusal(error)
     if isinstance(error, exceptions.NoCredentialsError):
@@ -88,11 +87,11 @@ def explain_credentials(error: BaseException) -> Problem | None:
         return Problem("the role's session has ended", remedy)
     if isinstance(error, exceptions.CredentialRetrievalError):
         return _explain_retrieval(error)
-    said = " ".join(str(error).split()).rstrip(".")
+    message = " ".join(str(error).split()).rstrip(".")
     if isinstance(error, exceptions.ProfileNotFound):
-        return Problem(said, "set AWS_PROFILE to one of `aws configure list-profiles`")
+        return Problem(message, "set AWS_PROFILE to one of `aws configure list-profiles`")
     if isinstance(error, SETTINGS_ERRORS):
-        return Problem(said, "correct that in your AWS settings, whose sources `aws configure list` shows")
+        return Problem(message, "correct that in your AWS settings, whose sources `aws configure list` shows")
     if isinstance(error, exceptions.LoginInsufficientPermissions):
         return Problem("the session of `aws login` cannot be renewed", "ask for the right signin:CreateOAuth2Token")
     if isinstance(error, SESSION_ERRORS):
@@ -152,8 +151,9 @@ def _has_keys_in_environment() -> bool:
 
 
 def _find_profile(*settings: str) -> str | None:
-    """Return the selected profile, or the nearest one from which it takes its credentials,
-    that has one of these settings.
+    """Return the name of the profile that has one of these settings, or None.
+
+    The search begins with the selected profile, and follows each profile's `source_profile`.
     """
     session = open_settings()
     profiles: dict[str, Mapping[str, Any]] = dict(session.full_config["profiles"])

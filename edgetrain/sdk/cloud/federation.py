@@ -1,4 +1,8 @@
-"""Connections to a deployed federation."""
+"""`Federation`: the stores of one deployment, which most functions of the SDK take as their first argument.
+
+`connect` makes it from the outputs of the deployed stacks. A simulation makes one from folders
+(`simulation/federation.py`), so that the same code imports data and reads runs in both.
+"""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

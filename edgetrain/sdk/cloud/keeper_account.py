@@ -1,4 +1,8 @@
-"""The mask keeper in an additional account of an embedded cloud."""
+"""Deploy the mask keeper to an additional account of an embedded cloud.
+
+The *mask keeper* is the function that secure aggregation relies on to remove the masks from a sum of updates. It can be
+deployed in another account than the operator's, and this module does that on one machine.
+"""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -28,11 +32,10 @@ def deploy_keeper(data_dir: Path, account: str, say: Callable[[str], None]) -> s
 
 
 def keeper_context(data_dir: Path, account: str | None, say: Callable[[str], None]) -> dict[str, str]:
-    """Deploy the mask keeper to its own account if it has one,
-    and return the context with which the application uses it.
+    """Deploy the mask keeper to its own account if it has one, and return the CDK context that names it.
 
-    `account` is remembered: None means the account chosen last.
-    The first account's id moves the keeper back into the application.
+    `account` is remembered, and None means the account chosen last. The first account's id moves the keeper back into
+    the application.
 
     Raises:
         UsageError: the id is invalid.

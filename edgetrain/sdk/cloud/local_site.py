@@ -1,5 +1,6 @@
-"""Stands in for CloudFront on the operator's machine: serves the published web app,
-and passes `/api/` on to the API.
+"""Stand in for CloudFront on the operator's machine, for a deployment with `-c cloudfront=no`.
+
+A small server on 127.0.0.1 serves the published web app from its bucket, and passes `/api/` on to the API.
 """
 
 from collections.abc import Callable, Iterable

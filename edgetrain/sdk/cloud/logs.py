@@ -127,6 +127,11 @@ class LogReader:
         ]
 
     def _new(self, state: str) -> "Sequence[FilteredLogEventTypeDef]":
+        """Return the events of one function that have not been returned yet.
+
+        Each request begins at the time of the newest known event, because others may have the same millisecond. The ids
+        of the events at that time are remembered, so that none is returned twice.
+        """
         group = self._groups[state]
         since = self._since[state]
         seen = self._seen[state]

@@ -23,6 +23,9 @@ class CloudMethods:
     def outputs(self, *, check: bool = False) -> Mapping[str, str]:
         """Return the outputs of the stacks, such as `StateMachineArn` and `ApiUrl`.
 
+        Args:
+            check: Whether to check that the storage and the federation are among them.
+
         Raises:
             NotDeployed: With `check`, if the storage or the federation is not deployed.
         """
@@ -64,9 +67,9 @@ class CloudMethods:
         return follow_logs(reader, interval=self._session.poll_interval) if follow else iter(reader.read())
 
     def setup(self, operator: str | None = None, *, coco: bool = True) -> "SetupDocument":
-        """Finish a deployment: serve the pretrained detectors, import the sample digits, publish the web app,
-        and invite an operator.
+        """Finish a new deployment, so that it is ready to use.
 
+        This serves the pretrained detectors, imports the sample digits, publishes the web app, and invites an operator.
         It leaves out what is not deployed, and never replaces data, versions or passwords, so it can be repeated.
 
         Args:
@@ -85,12 +88,12 @@ class CloudMethods:
         return set_up(self._session.connection, self._session.reporter.note, operator, coco=coco)
 
     def doctor(self, on_finding: "Callable[[DoctorFinding], None] | None" = None) -> "DoctorDocument":
-        """Use the deployment as its people and devices do, and return whether it is `healthy`,
-        with the `findings` of all checks.
+        """Use the deployment as its people and devices do, and return whether it is `healthy`.
 
-        It deletes the machine user, the device, the image and the run that it needs.
-        The findings contain no account number and no secret.
-        `release` names the release of Edgetrain that wrote the deployment, and the `steps` of its upgrade.
+        The result has the `findings` of all checks, which contain no account number and no secret. Its `release` names
+        the release of Edgetrain that wrote the deployment, and the `steps` of its upgrade.
+
+        The checks create a machine user, a device, an image and a run, and delete them again.
 
         Args:
             on_finding: Is called with each finding as soon as it is known.

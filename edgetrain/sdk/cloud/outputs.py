@@ -1,4 +1,8 @@
-"""Reads the stack outputs of the deployed application."""
+"""Read the CloudFormation outputs of the deployed application, by which the SDK finds all its resources.
+
+`read_outputs` joins the outputs of all stacks into one mapping, which is called `flat` in this package. `Outputs` has
+the usual ones as fields. A missing output means that its stack is not deployed, and `require` says how to deploy it.
+"""
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -156,9 +160,9 @@ def make_deploy_command(stack: str) -> str:
 
 
 def list_later_commands(deployed: Collection[str]) -> dict[str, str]:
-    """Return what an application with these stacks lacks -> the command that adds it.
+    """Return each feature that an application with these stacks lacks, with the command that adds it.
 
-    Nothing if they are not the application's.
+    The result is empty if the stacks are not the application's.
     """
     prefix = prefix_of()
     if prefix + STACKS[0] not in deployed:
@@ -196,21 +200,21 @@ def read_stacks(connection: "Connection") -> tuple[dict[str, str], dict[str, str
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the connection names a stack that does not exist, or has no `FederatedTraining`.
     """
-    own = connection.stack
-    stacks = tuple(_stacks(connection.client("cloudformation"), stack_names() if own is None else (own,)))
+    own_stack = connection.stack
+    stacks = tuple(_stacks(connection.client("cloudformation"), stack_names() if own_stack is None else (own_stack,)))
     outputs = {
         output["OutputKey"]: output["OutputValue"]
         for stack in stacks
         for output in stack.get("Outputs", [])
         if not output["OutputKey"].startswith(BETWEEN_STACKS)
     }
-    if own is not None:
+    if own_stack is not None:
         outputs = {
             name.removeprefix(OUTPUT_PREFIX): outputs[name] for name in outputs if name.startswith(OUTPUT_PREFIX)
         }
         if "StateMachineArn" not in outputs:
             why = "has no edgetrain.cdk.FederatedTraining" if stacks else f"does not exist in {connection.place()}"
-            raise NotDeployed(f"stack {own!r} {why}: expected the name of a deployed stack with this construct")
+            raise NotDeployed(f"stack {own_stack!r} {why}: expected the name of a deployed stack with this construct")
     return {stack["StackName"]: stack["StackStatus"] for stack in stacks}, outputs
 
 

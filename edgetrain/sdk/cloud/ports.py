@@ -1,5 +1,6 @@
-"""Keep an embedded cloud on its port from one start to the next:
-devices and sites have stored it with the API's URL.
+"""Keep an embedded cloud on the same port from one start to the next.
+
+Devices and sites have stored the port as part of the API's URL, and would lose the API if it changed.
 """
 
 import re
@@ -23,9 +24,14 @@ ANY_PORT: Final = 0
 def start_on_port(
     start: "Callable[..., RunningCloud]", data_dir: Path, port: int | None, note: Callable[[str], None]
 ) -> "RunningCloud":
-    """Start a cloud on `port`, or with None on the default one, and warn if it had another at its last start.
+    """Start a cloud, and warn if its port differs from that of its last start.
 
-    For port 0, the last one is tried first. A copy of the directory leaves that to the original.
+    Args:
+        start: Starts the cloud. It takes the keyword `port`.
+        data_dir: The cloud's data directory, where the port is recorded.
+        port: None for the default port. 0 for any free one: the last one is then tried first, unless the directory is a
+            copy, which leaves that port to the original.
+        note: Gets the warning.
     """
     record = data_dir / LAST_PORT
     place = str(data_dir.resolve())

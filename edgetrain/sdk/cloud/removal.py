@@ -71,11 +71,16 @@ def find_leftovers(connection: Connection, prefix: str, of: Sequence[str] = APPL
 
 
 def remove(connection: Connection, prefix: str, say: Say, of: Sequence[str] = APPLICATION) -> list[str]:
-    """Delete the stacks with this prefix and their retained resources.
+    """Delete the application's stacks, and the resources that they retain.
 
-    Returns a message for each one that could not be deleted.
+    This can be repeated after an interruption, and works while a stack is being created or deleted. It returns a
+    message for each stack or resource that could not be deleted.
 
-    Can be repeated after an interruption, and works while a stack is being created or deleted.
+    Args:
+        connection: The cloud.
+        prefix: The prefix of the stacks' names.
+        say: Gets a line for each stack.
+        of: The stacks' names without the prefix, in the order of their deployment.
     """
     formation = connection.client("cloudformation")
     left = []

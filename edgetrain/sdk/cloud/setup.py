@@ -1,5 +1,6 @@
-"""Sets a deployment up from this machine, with the steps of `edgetrain.server.setup`,
-which replace nothing of the user's.
+"""Finish a new deployment from this machine, for `Deployment.setup`.
+
+The steps themselves are in `edgetrain.server.setup`. None of them replaces anything of the user's.
 """
 
 from edgetrain.contracts import RunInput
@@ -28,13 +29,16 @@ from edgetrain.tasks.registry import get_task
 
 
 def set_up(connection: Connection, say: Say, operator: str | None = None, *, coco: bool = True) -> SetupDocument:
-    """Serve the pretrained detectors, import the sample data, publish the web app and invite the operator,
-    as far as they are deployed.
+    """Serve the pretrained detectors, import the sample data, publish the web app, and invite the operator.
 
-    Each step can be repeated.
-    The operator is checked first and invited last, so that no other failure loses the password.
-    An operator who is given by an e-mail address gets the password by mail.
-    With `coco`, DETR is downloaded and served as task `coco`. If that fails, the result has the reason.
+    A step whose stack is not deployed is left out, and each step can be repeated. The operator is checked first and
+    invited last, so that no other failure loses the password.
+
+    Args:
+        connection: The deployment.
+        say: Gets the progress.
+        operator: The name of the person to invite. For an e-mail address, the password is sent by mail.
+        coco: Whether DETR is downloaded and served as task `coco`. If that fails, the result has the reason.
 
     Raises:
         NotDeployed: there is no federation, or an operator is given and there is no sign-in.

@@ -1,8 +1,9 @@
-"""Writes one part of a deployment's setup as a zip file:
-`python -m edgetrain.sdk.cloud.setup_archives PART APPLICATION FOLDER`.
+"""Build one part of a deployment's setup as a zip file: the web app, the sample digits, or a detector.
 
-A synthesis runs this in a process of its own, because it must not load TensorFlow.
-The last line of the output is the file's name.
+Usage: `python -m edgetrain.sdk.cloud.setup_archives PART APPLICATION FOLDER`. The last line of the output is the file's
+name.
+
+The CDK's synthesis runs this as a separate process, because it must not load TensorFlow itself.
 """
 
 import sys

@@ -17,6 +17,11 @@ class Web:
     """The files of the web app. Every method raises `NotDeployed` if the deployment has no web site."""
 
     def __init__(self, session: "Session") -> None:
+        """Create `Deployment.web`. Programs use that attribute, and do not call this.
+
+        Args:
+            session: The connection to the deployment.
+        """
         self._session = session
 
     def publish(self, dist: str | Path | None = None) -> "PublishedDocument":
@@ -34,8 +39,9 @@ class Web:
         return publish_site(session.connection, session.reporter.note, None if dist is None else from_home(dist))
 
     def serve(self, on_ready: Callable[[str], None] | None = None) -> None:
-        """Serve the web app of a deployment with `-c cloudfront=no` to this machine's browsers,
-        until it is interrupted.
+        """Serve the web app to this machine's browsers until the call is interrupted.
+
+        This is for a deployment with `-c cloudfront=no`.
 
         Args:
             on_ready: Is called with the URL as soon as that answers. Default: it is printed as a note.

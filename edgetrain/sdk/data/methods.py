@@ -70,8 +70,37 @@ class DataMethods:
     ) -> "ImportDocument":
         """Upload the clients' data and the task's training program. New runs and trainings of the task use them.
 
-        A Keras model needs a `name`, which becomes that of its task.
-        The other arguments are those of `edgetrain.simulate`.
+        The arguments mean what they mean for `edgetrain.simulate`, which also gives their defaults.
+
+        Args:
+            task: A Keras model or a function that builds one, a task's name or file, or a `Task`.
+            name: The name of the task that is made from a Keras model, which needs one.
+            data: The clients' examples: arrays or DataFrames by client, a table's file, a folder, or `DataOptions`.
+            test: The test set. Default: a share of each client's examples.
+            test_share: That share.
+            test_clients: Test on whole clients instead: about this share of them, or those with these names.
+            clients: The number of clients among which data without owners are divided.
+            alpha: Dirichlet's alpha for that division.
+            labels: The names of a Keras model's classes, in the order of its outputs.
+            kind: What the model learns, if its loss does not show that.
+            class_weight: The weights of a Keras model's classes in the loss, or `balanced`.
+            thresholds: The thresholds of a Keras model's classes.
+            learner: `edgetrain.Linear()` solves a Keras model's last layer in one round.
+            input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
+            program_batch: How many examples a Keras model computes at once.
+            label_column: A table's column with the labels.
+            client_column: A table's column with the client of each row.
+            text_column: For a new task: a table's columns of free text.
+            window: For a new task from logs or sound: the length of an example.
+            hop: The time from one window to the next.
+            ahead: For a new task from logs: forecast the label column this far ahead.
+            rate: The rows per second of logs without times.
+            time_column: The column with the times of logs.
+            sensors: For a new task: the sensors that make one log.
+            labels_from: Where the class of each image, sound or log is.
+            model: One of the task's models, or the kind of model for a new task.
+            seed: The seed of the division and of the test set.
+            **options: Further options of `DataOptions`, such as `test_last` and `ignore_column`.
 
         Raises:
             UsageError: An argument is invalid; the message shows a right one.
@@ -115,8 +144,10 @@ class DataMethods:
         return document
 
     def task(self, task: str | Path) -> "Task":
-        """Return a task by its name or file, like `edgetrain.get_task`;
-        also one that `import_data` has made in this program.
+        """Return a task as `edgetrain.get_task` does, or one that `import_data` has made in this program.
+
+        Args:
+            task: The task's name or file.
         """
         from edgetrain.tasks.files.stand_ins import for_users
 

@@ -1,4 +1,7 @@
-"""Client for object detection with the deployed API."""
+"""A client for object detection through the deployed HTTP API, with a user's token.
+
+Its `Send` and `Reply` are also how the doctor and the local web site call the API.
+"""
 
 import json
 from collections.abc import Callable, Mapping
@@ -156,10 +159,15 @@ def read_problem(body: bytes) -> tuple[str, str]:
     except ValueError:
         document = None
     if isinstance(document, dict):
-        inner = document.get("error")
-        message = inner.get("message") if isinstance(inner, dict) else document.get("message")
+        error = document.get("error")
+        if isinstance(error, dict):
+            code = str(error.get("code", ""))
+            message = error.get("message")
+        else:
+            code = ""
+            message = document.get("message")
         if isinstance(message, str) and message:
-            return str(inner.get("code", "")) if isinstance(inner, dict) else "", message
+            return code, message
     return "", "no reason given"
 
 

@@ -27,7 +27,11 @@ class LocalDetector:
     """A downloaded version of a detector, which runs in this process."""
 
     def __init__(self, folder: str | Path) -> None:
-        """Load the folder that `Deployment.models.download` wrote."""
+        """Load a detector.
+
+        Args:
+            folder: The folder that `Deployment.models.download` wrote.
+        """
         from edgetrain.models.inference.predictor import Predictor
         from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files
 
@@ -42,10 +46,13 @@ class LocalDetector:
         self._labels = predictor.detector.labels
 
     def detect(self, image: Any, *, min_score: float | None = None) -> Sequence[DetectedDocument]:
-        """Return the objects in an image, best first: a file, its bytes, a Pillow image,
-        or an array uint8 [height, width, 3].
+        """Return the objects in an image, best first.
 
         An image far outside the training data gives a `UserWarning`.
+
+        Args:
+            image: A file, its bytes, a Pillow image, or an array uint8 [height, width, 3].
+            min_score: The lowest score to report, from 0 to 1. Default: the version's.
         """
         answers = self._predictor.detect_objects(
             read_rgb(OwnImage(read_image_bytes(image))), min_score, None, count=False
@@ -56,16 +63,24 @@ class LocalDetector:
 
 
 def draw(image: Any, detections: Sequence[DetectedDocument | ObjectDocument]) -> Image.Image:
-    """Return an image with a labelled box for each detection. It takes the same images as `LocalDetector.detect`."""
+    """Return an image with a labelled box for each detection.
+
+    Args:
+        image: Any image that `LocalDetector.detect` takes.
+        detections: The result of `detect`, or the true boxes of a scene or of feedback.
+    """
     return drawing.draw(read_rgb(OwnImage(read_image_bytes(image))), detections)
 
 
 def generate_scene(seed: int, number: int, *, night: bool = False) -> tuple[bytes, Sequence[ObjectDocument]]:
-    """Return a JPEG file with handwritten digits on a photograph, as `DataOptions(generate=...)` makes them,
-    and its true boxes.
+    """Return a JPEG file with handwritten digits on a photograph, and its true boxes.
 
-    No training image has the digits of a scene by day.
-    With `night`, the scene is green and noisy, with light and dark swapped.
+    It is a scene like those of `DataOptions(generate=...)`. No training image has the digits of a scene by day.
+
+    Args:
+        seed: The seed of a series of scenes.
+        number: The scene's position in that series. The same arguments give the same scene.
+        night: Whether the scene is green and noisy, with light and dark swapped.
 
     Examples:
         >>> image, boxes = edgetrain.generate_scene(seed=0, number=1)

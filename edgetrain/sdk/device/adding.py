@@ -1,6 +1,7 @@
-"""Add examples to a device's training data.
+"""Add examples to a device's training data, for `Device.add`.
 
-Training's own readers check them first, because one bad file would stop it.
+One bad file would stop training. So the new files are first read by training's own readers in a temporary *trial*
+folder: by themselves, and the first time also together with the earlier files. Only then are they stored.
 """
 
 import fcntl
@@ -153,7 +154,7 @@ def _check_alone(new: ExampleFiles, settings: SiteData, spec: TaskSpec | None) -
 def _check_together(data: Path, files: Mapping[str, bytes], settings: SiteData, spec: TaskSpec) -> None:
     """Raise `InputInvalid` unless training takes both the new files and those that it took before.
 
-    Their layouts may differ.
+    Files that can be read by themselves may be skipped next to files in another layout.
     """
     if not any(files_below(data)):
         return

@@ -40,12 +40,13 @@ def answer_personally(personal: PersonalStore, running: Running, rows: Any) -> P
 
 
 def answer_or_fall_back(device: Device, running: Running, rows: Any, say: Callable[[str], None]) -> Predictions:
-    """Do the same as `answer_rows`, and record the device's health.
+    """Do the same as `answer_rows`, and record the outcome in the device's health.
 
-    If only the previous version answers, it takes over.
+    If the running version refuses an input that the previous version can answer, the device may fall back to that one,
+    which then answers.
     """
     try:
-        found = answer_rows(running, rows, device)
+        predictions = answer_rows(running, rows, device)
     except (InputInvalid, PictureInvalid, ModelDiverged) as error:
         refusal = classify_unanswered(str(error), error, running.predictor.interface, _find_header(rows))
         if isinstance(error, InputInvalid):  # the model's own errors have their rule
@@ -57,8 +58,8 @@ def answer_or_fall_back(device: Device, running: Running, rows: Any, say: Callab
             return answer_or_fall_back(device, successor, rows, say)
         device.health.count(running.version, refusal=refusal)
         raise
-    device.health.count(running.version, len(found.values))
-    return found
+    device.health.count(running.version, len(predictions.values))
+    return predictions
 
 
 def _can_answer(rows: Any, running: Running) -> bool:

@@ -61,15 +61,17 @@ def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> E
 def _read_classes(data: Path, known: Sequence[str]) -> list[str]:
     """Return the classes in the order of their numbers in a folder's label files."""
     files = [*files_below(data)]
-    own = data / CLASSES_FILE
+    classes_file = data / CLASSES_FILE
     for file in files:
-        if file.parent != data or file.suffix.lower() in CONFIGS or (is_list_of_classes(file) and file != own):
+        if file.parent != data or file.suffix.lower() in CONFIGS or (is_list_of_classes(file) and file != classes_file):
             raise UsageError(
                 f"{data} has {file.relative_to(data)}: boxes are only added to a folder with NAME.jpg, NAME.txt and "
                 f"{CLASSES_FILE} next to each other. Train on such a folder, or write the files in your layout"
             )
-    if own in files:
-        return decode(own.read_bytes(), str(own)).rstrip().splitlines()
+    if classes_file in files:
+        return decode(classes_file.read_bytes(), str(classes_file)).rstrip().splitlines()
     if files and not known:
-        raise UsageError(f"no version has arrived yet, so the classes' numbers are unknown: list the classes in {own}")
+        raise UsageError(
+            f"no version has arrived yet, so the classes' numbers are unknown: list the classes in {classes_file}"
+        )
     return [*known]

@@ -1,4 +1,9 @@
-"""Turn a program's labelled examples into the files that a device trains on."""
+"""Turn the labelled examples that a program gives to `Device.add` into the files that a device trains on.
+
+Rows become CSV files, arrays an `.npz` file, and images and sounds files in a folder for each class. Files that have
+their labels in them are copied. `predictor` is that of the running version; it is None until one has arrived, and the
+task's classes and columns are unknown until then. `adding.py` checks and stores the files.
+"""
 
 import io
 from collections.abc import Mapping, Sequence
@@ -147,10 +152,12 @@ def _list_labels(labels: Any, count: int) -> list[Any]:
 def _sort_into_classes(items: Sequence[Any], labels: Any, predictor: Predictor | None) -> ExampleFiles:
     files = {}
     formats = set()
-    for at, (item, label) in enumerate(zip(items, _list_labels(labels, len(items)), strict=True)):
+    for position, (item, label) in enumerate(zip(items, _list_labels(labels, len(items)), strict=True)):
         body = read_bytes(item)
-        found, ending = _recognise_media(body, str(item) if isinstance(item, str | PathLike) else f"example {at}")
-        formats.add(found)
+        media_format, ending = _recognise_media(
+            body, str(item) if isinstance(item, str | PathLike) else f"example {position}"
+        )
+        formats.add(media_format)
         files[f"{_name_class_folder(label, predictor)}/{name_by_content(body)}{ending}"] = body
     return ExampleFiles(_require_one_format(formats), files, len(files))
 

@@ -1,4 +1,9 @@
-"""`edgetrain.Device`: an enrolled device in its owner's program."""
+"""`edgetrain.Device`: an enrolled device in its owner's program.
+
+It opens the same parts as `edgetrain device run` (`clients/device/`), and runs them in background threads: one installs
+versions, one takes part in runs, and one makes the personal model. Only one process at a time can run a task on a
+device. If another one does, `Versions.device` is None, and this object only reads the versions that it installs.
+"""
 
 import atexit
 import math
@@ -151,11 +156,13 @@ class Device:
         return None if running is None else running.version
 
     def predict(self, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> Predictions:
-        """Answer whatever `edgetrain.predict` takes, with its options, by the version that is rolled out.
-
-        This needs no network.
+        """Answer raw input with the version that is rolled out. This needs no network.
 
         The result's `model` says whether the shared model has answered, or the device's personal one.
+
+        Args:
+            rows: Any input that `edgetrain.predict` takes.
+            **options: The data options of `edgetrain.predict`.
 
         Raises:
             UsageError: No version has arrived yet, or the input is invalid.
@@ -168,14 +175,14 @@ class Device:
             if (running := self._versions.find_running()) is None:
                 raise make_no_version_error(self._own)
             if device is None:  # the other process decides whether the device has personal models
-                own = answer_personally(self._personal, running, rows) if self._personal.is_in_use else None
-                return answer_rows(running, rows) if own is None else own
+                personal = answer_personally(self._personal, running, rows) if self._personal.is_in_use else None
+                return answer_rows(running, rows) if personal is None else personal
             shared = answer_or_fall_back(device, running, rows, self._say)
             running = device.models.running
             if device.personal is None or running is None or running.version != shared.version:
                 return shared
-            own = answer_personally(device.personal, running, rows)
-            return shared if own is None else own
+            personal = answer_personally(device.personal, running, rows)
+            return shared if personal is None else personal
 
     def update(self) -> int | None:
         """Ask for a new version now, and return `version`.

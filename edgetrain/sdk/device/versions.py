@@ -19,8 +19,16 @@ from edgetrain.models.inference.self_test import load_tested
 
 
 class Versions:
-    """The versions in a task's folder `own`. `device` is None unless this object runs the task,
-    which `open_device` starts.
+    """The versions of one task on a device, whichever process installs them.
+
+    Only one process at a time runs a task, and holds its lock. If this object does, `device` is set, and it polls the
+    API itself. Otherwise it loads what the other process has installed, and takes over when that process has gone.
+
+    Args:
+        own: The task's folder on the device.
+        open_device: Starts to run the task, or raises `DeviceBusy`.
+        pauses: The times between polls.
+        say: Gets notes for the user.
     """
 
     def __init__(
@@ -37,6 +45,7 @@ class Versions:
         self.device: Device | None = None
         self._runner: Runner | None = None
         self._opened = ExitStack()
+        #: Held while this object talks to the API, so that `update` and the polling thread take turns.
         self._speaking = threading.Lock()
         self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
@@ -103,7 +112,10 @@ class Versions:
             return self._pauses.seconds if self._runner is None else self._runner.turn()
 
     def _is_abandoned(self) -> bool:
-        """Return whether no process ran the task at this call and at the previous one. A service may be restarting."""
+        """Return whether no process ran the task at this call and at the previous one.
+
+        A single look is not enough, because a service may only be restarting.
+        """
         was_free = self._was_free
         try:
             with alone(self._own / "lock", "the task runs"):

@@ -1,3 +1,4 @@
-"""`edgetrain doctor --deployed`: use a deployment as its people and devices do,
-and report what fails (docs/adr/0011).
+"""`edgetrain doctor --deployed`: use a deployment as its people and devices do, and report what fails (ADR 11).
+
+Begin with `examination.py`, which runs the checks.
 """

@@ -60,7 +60,14 @@ class Caller:
         body: object = None,
         expected: Collection[str | int] = (),
     ) -> Answer:
-        """Call a route. `expected` are error codes or statuses that count as a right answer.
+        """Call a route, and retry while an endpoint starts, the token is still unknown, or requests are throttled.
+
+        Args:
+            name: The route's name in `ROUTES`.
+            path: The values for the placeholders in its path.
+            query: Its query parameters.
+            body: What is sent as JSON.
+            expected: Error codes or statuses that count as a right answer.
 
         Raises:
             CallFailed: the reply is another error, or does not have its declared type.
@@ -69,7 +76,8 @@ class Caller:
         method, template = ROUTES[name].key.split()
         url = self.url.rstrip("/") + template.format_map(path or {}) + (f"?{urlencode(query)}" if query else "")
         headers = {} if self.token is None else {"Authorization": f"Bearer {self.token}"}
-        headers |= {} if body is None else {"Content-Type": "application/json"}
+        if body is not None:
+            headers["Content-Type"] = "application/json"
         attempts = 0
         while True:
             started = time.monotonic()
@@ -77,8 +85,8 @@ class Caller:
             reply = self.send(method, url, headers, None if body is None else json.dumps(body).encode())
             ended = time.monotonic()
             code, message = read_problem(reply.body)
-            may_pass = code in STARTING if code else reply.status in (UNKNOWN_CLIENT, *THROTTLED)
-            if not (may_pass and self.pause()):
+            is_temporary = code in STARTING if code else reply.status in (UNKNOWN_CLIENT, *THROTTLED)
+            if not (is_temporary and self.pause()):
                 break
         answer = Answer(name, reply, _read_date(reply) - (ended - started), ended, attempts)
         if (declared := ROUTES[name].replies.get(reply.status)) is None:

@@ -1,4 +1,7 @@
-"""The checks. Each returns what it has found, or raises one of `diagnosis.FAILURES`."""
+"""The doctor's checks of the API: the routes that the console reads, predictions, and the life of a device.
+
+Each check returns a phrase about what it has found, or raises one of `diagnosis.FAILURES`. `examination.py` runs them.
+"""
 
 import base64
 import hashlib
@@ -119,7 +122,8 @@ class ConsoleChecks:
 
 
 class DeviceChecks:
-    """The life of a device.
+    """Checks the life of a device: it enrols, polls, and is revoked.
+
     It polls for a task that does not exist, so that it takes no seat in a round and no part in a roll-out.
     """
 

@@ -102,8 +102,11 @@ class Diagnosis:
 
 
 def find_error(messages: Iterable[str], route: str = "") -> str | None:
-    """Return the error in a function's log with which it has answered a route such as `GET /runs`;
-    or else its first crash.
+    """Return the error in a function's log lines, or None if they have none.
+
+    That is the root cause of the exception with which it has answered the `route`, such as `GET /runs`. The exception
+    and the route are on separate lines, which have the same request id. Without such an exception, it is the first
+    crash.
     """
     causes: dict[str | None, str] = {}
     crash = None

@@ -1,4 +1,9 @@
-"""Run all checks of a deployment, report each, and clean up."""
+"""Run all checks of a deployment, report each, and clean up. `Deployment.doctor` calls this.
+
+The order is: the stacks and the release, the web app, the API, one round of training, and the functions that run by the
+clock. Everything that the checks create has one random name, `doctor-...`, by which it is deleted afterwards. An error
+in one check becomes a finding, and the others still run.
+"""
 
 import re
 import secrets
@@ -194,9 +199,10 @@ class _Examination:
 
     @contextmanager
     def _hold_lease(self, federation: Federation) -> Iterator[ThreadPoolExecutor]:
-        """Hold the lease, and yield the threads for requests.
+        """Hold the lease, yield the threads for requests, and clean up afterwards.
 
-        Ctrl-C does not reach them, so no function writes after the clean-up.
+        Requests are made in threads because Ctrl-C does not reach those. They can be awaited before the clean-up, so no
+        function writes after it.
         """
         rows = TableRows(self._connection.client("dynamodb"), federation.outputs.ledger_table)
         delete = partial(delete_leftovers, self._connection, federation)

@@ -1,5 +1,7 @@
-"""The row that lets one check run at a time, and names what it creates,
-so that the next one can clean up after a kill.
+"""The *lease*: a row in the state table that lets only one check of a deployment run at a time.
+
+Its holder changes the row every few seconds. The row also names what the check creates, so that the next check can
+clean up after one that was killed.
 """
 
 import threading
@@ -32,7 +34,7 @@ class Lease(Contract):
 
 
 def acquire(rows: TableRows, mine: Lease, clean_up: Callable[[Lease], None], say: Callable[[str], None]) -> None:
-    """Write the row. Wait for another check to end first, or `clean_up` after it if it is dead."""
+    """Take the lease. If another check has it, wait until that ends, or `clean_up` after it if it is dead."""
     seen = None
     since = time.monotonic()
     while not rows.claim(*row_keys.DYNAMO_DOCTOR, mine):

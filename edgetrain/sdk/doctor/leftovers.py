@@ -1,6 +1,6 @@
-"""Delete what a check has created, with the account's rights.
+"""Delete what the doctor's check has created.
 
-No route can do that, and the record of changes is not touched.
+No route of the API can do that, so this uses the caller's AWS permissions. The API's record of changes is not touched.
 """
 
 from collections.abc import Sequence
@@ -28,6 +28,7 @@ def delete_leftovers(
     """
     outputs = federation.outputs
     rows = TableRows(connection.client("dynamodb"), outputs.ledger_table)
+    # The callbacks run when the block ends, also after the early return or an error.
     with ExitStack() as steps:
         steps.callback(delete_round, federation, rows, lease.name)
         if outputs.api_url is None:

@@ -37,8 +37,9 @@ RUN_SECONDS: Final = 600
 
 
 def check_round(federation: Federation, name: str) -> Finding:
-    """Import the sample digits as the task `name`, run one round through the state machine,
-    and judge the version that it publishes.
+    """Train one round on the sample digits through the state machine, and judge the version that it publishes.
+
+    `name` becomes the name of the temporary task, and the id of its run.
     """
     try:
         _import_digits(federation, name)

@@ -44,18 +44,27 @@ class CorrectedImage:
 @word_for_python()
 class Feedback:
     """Images whose detections people or devices have corrected (docs/central.md#feedback).
-    `Deployment.train` uses the accepted ones.
 
-    `task` is the name or file of the task whose detections were corrected. An unknown id raises `FeedbackNotFound`.
+    `Deployment.train` uses the accepted ones. A method that gets an unknown id raises `FeedbackNotFound`.
     """
 
     def __init__(self, session: Session) -> None:
+        """Create `Deployment.feedback`. Programs use that attribute, and do not call this.
+
+        Args:
+            session: The connection to the deployment.
+        """
         self._session = session
 
     def list(
         self, task: str | Path = "objects", *, status: Literal["pending", "accepted", "rejected", "all"] = "pending"
     ) -> "Sequence[FeedbackDocument]":
-        """Return the feedback with this status, oldest first."""
+        """Return the feedback with this status, oldest first.
+
+        Args:
+            task: The name or file of the task whose detections were corrected.
+            status: `pending`, `accepted`, `rejected`, or `all`.
+        """
         from edgetrain.sdk.feedback.documents import FeedbackDocument
 
         if status not in STATUSES:
@@ -65,7 +74,12 @@ class Feedback:
         return tuple(map(FeedbackDocument.of, rows))
 
     def show(self, feedback_id: str, task: str | Path = "objects") -> CorrectedImage:
-        """Return one feedback with its image."""
+        """Return one feedback with its image.
+
+        Args:
+            feedback_id: Its `id`, as `list` returns it.
+            task: The task's name or file.
+        """
         from edgetrain.sdk.feedback.documents import FeedbackDocument
 
         name = self._resolve_task_name(task)
@@ -104,6 +118,10 @@ class Feedback:
 
     def reject(self, feedback_id: str, task: str | Path = "objects") -> "FeedbackDocument":
         """Reject feedback, so that no training uses it. The image stays in the bucket until you delete it.
+
+        Args:
+            feedback_id: Its `id`.
+            task: The task's name or file.
 
         Raises:
             FeedbackReviewed: It was accepted before.

@@ -1,4 +1,8 @@
-"""Manages the fleet: the list of devices, their names, suspension and revocation."""
+"""List, rename, suspend and revoke enrolled devices, for `Deployment.devices`.
+
+Users name a device by its name or its id (`named`). Sites have rows in the same store, and are left out here. A
+*source* is a device or an endpoint that shares counts of its inputs and answers, by which drift is noticed.
+"""
 
 from datetime import UTC, datetime
 
@@ -25,7 +29,7 @@ from edgetrain.server.state.fleet.task_devices import TaskDevice
 def list_devices(devices: DeviceStore, now: datetime | None = None) -> DevicesDocument:
     """List all devices by name, with their last reports and their health."""
     rollouts = {one.ordered.task: one for one in devices.rollouts()}
-    at = (now or datetime.now(UTC)).timestamp()
+    timestamp = (now or datetime.now(UTC)).timestamp()
     reports: dict[str, list[ReportRow]] = {}
     reporters: dict[str, list[str]] = {}
     for report in devices.reports():
@@ -37,7 +41,7 @@ def list_devices(devices: DeviceStore, now: datetime | None = None) -> DevicesDo
     def describe(device: DeviceRow, row: ReportRow) -> DeviceTask:
         task = row.report.task
         member = TaskDevice(device, row, check_ins.get((row.device, task)))
-        described = _task(row, rollouts.get(task), at, sources.get((row.device, task, row.report.version or 0)))
+        described = _task(row, rollouts.get(task), timestamp, sources.get((row.device, task, row.report.version or 0)))
         seen = {"seen_at": format_time(member.seen_at), "is_absent": member.is_absent}
         return described.model_copy(update=seen).of_device(device)
 
@@ -66,12 +70,12 @@ def revoke(devices: DeviceStore, named: str, now: datetime) -> RevokedDocument:
     Raises:
         DeviceNotFound: no enrolled device has this id or name, and no unused code has this name.
     """
-    at = now.timestamp()
+    timestamp = now.timestamp()
     is_enrolled = any(row.revoked_at is None for row in find_devices(devices, named))
-    if not is_enrolled and is_id(named) and devices.codes.has_unused(named, at, is_site=False):
-        devices.codes.cancel(named, at, is_site=False)
+    if not is_enrolled and is_id(named) and devices.codes.has_unused(named, timestamp, is_site=False):
+        devices.codes.cancel(named, timestamp, is_site=False)
         return RevokedDocument(devices=(), fleet=named if is_fleet(devices, named) else None)
-    revoked = [revoke_device(devices, row, at) for row in _require_enrolled(devices, named)]
+    revoked = [revoke_device(devices, row, timestamp) for row in _require_enrolled(devices, named)]
     return RevokedDocument(devices=tuple(row.device for row in revoked), fleet=revoked[0].fleet)
 
 
@@ -96,8 +100,10 @@ def suspend(devices: DeviceStore, named: str, now: datetime) -> None:
 
 
 def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
-    """Delete the counts of one device for a task, or of all sources along with what needs attention about the
-    task's versions.
+    """Delete the counts by which drift is judged, so that the coming days become the usual ones.
+
+    With `named`, only that device's counts for the task are deleted. Otherwise those of all sources are, and so are the
+    entries that call attention to the task's versions.
 
     Raises:
         DeviceNotFound: no enrolled device has this id or name.
@@ -129,7 +135,10 @@ def find_devices(devices: DeviceStore, named: str) -> list[DeviceRow]:
     if not is_id(named):
         return []
     by_id = devices.device(named)
-    return [*([] if by_id is None or by_id.is_site else [by_id]), *devices.names.named(named)]
+    by_name = devices.names.named(named)
+    if by_id is None or by_id.is_site:
+        return [*by_name]
+    return [by_id, *by_name]
 
 
 def _require_enrolled(devices: DeviceStore, named: str) -> list[DeviceRow]:

@@ -50,8 +50,10 @@ def restore(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str], na
     """
     tasks = sorted(tasks)
     enrolled = find_devices(devices, named)
-    asking = is_id(named) and any(tickets.checked_in(task, named) for task in tasks)
-    clients = [row.device for row in enrolled] or ([named] if asking else [])
+    has_asked_for_work = is_id(named) and any(tickets.checked_in(task, named) for task in tasks)
+    clients = [row.device for row in enrolled]
+    if not clients and has_asked_for_work:  # a browser, which is not enrolled
+        clients = [named]
     if not clients:
         refuse_fleet(devices, named)
         raise DeviceNotFound(f"no client is named {named!r}: `edgetrain devices clients` lists all clients")

@@ -25,15 +25,23 @@ class Devices:
     """Enrolled devices (docs/fleets.md). `Deployment.models.rollout` chooses the version that they run."""
 
     def __init__(self, session: "Session") -> None:
+        """Create `Deployment.devices`. Programs use that attribute, and do not call this.
+
+        Args:
+            session: The connection to the deployment.
+        """
         self._session = session
 
     def enrol(self, name: str, *, count: int | None = None, task: str | Path | None = None) -> "EnrolmentDocument":
-        """Return the `code` with which one device can enrol under this name within an hour, and the `api`.
+        """Return the `code` with which a device can enrol within an hour, and the URL of the `api`.
 
-        It cancels earlier codes.
+        It cancels earlier codes of this name.
 
-        With a `count`, that many devices can use it. Each gets the name, followed by the beginning of its id.
-        A `task` must exist, and restricts nothing: an enrolled device may run and train every task.
+        Args:
+            name: The device's name. With `count`, each device gets this name, followed by the beginning of its id.
+            count: The number of devices that can use the code. Default: one.
+            task: A task's name or file. It must exist, but restricts nothing: an enrolled device may run and train
+                every task.
         """
         from edgetrain.sdk.cloud.outputs import read_outputs
         from edgetrain.sdk.fleet.publisher import connect_publisher
@@ -46,8 +54,9 @@ class Devices:
         return enrol(fleet, publisher, name, api, datetime.now(UTC), count)
 
     def list(self) -> "DevicesDocument":
-        """Return the `devices` with their last reports: for each task, the `version`, `assigned_version`,
-        `health` and `reasons`.
+        """Return the `devices` with their last reports.
+
+        A device has, for each task, its `version`, `assigned_version`, `health` and `reasons`.
         """
         from edgetrain.sdk.fleet import devices
         from edgetrain.server.state.rejections import add_still_served
@@ -58,41 +67,56 @@ class Devices:
         return listed.model_copy(update={"rollouts": rollouts})
 
     def rename(self, device: str, name: str) -> None:
-        """Give a device, by its name or id, another name. It keeps its id, its fleet and its history."""
+        """Give a device another name. It keeps its id, its fleet and its history.
+
+        Args:
+            device: Its present name, or its id.
+            name: Its new name.
+        """
         from edgetrain.sdk.fleet import devices
 
         devices.rename(self._fleet(), device, name, datetime.now(UTC))
 
     def revoke(self, device: str, *, fleet: bool = False) -> "RevokedDocument":
-        """Refuse a device, by its name or id, from the next minute on,
-        and cancel the codes of its name and of its fleet.
+        """Refuse a device from the next minute on, and cancel the codes of its name and of its fleet.
 
-        With `fleet`, the name is a fleet's, and all its devices are revoked.
+        Args:
+            device: Its name or id.
+            fleet: If True, `device` is a fleet's name, and all its devices are revoked.
         """
         from edgetrain.sdk.fleet import devices, whole_fleets
 
         return (whole_fleets.revoke_fleet if fleet else devices.revoke)(self._fleet(), device, datetime.now(UTC))
 
     def suspend(self, device: str, *, fleet: bool = False) -> None:
-        """Keep a device, by its name or id, from training and from sending images until `restore`.
+        """Keep a device from training and from sending images until `restore`. It still gets models.
 
-        It still gets models.
-
-        With `fleet`, the name is a fleet's: all its devices are suspended, and its code is cancelled.
+        Args:
+            device: Its name or id.
+            fleet: If True, `device` is a fleet's name: all its devices are suspended, and its code is cancelled.
         """
         from edgetrain.sdk.fleet import devices, whole_fleets
 
         (whole_fleets.suspend_fleet if fleet else devices.suspend)(self._fleet(), device, datetime.now(UTC))
 
     def clients(self, task: str | None = None) -> "ClientsDocument":
-        """Return the devices and browsers that have asked for work, with the counts of their updates."""
+        """Return the devices and browsers that have asked for work, with the counts of their updates.
+
+        Args:
+            task: List only the clients of the task with this name. Default: all tasks.
+        """
         from edgetrain.sdk.fleet import participants
 
         return participants.list_clients(*self._registry(task))
 
     def restore(self, client: str, task: str | None = None, *, fleet: bool = False) -> "RestoredDocument":
-        """Lift the suspension of a client, or of a `fleet`'s devices:
-        that by `suspend`, or after too many refused updates.
+        """Lift a client's suspension, whether `suspend` or too many refused updates have caused it.
+
+        Args:
+            client: The client's id, or its device's name.
+            task: The name of the task whose refused updates are forgiven. Default: all tasks. A suspension by `suspend`
+                is always lifted for all tasks.
+            fleet: If True, `client` is a fleet's name, and all its devices are restored.
         """
         from edgetrain.sdk.fleet import participants, whole_fleets
 
@@ -104,6 +128,7 @@ class Devices:
         return connect_publisher(self._session.connection)[1]
 
     def _registry(self, task: str | None) -> "tuple[TicketStore, DeviceStore, Sequence[str]]":
+        """Return the store of the clients that ask for work, the store of devices, and the tasks to look at."""
         from edgetrain.server.state.trained_tasks import trained_tasks
 
         federation = self._session.open_federation(task)

@@ -1,4 +1,4 @@
-"""Connects to the publisher's key and to the rows of devices."""
+"""Connect to the store of devices and to the publisher: the KMS key that signs what devices install."""
 
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require

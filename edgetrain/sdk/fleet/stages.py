@@ -1,4 +1,8 @@
-"""Check that a deployment can roll out in stages, and follow such a roll-out."""
+"""Check that a deployment can roll out in stages, and follow such a roll-out.
+
+A roll-out in stages gives a version to a growing percentage of the devices. The function WatchFleet advances or halts
+it, also when nobody follows it. *Counts* are the histograms of inputs and answers that devices may share.
+"""
 
 import time
 from collections.abc import Callable
@@ -44,7 +48,7 @@ def follow_stages(
     Raises:
         RolloutChanged: another roll-out or a rollback has replaced it.
     """
-    said = None
+    last_progress = None
     while True:
         row = devices.rollout(begun.task)
         if row is None or row.stages is None or row.number != begun.sequence:
@@ -57,9 +61,10 @@ def follow_stages(
             return latest.model_copy(
                 update={"notice": begun.notice, "warning": begun.warning, "comparison": begun.comparison}
             )
-        if (progress := describe_progress(latest)) and progress != said:
-            note(said := progress)
+        if (progress := describe_progress(latest)) and progress != last_progress:
+            note(last_progress := progress)
         time.sleep(min(max(row.stages.plan.wait_seconds / limits.STAGE_CHECKS, 2), limits.TICK_SECONDS))
+        # WatchFleet runs once a minute by itself. Invoking it here lets shorter stages end on time.
         if is_check_due(row.stages, datetime.now(UTC)):
             try:
                 ticks.invoke_tick(connection, "WatchFleet")

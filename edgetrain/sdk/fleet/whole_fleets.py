@@ -1,4 +1,8 @@
-"""Suspends, restores or revokes all devices of a fleet."""
+"""Suspend, restore or revoke all devices of a fleet.
+
+A fleet is the set of devices that have enrolled with a shared code (`Devices.enrol` with `count`). The server's
+functions change one page of its devices at a time, and this module calls them for all pages.
+"""
 
 from collections.abc import Callable, Sequence
 from datetime import datetime
@@ -23,6 +27,7 @@ def revoke_fleet(devices: DeviceStore, fleet: str, now: datetime) -> RevokedDocu
     at = now.timestamp()
     revoke = partial(revoke_page, devices, fleet, at)
     has_code = is_id(fleet) and devices.codes.has_unused(fleet, at, is_site=False)
+    # A fleet without any device can still have a code to cancel, so it is not refused then.
     return RevokedDocument(devices=_walk(revoke) if has_code else _change_all(devices, fleet, revoke), fleet=fleet)
 
 

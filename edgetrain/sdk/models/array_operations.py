@@ -1,4 +1,4 @@
-"""NumPy's operators and methods for `Predictions`."""
+"""NumPy's operators and methods for `Predictions`, so that `predictions == y` and `predictions.mean()` work."""
 
 from typing import TYPE_CHECKING, Any, Final
 

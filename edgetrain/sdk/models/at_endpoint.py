@@ -110,6 +110,10 @@ def read_served_description(models: ObjectStore, task: str, version: int) -> Det
 def _answers(
     endpoints: SageMakerEndpoints, interface: ModelInterface, version: int, monitor: Monitor, examples: EncodedInputs
 ) -> Answers:
+    """Send encoded examples to the endpoint, and return its answers with notes on outliers.
+
+    Raises `_OtherVersion` if a promotion has replaced the `version` for which the examples were encoded.
+    """
     documents: list[Any] = []
     x = MeasuredExamples(monitor.meter, examples.x)
     for batch in _batches(replace(examples, x=x), interface.most_instances):
@@ -130,8 +134,9 @@ def _answers(
 
 
 def _in_whole(message: str, examples: EncodedInputs, first: int) -> str:
-    """Return the endpoint's message about a request that began with example `first`,
-    with the row's name in the whole input.
+    """Return the endpoint's message with its row named as in the whole input.
+
+    The endpoint counts the rows of one request, which began with the example `first`.
     """
     example = find_note(message, "unnamed_example")
     return message if example is None else examples.name_row(first + example.amount) + example.subject

@@ -1,4 +1,8 @@
-"""Attach a trainer's `model.onnx` to its version, once. The version's own files and its manifest stay as they are."""
+"""Attach a trainer's `model.onnx` to its version, so that endpoints and devices can answer with it.
+
+Only the user's machine can run the trainer's `export`, so the file is added when the version first goes live. It is
+attached once, with a separate record: the version's own files and its manifest stay as they are.
+"""
 
 import hashlib
 from collections.abc import Mapping

@@ -1,5 +1,7 @@
-"""`Models.choose_thresholds`: publish a version's weights with other thresholds,
-and measure these wherever that costs no privacy.
+"""`Models.choose_thresholds`: publish a version's weights with other thresholds.
+
+Other thresholds change the metrics. So a run without rounds measures and publishes the new version, if there is a test
+set whose use costs no privacy, or the user names sites or devices. Otherwise it is published here, unmeasured.
 """
 
 from collections.abc import Mapping

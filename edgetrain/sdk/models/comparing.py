@@ -21,10 +21,11 @@ from edgetrain.storage.base import read_record, read_verified
 def compare_on_same_data(
     federation: Federation, new: Manifest, old: Manifest, note: Callable[[str], None]
 ) -> Comparison:
-    """Compare two versions. If their metrics are from different data, both are measured on one's test set, if possible.
+    """Compare two versions, on the same examples if possible.
 
-    That is the test set of the new one; after a change of interface, that of the later one,
-    which has today's classes and columns.
+    If their published metrics are from different data, both are measured on one test set. That is the new version's.
+    After a change of interface it is the later version's, which has today's classes and columns. The version whose test
+    set is used is called the `owner`.
     """
     published = read_comparison(federation.models.get, new, old)
     change = published.interface_change
@@ -62,8 +63,8 @@ def compare_on_same_data(
     else:
         caveats += index.earlier_caveats
     of_new, of_old = (of_owner, of_other) if owner is new else (of_other, of_owner)
-    found = compare_metrics(new.version, of_new, old.version, of_old, is_same_data=True, caveats=caveats)
-    return add_threshold_change(found.model_copy(update={"interface_change": change}), new, old)
+    comparison = compare_metrics(new.version, of_new, old.version, of_old, is_same_data=True, caveats=caveats)
+    return add_threshold_change(comparison.model_copy(update={"interface_change": change}), new, old)
 
 
 def announce_change(
@@ -72,9 +73,10 @@ def announce_change(
     confirm: Callable[[InterfaceChange], bool | None] | None,
     note: Callable[[str], None],
 ) -> dict[str, Any]:
-    """Name the change of interface that a run or a training with this input would bring.
+    """Warn if a run or a training would publish a model with another interface than the live version's.
 
-    Return the input with `confirm`'s answer.
+    An interface is what callers depend on, such as the columns and the classes. Unless the input has decided already,
+    `confirm` is asked whether the result may go live. Returns the input with that answer as `accept_interface_change`.
     """
     task = given["task"]
     models = federation.models

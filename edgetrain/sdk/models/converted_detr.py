@@ -1,4 +1,4 @@
-"""The files of DETR as a detector. They are converted once, and kept in the user's cache."""
+"""The files of the pretrained detector DETR. Its weights are converted once, and kept in the user's cache."""
 
 import hashlib
 from collections.abc import Callable

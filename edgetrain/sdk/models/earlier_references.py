@@ -1,5 +1,8 @@
-"""Remove each column's smallest and largest test value from the references that earlier releases have
-published (ADR 69).
+"""Remove each column's smallest and largest test value from the references of earlier releases (ADR 69).
+
+A version's `reference.json` describes its test data, so that drift and outliers can be noticed. An extreme is the value
+of a single example, which everybody who gets the version could read. It is replaced by a range that follows from the
+column's histogram.
 """
 
 from functools import partial

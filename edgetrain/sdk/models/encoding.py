@@ -24,10 +24,10 @@ if TYPE_CHECKING:
 
 @word_for_python()
 def encode(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> npt.NDArray[np.float32]:
-    """Return the examples that `predict` gives to a model: the input of its `model.tflite`, its `model.keras`,
-    or an ONNX `input`.
+    """Return the examples that `predict` gives to a model, for a program that runs the model's files itself.
 
-    There is one for each of `predict`'s answers, in their order: for each row of a table, or each window of a log.
+    They are the input of its `model.tflite`, of its `model.keras`, or an ONNX `input`. There is one for each of
+    `predict`'s answers, in their order: for each row of a table, or each window of a log.
 
     Args:
         model: The folder of a saved result or a downloaded version.
@@ -48,7 +48,11 @@ def encode_columns(
     """Return the inputs of a `model.onnx` that takes a table's columns, by name: for `session.run(None, inputs)`.
 
     Dates and text are encoded. Numbers and categories are read as by `predict`, whatever their spelling.
-    The arguments are those of `encode`.
+
+    Args:
+        model: The folder of a saved result or a downloaded version.
+        rows: As for `predict`, such as a DataFrame or a file.
+        **options: As for `predict`.
 
     Raises:
         UsageError: As for `encode`, or the model has no columns.

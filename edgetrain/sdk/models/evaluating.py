@@ -1,4 +1,11 @@
-"""`edgetrain.evaluate`: measure a published model on labelled files of this machine."""
+"""`edgetrain.evaluate`: measure a published model on labelled files of this machine.
+
+The files are read and encoded as the version's training data were, by the description in its `task.json` (the *spec*).
+A Keras task is measured with its `model.tflite`, and a task with its own trainer by running the trainer.
+
+`Deployment.evaluate` also compares two versions here, which may have different classes. The examples are then labelled
+by a merged spec, and each version's answers are matched with the labels by the names of the classes.
+"""
 
 import glob
 from collections.abc import Iterator, Mapping, Sequence
@@ -120,12 +127,20 @@ def evaluate_folder(
     related: Sequence[TaskSpec] = (),
     thresholds: ThresholdsLike | None = None,
 ) -> tuple[Evaluation, OnnxCheck | None]:
-    """Measure the version whose files are in a folder, and also return the finding about a trainer's `model.onnx`.
+    """Measure the version whose files are in a folder.
 
-    `exported` is the folder that may have this graph, or the exporter of a deployment's version.
-    `trained` has its training data.
-    The files are labelled as for the first of the `related` models, and may also have classes of the others.
-    `thresholds` replace the version's own.
+    Args:
+        folder: The version's files.
+        data: The labelled examples.
+        exported: For a trainer: the folder that may have its `model.onnx`, or the exporter of a deployment's version.
+        trainer_file: The trainer's file, if the user has named it.
+        trained: The version's training data, to notice examples on which it has trained.
+        related: The specs of the versions that are compared. The examples are labelled as for the first of them, and
+            may also have classes of the others.
+        thresholds: Thresholds that replace the version's own.
+
+    Returns:
+        The evaluation, and the result of checking a trainer's `model.onnx`, if that was done.
     """
 
     def read(name: str) -> bytes:
@@ -144,7 +159,7 @@ def evaluate_folder(
         rare = None if manifest is None else find_rare_class(manifest)
         spec = spec.with_thresholds(choose_thresholds(spec, thresholds, rare))
         published = None  # other thresholds have given that result
-    check = None
+    onnx_check = None
     parts = list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
@@ -171,10 +186,10 @@ def evaluate_folder(
             metrics, quality, examples = _measure_program(program, weights, tested, min_score, clients)
             quality = add_caveats(quality, _describe_own_labels(spec, version, related))
             if isinstance(trainer := program, TrainerProgram):
-                check = measure_onnx(
+                onnx_check = measure_onnx(
                     partial(_read_onnx, exported, weights), lambda: trainer, weights, [tested], notes.append
                 )
-                quality = add_caveats(quality, describe_difference(check))
+                quality = add_caveats(quality, describe_difference(onnx_check))
         else:
             x = as_array(tested[0])
             y = tested[1][spec.y[0].name]
@@ -188,13 +203,13 @@ def evaluate_folder(
     quality = add_caveats(quality, overlap or ()).model_copy(update={"tested_by": "files"})
     notes = [note for note in notes if not has_code(note, "trained_on_test_names")]  # nothing trains here
     learner = None if manifest is None else manifest.lineage.get("learner")
-    found = describe_evaluation(
+    evaluation = describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes, learner=learner
     )
     if overlap is None:
-        verdict = found.verdict.model_copy(update={"summary": f"{found.verdict.summary} {UNCHECKED}"})
-        found = found.model_copy(update={"verdict": verdict})
-    return found, check
+        verdict = evaluation.verdict.model_copy(update={"summary": f"{evaluation.verdict.summary} {UNCHECKED}"})
+        evaluation = evaluation.model_copy(update={"verdict": verdict})
+    return evaluation, onnx_check
 
 
 def _note_outliers(spec: TaskSpec, reference: Reference, windows: Array) -> tuple[str, ...]:
@@ -206,7 +221,10 @@ def _note_outliers(spec: TaskSpec, reference: Reference, windows: Array) -> tupl
 def _read_with_related_labels(
     own: TaskSpec, related: Sequence[TaskSpec], data: LabelledLike, read: list[ClientPart]
 ) -> tuple[TaskSpec, Array, Array, list[str], list[str]]:
-    """Return the spec by which the examples are labelled, and what `_read_examples` returns."""
+    """Read the examples with the classes of all compared versions.
+
+    Returns the spec by which they are labelled, followed by the result of `_read_examples`.
+    """
     alike = (one for one in (*related, own) if (one.kind, one.steps) == (own.kind, own.steps))
     first, *others = [one for one in alike if not one.reads_own_data]
     spec = _merge_labels(own, first, others)
@@ -237,17 +255,17 @@ def _summarize(measured: Measured, spec: TaskSpec, y: Array, clients: list[str])
 
 
 def _describe_own_labels(own: TaskSpec, version: int | None, related: Sequence[TaskSpec]) -> list[str]:
-    """Return the caveat for a trainer that labels the files itself,
-    and lacks classes of the version that it is compared with.
-    """
+    """Return a caveat if a trainer labels the files itself, and lacks classes of the version it is compared with."""
     if not (own.reads_own_data and own.labels and related and (added := match_classes(own, related[0]).added)):
         return []
     return [f"Version {version} lacks {listed(added)}, and its own `read` decides what becomes of such examples."]
 
 
 def _merge_labels(own: TaskSpec, first: TaskSpec, others: Sequence[TaskSpec]) -> TaskSpec:
-    """Return a spec with its `own` inputs, the labels and metrics of the `first` model,
-    and further classes of the `others`.
+    """Return the spec by which examples are read for a comparison.
+
+    It has the inputs of the measured version (`own`), and the labels and metrics of the `first` version. Further
+    classes of the `others` follow these labels.
     """
     labels = first.labels
     for other in others if own.kind in ("classification", "detection") else ():
@@ -323,8 +341,9 @@ def _read_onnx(exported: Path | Exporter, weights: Mapping[str, Array]) -> Mappi
 def _read_for_program(
     program: Program, related: Sequence[TaskSpec], data: LabelledLike, read: list[ClientPart]
 ) -> tuple[TaskSpec, Examples, list[str], list[str]]:
-    """Return the spec of the labels, the examples as the program takes them, the reader's notes,
-    and their clients if there are several.
+    """Read the examples in the form that a program takes. A trainer with `read` reads them itself.
+
+    Returns the spec of the labels, the examples, the reader's notes, and each example's client if there are several.
     """
     spec = program.spec
     if not (isinstance(program, SelfTrainingProgram) and spec.reads_own_data):
@@ -345,9 +364,10 @@ def _read_for_program(
 def _read_examples(
     spec: TaskSpec, data: LabelledLike, read: list[ClientPart]
 ) -> tuple[Array, Array, list[str], list[str]]:
-    """Return the examples, encoded as the version's training data were, their labels, notes and clients.
+    """Return `(x, y, notes, clients)`, with the examples encoded as the version's training data were.
 
-    `read` gets their parts.
+    Only one split is used: the test part if the files have one, or else their validation part, or else all. Its parts
+    are appended to `read`. `clients` has the client of each example, and is empty if there is only one.
     """
     folder = _open(data, make_reader_task(spec))
     with _explain_new_classes(folder, make_reader_task(spec)):
@@ -396,6 +416,7 @@ def _name_unused(examples: int) -> str:
 
 
 def _open(data: LabelledLike, task: Task) -> Folder:
+    """Open files or DataFrames so that nothing is held out of them."""
     if isinstance(data, str | PathLike):
         return open_folder(
             from_home(data), FolderOptions(owner=OWNER, hold_out=NO_HOLD_OUT, validates=False, trains=False)
@@ -416,9 +437,10 @@ def _open(data: LabelledLike, task: Task) -> Folder:
 
 
 def _load_changed_trainer(spec: TaskSpec, file: Path | None, exported: Path | Exporter) -> TrainerProgram | None:
-    """Return the program of a named file that has changed only as an export allows.
+    """Decide which code measures a trainer's version. Code that is only stored with a version is never run.
 
-    None: the version's own program may run.
+    If the user has a file with the version's hash, the stored program is the same code and may run: the result is None.
+    If the user has named a file that has changed only as an export allows, its program is returned.
 
     Raises:
         UsageError: the user has neither such a file, nor one with the version's code, there or in a subfolder.

@@ -32,8 +32,9 @@ BOX_TOLERANCE: Final = 0.05
 
 
 def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Array], Any]) -> str | None:
-    """Return how the graph in `files` differs from the trainer's `predict` on a few made-up examples,
-    or None if they agree.
+    """Compare the graph in `files` with the trainer's `predict` on a few made-up examples.
+
+    Returns a sentence about their largest difference, or None if they agree.
     """
     described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
     x = _make_up_examples(files, spec)
@@ -41,33 +42,31 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
     raw = np.stack([model.run(example, described.output) for example in x])
     raw = (np.moveaxis(raw, 1, -1) if described.classes_first else raw).reshape(EXAMPLES * int(np.prod(spec.steps)), -1)
     labels = np.zeros((EXAMPLES, *spec.y[0].shape), np.int64 if spec.kind == "classification" else np.float32)
-    own = np.concatenate([answers for answers, _ in pieces_of(spec, predict(x), labels, for_loss=False)])
+    predicted = np.concatenate([answers for answers, _ in pieces_of(spec, predict(x), labels, for_loss=False)])
     exported = raw
     if spec.kind != "regression":
         exported = (complete_probabilities if described.are_probabilities else logits_to_probabilities)(spec.kind, raw)
-        own = logits_to_probabilities(spec.kind, own)
-    found, wanted = (one if spec.kind == "regression" else _to_log_odds(one) for one in (exported, own))
+        predicted = logits_to_probabilities(spec.kind, predicted)
+    found, wanted = (one if spec.kind == "regression" else _to_log_odds(one) for one in (exported, predicted))
     differences = np.abs(found - wanted)
     if not differences.max() > SHARE * np.abs(wanted).max() + MIN_TOLERANCE:
         return None
     row, label = divmod(int(differences.argmax()), differences.shape[1])
     return (
-        f"{keys.ONNX_FILE} does not answer as predict does: for a made-up "
-        f"example it gives {exported[row, label]:.4g} for {spec.labels[label]}, and predict {own[row, label]:.4g}. "
+        f"{keys.ONNX_FILE} does not answer as predict does: for a made-up example it gives "
+        f"{exported[row, label]:.4g} for {spec.labels[label]}, and predict {predicted[row, label]:.4g}. "
         "Check that export loads its argument `weights`, and that the graph scales its input as predict does"
     )
 
 
 def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Array], Any]) -> str | None:
-    """Return a sentence if the graph in `files` lacks the best box that the trainer's `predict` finds in a
-    made-up image.
-    """
+    """Return a sentence if the graph lacks the best box that the trainer's `predict` finds in a made-up image."""
     model = load_onnx(files[keys.ONNX_FILE], OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE]))
     assert isinstance(model, OnnxDetector), "the task is a detector"  # noqa: S101
     x = _make_up_examples(files, spec).round().astype(np.uint8)
-    for example, own in zip(x, read_predictions(spec, predict(x.copy())), strict=True):
+    for example, predicted in zip(x, read_predictions(spec, predict(x.copy())), strict=True):
         exported = model.find_candidates(example)
-        for best in select_detections(own, 0.0, 1):
+        for best in select_detections(predicted, 0.0, 1):
             _, score, *box = best.row()
             is_same = (
                 (exported.labels == best.label)

@@ -62,11 +62,12 @@ def make_served_files(
     else:
         model = OnnxModel(body, shape=None if spec.reads_own_data else spec.x.shape, image=image)
         output = _choose_output(model, spec)
-    if (found := find_finite_answer(model, output, spec.preprocessing.get(X_RANGE))) is None:
+    if (self_test := find_finite_answer(model, output, spec.preprocessing.get(X_RANGE))) is None:
         raise ProgramInvalid(f"{keys.ONNX_FILE} has no finite answer to made-up inputs: check the weights, and x_range")
-    answer = model.run(np.resize(found[0], model.shape), output)
+    # The self-test's input is answered a second time. A graph in training mode may then give another answer.
+    answer = model.run(np.resize(self_test[0], model.shape), output)
     is_training = any(one.name == "training_mode" and one.i for node in graph.graph.node for one in node.attribute)
-    if is_training or not np.allclose(answer.ravel(), found[1], rtol=1e-4, atol=1e-6):
+    if is_training or not np.allclose(answer.ravel(), self_test[1], rtol=1e-4, atol=1e-6):
         raise ProgramInvalid(
             f"{keys.ONNX_FILE} has dropout, random numbers or the statistics of a batch, as in training: "
             "export net.eval()"
@@ -90,7 +91,7 @@ def make_served_files(
     )
     return {
         keys.ONNX_FILE: body,
-        keys.SELF_TEST_FILE: encode_self_test(found, output, math.prod(model.shape)),
+        keys.SELF_TEST_FILE: encode_self_test(self_test, output, math.prod(model.shape)),
         keys.ONNX_SPEC_FILE: described.model_dump_json(indent=2).encode(),
     }
 
@@ -126,13 +127,19 @@ def _choose_output(model: OnnxModel, spec: TaskSpec) -> str:
 
 
 def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
-    """Return an example's answer as [*steps, labels], and whether the graph has the classes before the steps,
-    as PyTorch does.
+    """Return an example's answer as [*steps, labels], and whether the graph has the classes before the steps.
+
+    PyTorch puts the classes first. Both orders are tried, and exactly one of them has to fit.
     """
     count = len(spec.labels)
     shown = f"{keys.ONNX_FILE} answers an example with {[*answer.shape]} numbers"
     if spec.kind != "classification":
-        wanted = spec.y[0].size if spec.y else count if spec.kind == "multilabel" or count > 1 else 0
+        if spec.y:
+            wanted = spec.y[0].size
+        elif spec.kind == "multilabel" or count > 1:
+            wanted = count
+        else:
+            wanted = 0  # any number is accepted
         if wanted and answer.size != wanted:
             raise ProgramInvalid(f"{shown}: expected {wanted}, one for each of the labels")
         return answer.ravel(), False
@@ -159,8 +166,9 @@ def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
 
 
 def _check_meaning(answer: Array, operator: str, spec: TaskSpec, *, are_probabilities: bool) -> None:
-    """Check an answer, [*steps, labels], and the `operator` that has computed it,
-    against what the output's name says.
+    """Check that an output has what its name says: logits, or probabilities.
+
+    `answer` is one answer as [*steps, labels], and `operator` the last one that has computed it.
     """
     are_exclusive = spec.kind == "classification" and answer.shape[-1] > 1
     in_range = answer.min() >= -ROUNDING and answer.max() <= 1 + ROUNDING

@@ -1,4 +1,8 @@
-"""Make a trainer's weights usable on this machine: as a `state_dict`, and in the form that its own `export` writes.
+"""Make a trainer's weights usable on this machine: as a `state_dict`, and in the form that its `export` writes.
+
+A *trainer* is a task with the user's own training code, in any framework. Edgetrain cannot run its model by itself. The
+trainer's optional function `export(weights, folder)` writes it in a usable form; if that includes a `model.onnx`,
+predictions, endpoints and devices can use it.
 
 Only a file of this machine is executed, never the code that is stored with a version.
 """
@@ -50,7 +54,8 @@ LIBRARIES: Final = frozenset({"torch", "jax", "transformers", "optimum"})
 
 class NoExport(UsageError):
     """A version's `export` cannot be called here.
-    `is_expected` is set if there is one, so that the user should hear why.
+
+    `is_expected` is set if the trainer has an `export`, so that the user should be told why it was not called.
     """
 
     def __init__(self, message: str, *, is_expected: bool = True) -> None:
@@ -103,16 +108,16 @@ class Exporter:
         if not isinstance(task, TrainerTask) or task.export is None:
             raise _without_export(self.trainer)
         function = task.export
-        given = self.state_dict(weights)
+        state_dict = self.state_dict(weights)
         if str(getattr(function, "__module__", "")).partition(".")[0] in LIBRARIES:
             raise _without_export(self.trainer)
         try:
-            (signature := inspect.signature(function)).bind(given, folder)
+            (signature := inspect.signature(function)).bind(state_dict, folder)
         except TypeError as error:
             raise NoExport(f"{task.code.main}: export takes {signature}: expected export(weights, folder)") from error
         try:
             with blamed(EXPORT, function, task.paths, TaskInvalid), seeded(0):
-                function(given, folder.absolute())
+                function(state_dict, folder.absolute())
                 if not any(path.is_file() for path in folder.rglob("*")):
                     raise Misused("export has written no file: expected files in its argument `folder`")
         except TaskInvalid as error:
@@ -132,8 +137,9 @@ class Exporter:
             return self._check_onnx(fresh, weights)
 
     def runnable(self, weights: Callable[[], Weights]) -> dict[str, bytes]:
-        """Return the files from which a predictor is loaded: with the attached `model.onnx`,
-        or else with that of `export`.
+        """Return the files from which a predictor is loaded.
+
+        They have the version's attached `model.onnx`, or else the one that `export` writes.
 
         Raises:
             UsageError: there is neither.
@@ -153,11 +159,10 @@ class Exporter:
         return without_onnx(task, f"give its file {self.trainer.file} as the task")
 
     def stage(self, weights: Weights, staged: Path, folder: Path, *, needs_onnx: bool = False) -> TaskInvalid | None:
-        """Write the `state_dict` into `staged`, which will become `folder`,
-        and the trainer's own form as its subfolder.
+        """Write the `state_dict` into `staged`, which will become `folder`, and let `export` fill a subfolder.
 
-        If there is a `model.onnx`, attached or exported, `staged` also gets the `ONNX_FILES`.
-        If `export` fails, its error is returned, for the caller to raise once the weights are in the folder.
+        If there is a `model.onnx`, attached or exported, `staged` also gets the `ONNX_FILES`. If `export` fails, its
+        error is returned, for the caller to raise once the weights are in the folder.
 
         Raises:
             UsageError: the caller `needs_onnx`, and there is none that fits the task.
@@ -192,8 +197,10 @@ class Exporter:
             self.note(f"Edgetrain cannot run the exported model: {error}")
 
     def _check_onnx(self, folder: Path, weights: Weights) -> dict[str, bytes]:
-        """Return the `ONNX_FILES` of an export, if its graph answers as `predict` does,
-        or at least depends on the weights.
+        """Return the `ONNX_FILES` of an export, after checking that its graph is the trained model.
+
+        The graph has to answer as the trainer's `predict` does. If that cannot be compared, other weights are exported,
+        too, to show that the graph at least depends on them.
         """
         from edgetrain.sdk.models.export_checks import check_uses_weights
 
@@ -296,9 +303,9 @@ def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: byt
         if has_export(trained[trainer.file]):
             raise NoExport(f"{typed} has no export of its own: expected export(weights, folder)")
         raise _without_export(trainer)
-    now = {trainer.file if path == task.code.main else path: body for path, body in task.code.files.items()}
+    current = {trainer.file if path == task.code.main else path: body for path, body in task.code.files.items()}
     changed = (path for path, file in trainer.files.items() if task.code.named.get(path) != file)
-    if (place := model_change(trained, now) or next(changed, None)) is not None:
+    if (place := model_change(trained, current) or next(changed, None)) is not None:
         raise NoExport(
             f"the model's code has changed since this version was trained ({place}): undo that, or take the code from "
             f"the version's {keys.TRAINER_FILE}. You may add export to it, and whatever that needs"

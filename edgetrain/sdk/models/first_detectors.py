@@ -1,5 +1,7 @@
-"""Makes the pretrained detectors of a new deployment live from this machine (see
-`edgetrain.server.setup.detectors`).
+"""Make the pretrained detectors of a new deployment live from this machine, for `Deployment.setup`.
+
+They are a small one for the task `objects`, and DETR for the task `coco`. `edgetrain.server.setup.detectors` does the
+work; this module gives it the files and the clients.
 """
 
 from dataclasses import dataclass

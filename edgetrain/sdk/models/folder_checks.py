@@ -23,11 +23,10 @@ FOR_EVALUATIONS: Final = (*FOR_PREDICTIONS, keys.PROGRAM_FILE, keys.TRAINER_FILE
 
 
 def check_model_files(folder: Path, names: Collection[str]) -> None:
-    """Compare these files, the manifest and a trainer's ONNX files with the checksums in a folder's record
-    and its manifest.
+    """Compare a model's files with the checksums in its folder's record and in its manifest.
 
-    A file that neither lists is not checked, so a folder that has neither still opens.
-    A missing file is left to its reader, which may not need it.
+    The files `names` are checked, and also the manifest and a trainer's ONNX files. A file that neither lists is not
+    checked, so a folder that has neither still opens. A missing file is left to its reader, which may not need it.
 
     Raises:
         UsageError: a file has changed. The message names it.

@@ -15,15 +15,15 @@ if TYPE_CHECKING:
 
 def split_predictions(whole: "Predictions") -> dict[str, "Predictions"]:
     """Return the predictions of each head by its name, as if it were a model of its own."""
-    found = {}
+    by_head = {}
     for head, values in split_head_values(whole.outputs, whole.kind, whole.values):
         classes = None
         if head.kind == "classification" and not head.steps:
             classes = tuple(head.labels[at] for at in decide_classes(values, None).tolist())
-        found[head.name] = replace(
+        by_head[head.name] = replace(
             whole, labels=head.labels, values=values, classes=classes, kind=head.kind, outputs=()
         )
-    return found
+    return by_head
 
 
 def list_head_columns(whole: "Predictions") -> list[tuple[str, Array]]:
@@ -34,16 +34,18 @@ def list_head_columns(whole: "Predictions") -> list[tuple[str, Array]]:
     columns: list[tuple[str, Array]] = []
     for head in whole.outputs:
         name = head.name
-        own = whole.heads[head.name]
-        if own.kind != "classification":
-            columns += zip(own.labels, own.values.T, strict=True)
+        of_head = whole.heads[head.name]
+        if of_head.kind != "classification":
+            columns += zip(of_head.labels, of_head.values.T, strict=True)
             continue
-        steps = own.values.reshape(len(own), -1, len(own.labels))
+        steps = of_head.values.reshape(len(of_head), -1, len(of_head.labels))
         for step in range(steps.shape[1]):
-            title = name if own.classes is not None else f"{name}_{step}"
-            columns.append((f"{title}_prediction", np.array(own.labels, object)[decide_classes(steps[:, step], None)]))
+            title = name if of_head.classes is not None else f"{name}_{step}"
+            columns.append(
+                (f"{title}_prediction", np.array(of_head.labels, object)[decide_classes(steps[:, step], None)])
+            )
             if not head.is_one_hot:
                 columns.append((title, steps[:, step, 1]))
             else:
-                columns += [(f"{title}_{label}", steps[:, step, at]) for at, label in enumerate(own.labels)]
+                columns += [(f"{title}_{label}", steps[:, step, at]) for at, label in enumerate(of_head.labels)]
     return columns

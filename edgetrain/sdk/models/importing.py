@@ -1,4 +1,8 @@
-"""Make a saved simulation a version in a deployment."""
+"""Make a saved simulation a version in a deployment, for `Models.import_pretrained`.
+
+The folder comes from the user's machine, so its files and its self-test are checked first. The version's *lineage*, the
+manifest's account of its origin, is rewritten to say that it was simulated.
+"""
 
 import hashlib
 import tempfile
@@ -86,9 +90,7 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
 
 
 def _check_simulation(model: StagedModel, folder: Path) -> Manifest:
-    """Return the manifest of a staged simulation, whose weights have to fit its task,
-    and whose model has to pass its self-test.
-    """
+    """Return the manifest of a staged simulation, after checking its origin, its weights and its self-test."""
     manifest = model.manifest
     if manifest is None:
         raise UsageError(
@@ -131,8 +133,9 @@ def _choose_task(name: str) -> str:
 
 
 def _describe_origin(saved: Manifest) -> dict[str, Any]:
-    """Return the lineage of an imported simulation: it names no run of the deployment,
-    and claims no privacy that was not charged here.
+    """Return the lineage of an imported simulation.
+
+    It names no run of the deployment, and claims no privacy, because no budget was charged for it here.
     """
     dropped = {*RUN_ENTRIES, *EPSILONS, PRIVACY, EXAMPLE_USES}
     lineage = {name: value for name, value in saved.lineage.items() if name not in dropped}

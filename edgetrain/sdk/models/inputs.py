@@ -1,4 +1,8 @@
-"""Read whatever a program or a command wants predictions for."""
+"""Turn whatever a user wants predictions for into `Parts` that a model's encoder takes.
+
+The input may be files, folders, bytes, DataFrames, dicts or arrays. Usually it is one part. Files that cannot be
+joined, such as separate recordings, are one part each.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,5 +1,7 @@
-"""The format int8 of a detector: convert its `model.tflite`, measure both files,
-and stage a folder that devices can run.
+"""The format int8 of a detector, whose `model.tflite` computes only with integers.
+
+The float model is *calibrated*: run on typical images to find the range of each layer's values. Both files are then
+measured, and the staged folder gets the files with which a device can run the new one.
 """
 
 import shutil
@@ -34,11 +36,9 @@ SELF_TEST_SHARE: Final = 0.4
 def convert_to_int8(
     model: StagedModel, source: ModelSource, images: Path | None
 ) -> tuple[tuple[FileEntry, ...], Int8Document]:
-    """Replace a staged detector by its int8 form.
+    """Replace a staged detector by its int8 form, and return its files and how good it is.
 
     It is calibrated on the folder `images`, or else on the data of its `source`.
-
-    Returns its files, and how good it is.
 
     Raises:
         UsageError: the model is not a trained detector, or cannot be converted.
@@ -76,8 +76,8 @@ def convert_to_int8(
         lineage = {**manifest.lineage, "format": "int8"}
         if source.client is not None:
             lineage["client"] = source.client
-        own = {"files": entries, "metrics": result.metrics, "lineage": lineage, "golden": None}
-        manifest = manifest.model_copy(update=own)
+        changes = {"files": entries, "metrics": result.metrics, "lineage": lineage, "golden": None}
+        manifest = manifest.model_copy(update=changes)
     shutil.rmtree(model.folder)  # its other files describe the float model
     stage_files(model.folder, converted.items(), manifest)
     return entries, result

@@ -1,5 +1,6 @@
-"""Choose the images on which a detector is calibrated for int8, and others on which it is measured:
-the task's, or those of a folder.
+"""Choose the images on which a detector is calibrated for int8, and others on which it is measured.
+
+They are the task's imported images, or those of a user's folder.
 """
 
 from collections.abc import Iterator, Sequence
@@ -31,8 +32,9 @@ REMEDY: Final = "name a folder of typical images with --pictures DIR"
 
 @dataclass(frozen=True)
 class Images:
-    """Images for `calibration` in the model's size, and a `test` set with its objects, if any are known.
-    `notes` are the reader's.
+    """Images for `calibration`, in the model's size, and a `test` set with its objects, if any are known.
+
+    `notes` are those of the reader of the files.
     """
 
     calibration: Sequence[Array]
@@ -41,8 +43,9 @@ class Images:
 
 
 def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> Images:
-    """Return training images of all clients, and the test set:
-    of the version's data, or else of the task's current ones.
+    """Return training images from all over the clients, and the test set.
+
+    They are from the data on which the version was trained, or else from the task's current data.
 
     Raises:
         UsageError: the version is from a private run.
@@ -55,9 +58,9 @@ def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec)
             f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' "
             f"images: {REMEDY}"
         )
-    own = lineage.get("dataset_id")
+    dataset_id = lineage.get("dataset_id")
     indices = (
-        own and find_record(data, keys.dataset_index(manifest.task, own), DataIndex),
+        dataset_id and find_record(data, keys.dataset_index(manifest.task, dataset_id), DataIndex),
         find_index(data, manifest.task),
     )
     index = next(
@@ -105,13 +108,13 @@ def _sample_client_images(data: ObjectStore, clients: Sequence[ClientData]) -> I
     rows = _spread(sum(client.num_examples for client in clients), CALIBRATION)
     begin = 0
     for client in clients:
-        own = rows[(rows >= begin) & (rows < begin + client.num_examples)] - begin
+        client_rows = rows[(rows >= begin) & (rows < begin + client.num_examples)] - begin
         begin += client.num_examples
-        if not len(own):
+        if not len(client_rows):
             continue
         source = open_verified(data, client.key, client.sha256)
         x = next(tensor for tensor in read_header(source).tensors if tensor.name == "x")
-        for row in own.tolist():
+        for row in client_rows.tolist():
             image = np.empty(x.shape[1:], weights.DTYPES[x.dtype])
             source.read_into(x.begin + row * image.nbytes, image.data.cast("B"))
             yield image.astype(np.uint8, copy=False)

@@ -45,8 +45,15 @@ class PredictionMethods:
     def detect_with_details(
         self, image: Any, task: str = "objects", *, min_score: float | None = None, max_detections: int | None = None
     ) -> "DetectionsDocument":
-        """Do what `detect` does, and return the `detections` with the `model_version`, the image's size,
-        and `notes` on outliers.
+        """Do what `detect` does, and return the whole answer of the endpoint.
+
+        The result has the `detections`, the `model_version`, the image's size, and `notes` on outliers.
+
+        Args:
+            image: A JPEG or PNG file, its bytes, a Pillow image, or an array uint8 [height, width, 3].
+            task: A detector with a live version.
+            min_score: The lowest score to report, from 0 to 1. Default: the version's.
+            max_detections: The most objects to report.
         """
         from edgetrain.sdk.detection.endpoint import detect_at_endpoint
         from edgetrain.sdk.detection.public import read_image_bytes

@@ -25,13 +25,17 @@ class ClientModel(Document):
 
 @dataclass(frozen=True)
 class ModelSource:
-    """A model that can be saved. `stage` writes its files into an empty folder.
+    """A model that can be saved.
 
-    `task` returns the task with the Keras model, if this machine may know it.
-    `trainer` converts the weights of an own trainer.
-    `images` returns the task's images for int8.
-    A personal model has its `client`, and the `shared_manifest` of its version.
-    `clients` are the personal models that are saved with it, in the subfolder `clients`.
+    Attributes:
+        stage: Writes the model's files into an empty folder.
+        note: Gets sentences for the user.
+        task: Returns the task with the Keras model, if this machine may know it.
+        trainer: For a task with its own trainer: converts the weights.
+        images: Returns the task's images, on which int8 is calibrated.
+        client: For a personal model: its client.
+        shared_manifest: The manifest of the version, which describes the shared weights.
+        clients: The personal models that are saved with this one, in the subfolder `clients`.
     """
 
     stage: Callable[[Path], object]

@@ -1,5 +1,8 @@
-"""Find labelled examples in two forms:
-as a trainer gets them, and as a request would bring them to its `model.onnx`.
+"""Find labelled examples in two forms, to compare a trainer with its exported `model.onnx`.
+
+The trainer gets examples as in training. The graph gets them as requests, such as image files, so that a mistake in its
+own preprocessing shows. That is easy if Edgetrain has read the data. If the trainer's `read` has, its items have to be
+matched with files by their number and by the names of their folders.
 """
 
 import math
@@ -51,24 +54,24 @@ def pair_examples(program: TrainerProgram, interface: ModelInterface, sets: Iter
     """
     if program.spec.counts_own_data:
         raise DataInvalid("the app reads its examples itself, so Edgetrain has none to send")
-    found = list[Paired]()
+    pairs = list[Paired]()
     count = 0
     reason = DataInvalid("there are no test examples")
     for x, y in sets:
         if isinstance(x, OwnData) and interface.fit is not None:
             try:
-                found.append(_pair_images(program, interface, x))
+                pairs.append(_pair_images(program, interface, x))
             except DataInvalid as error:
                 reason = error
                 continue
         else:
             rows = np.sort(np.random.default_rng(0).permutation(len(x))[:ENOUGH_EXAMPLES])
-            found.append(_pair_items(program, interface, x, rows) if isinstance(x, OwnData) else _pair_rows(x, y, rows))
-        if (count := count + len(found[-1])) >= ENOUGH_EXAMPLES:
+            pairs.append(_pair_items(program, interface, x, rows) if isinstance(x, OwnData) else _pair_rows(x, y, rows))
+        if (count := count + len(pairs[-1])) >= ENOUGH_EXAMPLES:
             break
-    if not found:
+    if not pairs:
         raise reason
-    return found
+    return pairs
 
 
 def _pair_rows(x: Array, y: Mapping[str, Array], rows: Array) -> Paired:
@@ -100,9 +103,10 @@ def _request_items(program: TrainerProgram, interface: ModelInterface, data: Own
 
 
 def _pair_images(program: TrainerProgram, interface: ModelInterface, data: OwnData) -> Paired:
-    """Pair all items that `read` finds in a folder with its image files.
+    """Pair all items that `read` finds in a folder with that folder's image files.
 
-    Nothing shows which file is behind a held-out item.
+    All items are used, and not only the held-out ones, because nothing shows which file is behind an item. Several
+    choices of files are tried, and the first with as many files as items is taken.
     """
     folder = data.reading.folder
     whole = replace(data, numbers=None)
@@ -137,9 +141,9 @@ def _find_classes(folder: Path, labels: Sequence[str]) -> dict[Path, int]:
     The layout is otherwise up to `read`.
     """
     numbers = {plain(label): at for at, label in enumerate(labels)} | {label: at for at, label in enumerate(labels)}
-    found = {}
+    classes = {}
     for file in filter(is_image_file, files_below(folder)):
         for name in file.parent.relative_to(folder).parts:
             if (number := numbers.get(name, numbers.get(plain(name)))) is not None:
-                found[file] = number
-    return found
+                classes[file] = number
+    return classes

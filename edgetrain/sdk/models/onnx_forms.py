@@ -1,5 +1,6 @@
-"""Write a staged model's `model.onnx`: with the one `input` of its other files,
-or with an input for each column of a table.
+"""Write a staged model's `model.onnx`, in one of two forms.
+
+It has either one `input` of encoded numbers, as the model's other files do, or an input for each column of a table.
 """
 
 from edgetrain import keys

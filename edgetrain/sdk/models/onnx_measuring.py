@@ -1,5 +1,8 @@
-"""Measure a trainer's `model.onnx` with the predictor that answers requests,
-and the trainer on the same examples (ADR 34).
+"""Check that a trainer's exported `model.onnx` is as good as the trainer itself (ADR 34).
+
+A version's figures are the trainer's, but endpoints and devices answer with the graph. So the graph is run by the
+predictor that answers requests, the trainer is run on the same labelled examples, and their scores are compared. The
+tolerances below leave room for what a right export may change.
 """
 
 import math
@@ -74,12 +77,15 @@ def measure_onnx(
     sets: Iterable[Examples],
     note: Callable[[str], None],
 ) -> OnnxCheck | None:
-    """Compare the `ONNX_FILES` that `export` returns with their trainer on labelled examples.
+    """Compare an export with its trainer on labelled examples. Return None if it cannot be measured.
 
-    None: they could not be measured.
-
-    `note` gets the reason for that, unless the trainer exports no graph at all; or that the two agree.
-    A difference is left to the caller.
+    Args:
+        export: Returns the `ONNX_FILES`.
+        load_trainer: Returns the trainer's program.
+        weights: The weights that were exported.
+        sets: The test sets.
+        note: Is told that the two agree, or why they were not measured, unless the trainer exports no graph at all.
+            Reporting a difference is left to the caller.
     """
     try:
         files = export()
@@ -123,11 +129,11 @@ def _compare_boxes(
     threshold = max(0.0, predictor.detector.min_score - SCORE_ROUNDING)
     ((x, y),) = pairs[0].trainer
     objects = y[spec.y[0].name]
-    own = detections_in(spec, infer_answers(program, weights, as_array(x)))
-    own = [tuple(one for one in found if one.score >= threshold) for found in own]
+    predicted = detections_in(spec, infer_answers(program, weights, as_array(x)))
+    predicted = [tuple(one for one in found if one.score >= threshold) for found in predicted]
     answers = (predictor.predict(image, min_score=threshold) for image, _ in pairs[0].requests())
     served = [found for answer in answers for found in answer.detections or ()]
-    of_served, of_trainer = (average_precision(found, objects, spec.labels)["ap50"] for found in (served, own))
+    of_served, of_trainer = (average_precision(found, objects, spec.labels)["ap50"] for found in (served, predicted))
     if not of_served and not of_trainer:
         raise DataInvalid("neither finds any of the labelled objects")
     _, sizes = np.unique(objects[..., 0][objects[..., 0] >= 0], return_counts=True)
@@ -156,24 +162,28 @@ def _compare_answers(
     tally = tally_answers(spec, (Tested(labels, answers, None, math.nan) for answers, labels in pieces), examples)
     if program.spec.predicts:
         answered = (piece for x, y in parts for piece in predicted(program, weights, x, y, for_loss=False))
-        own_tally = tally_answers(spec, answered, examples)
-        if own_tally[ROWS] != tally[ROWS]:
-            raise DataInvalid(f"predict returns {own_tally[ROWS]:,} labels, and the examples have {tally[ROWS]:,}")
-        own = metrics_of(spec, own_tally, detailed=True)
+        trainer_tally = tally_answers(spec, answered, examples)
+        if trainer_tally[ROWS] != tally[ROWS]:
+            raise DataInvalid(f"predict returns {trainer_tally[ROWS]:,} labels, and the examples have {tally[ROWS]:,}")
+        trainer_metrics = metrics_of(spec, trainer_tally, detailed=True)
     else:
         (name,) = spec.metrics
-        own = {name: math.fsum(evaluated(program, weights, x, y)[name] * len(x) for x, y in parts) / examples}
+        trainer_metrics = {
+            name: math.fsum(evaluated(program, weights, x, y)[name] * len(x) for x, y in parts) / examples
+        }
     served = metrics_of(spec, tally, detailed=True)
-    found = assess_tally(spec, tally, detailed=True)
+    assessment = assess_tally(spec, tally, detailed=True)
     scores = [
-        OnnxScores(metric=name, served=served[name], trainer=own[name], examples=examples)
+        OnnxScores(metric=name, served=served[name], trainer=trainer_metrics[name], examples=examples)
         for name in spec.metrics
-        if name in served and math.isfinite(own.get(name, math.nan))
+        if name in served and math.isfinite(trainer_metrics.get(name, math.nan))
     ]
     if not scores:
         raise DataInvalid(f"{spec.metrics[0]} is not defined on these examples")
-    compared = [(one, _compute_tolerance(one, found, is_resized=predictor.interface.fit is not None)) for one in scores]
-    has_one_class = spec.kind == "classification" and sum(one.examples > 0 for one in found.classes.values()) == 1
+    compared = [
+        (one, _compute_tolerance(one, assessment, is_resized=predictor.interface.fit is not None)) for one in scores
+    ]
+    has_one_class = spec.kind == "classification" and sum(one.examples > 0 for one in assessment.classes.values()) == 1
     if has_one_class and not _select_differing(compared):
         raise DataInvalid("all examples have one class, so a graph with a single answer would pass: expected several")
     return compared

@@ -41,9 +41,9 @@ def measure_on_test_set(
 def measure_once(
     federation: Federation, manifest: Manifest, exporter: Exporter, files: Mapping[str, bytes], weights: Weights
 ) -> None:
-    """Measure the export that a version serves on the imported test set, unless it was measured.
+    """Measure the export that a version serves on the imported test set, unless that has been done.
 
-    A finding about another export goes.
+    If it cannot be measured, a stored finding is replaced by an empty one, because it may be about another export.
     """
     from edgetrain.sdk.models.exported_onnx import hash_export  # imports onnx, which only a graph needs
 

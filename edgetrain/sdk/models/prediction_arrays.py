@@ -25,8 +25,9 @@ PROBABILITY: Final = "probability_"
 
 
 def parse_labels(labels: Sequence[str]) -> Array:
-    """Return classes as the integers, booleans or numbers that all their names spell, as pandas reads such a column;
-    or else as text.
+    """Return the classes in the type that all their names spell: integers, numbers, booleans, or else text.
+
+    pandas reads such a column in the same way, so the answers can be compared with the user's labels.
     """
     readings = (
         (INTEGER.fullmatch, int),

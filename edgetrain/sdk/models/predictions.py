@@ -1,4 +1,9 @@
-"""`edgetrain.predict`: apply a published model to raw input."""
+"""`edgetrain.predict`, which applies a model to raw input, and `Predictions`, its result.
+
+`open_predictor` loads the model from a folder. `answer_in_batches` reads and encodes the input as the training data
+were, and has each batch answered; it takes the answering function as an argument, so that endpoints and devices use it,
+too. `join_predictions` puts the batches together.
+"""
 
 import csv
 import re
@@ -172,12 +177,17 @@ class Predictions(ArrayOperations):
         return make_frame(self)
 
     def write(self, file: TextIO, *, header: bool = True) -> None:
-        """Write them as CSV: the file and the series, if any, the line or a window's times, the class,
-        and a column for each label.
+        """Write the answers as CSV.
 
-        If each step has a class or numbers, it has a row.
-        A detector has a row for each object, or an empty one for an image without any.
-        A forecast's column is called `prediction` if its label is the name of an earlier column.
+        The columns are the file and the series, if there are any; the line, or a window's times; the class; and one for
+        each label. A forecast's column is called `prediction` if its label is the name of an earlier column.
+
+        If each step has a class or numbers, it has a row. A detector has a row for each object, or an empty one for an
+        image without any.
+
+        Args:
+            file: An open text file.
+            header: Whether the first line has the names of the columns.
         """
         rows = self._list_rows()
         if not header:
@@ -187,40 +197,43 @@ class Predictions(ArrayOperations):
     def _list_rows(self) -> Iterator[Sequence[Any]]:
         """Yield the header and the rows of the CSV file."""
         labels = [*map(_as_text, self.labels)]
-        first = dict[str, Iterable[Any]]()
+        leading = dict[str, Iterable[Any]]()
         if self.files is not None:
-            first["file"] = map(_as_text, self.files)
+            leading["file"] = map(_as_text, self.files)
         if self.series is not None:
-            first["series"] = map(_as_text, self.series)
+            leading["series"] = map(_as_text, self.series)
         if self.starts is None or self.ends is None:
-            first["line"] = self.lines.tolist()
+            leading["line"] = self.lines.tolist()
         else:
-            first |= {"start": self.starts, "end": self.ends}
+            leading |= {"start": self.starts, "end": self.ends}
         if self.at is not None:
-            first["at"] = self.at
-            labels = ["prediction" if label in first else label for label in labels]
+            leading["at"] = self.at
+            labels = ["prediction" if label in leading else label for label in labels]
         if self.classes is not None:
             escaped = {name: _as_text(name) for name in {*self.classes}}
-            first["prediction"] = map(escaped.get, self.classes)
-        places = zip(*first.values(), strict=True)
+            leading["prediction"] = map(escaped.get, self.classes)
+        places = zip(*leading.values(), strict=True)
         if self.objects is not None:
-            yield [*first, "prediction", "score", *BOX]
+            yield [*leading, "prediction", "score", *BOX]
             for place, found in zip(places, self.objects, strict=True):
-                yield from [[*place, labels[one.label], *one.row()[1:]] for one in found] or [[*place, *[""] * 6]]
+                for detection in found:
+                    yield [*place, labels[detection.label], *detection.row()[1:]]
+                if not found:
+                    yield [*place, *[""] * 6]  # no class, no score and no edges
             return
         if self.outputs:
             titles, cells = zip(*list_head_columns(self), strict=True)
-            yield [*first, *map(_as_text, titles)]
+            yield [*leading, *map(_as_text, titles)]
             texts = (map(_as_text if one.dtype == object else "{:.7g}".format, one.tolist()) for one in cells)
-            yield from zip(*first.values(), *texts, strict=True)
+            yield from zip(*leading.values(), *texts, strict=True)
             return
         if self.values.ndim == 2:  # rows, labels
-            yield [*first, *labels]
+            yield [*leading, *labels]
             columns = (map("{:.7g}".format, column) for column in self.values.T.tolist())
-            yield from zip(*first.values(), *columns, strict=True)
+            yield from zip(*leading.values(), *columns, strict=True)
             return
         has_classes = self.kind != "regression"
-        yield [*first, "step", *(["prediction"] if has_classes else []), *labels]
+        yield [*leading, "step", *(["prediction"] if has_classes else []), *labels]
         for place, steps in zip(places, self.values.reshape(len(self.values), -1, len(labels)), strict=True):
             chosen = decide_classes(steps, self.thresholds).tolist()
             for step, values in enumerate(steps.tolist()):
@@ -276,13 +289,17 @@ def _predict_as_device(
 
     notes: list[str] = []
     with quiet():  # LiteRT prints a greeting
-        own = find_personal_predictor(folder, notes.append)
-    if own is not None:
+        personal = find_personal_predictor(folder, notes.append)
+    if personal is not None:
         notes.append(f"These are the answers of the device's personal model of version {version}")
-    batches = _predict_opened(own or shared, folder, version, rows, thresholds)
+    batches = _predict_opened(personal or shared, folder, version, rows, thresholds)
     return (
-        replace(batch, model="shared" if own is None else "personal", notes=(*(() if at else notes), *batch.notes))
-        for at, batch in enumerate(batches)
+        replace(
+            batch,
+            model="shared" if personal is None else "personal",
+            notes=(*(() if position else notes), *batch.notes),
+        )
+        for position, batch in enumerate(batches)
     )
 
 
@@ -323,8 +340,13 @@ def replace_answers_thresholds(
     thresholds: "ThresholdsLike | None",
     rare: str | None,
 ) -> Callable[[EncodedInputs], Answers]:
-    """Return a function that gives the answers of `answer`, but decides their classes by the caller's `thresholds`,
-    if there are any.
+    """Return a function that answers as `answer` does, but decides the classes by the caller's `thresholds`.
+
+    Args:
+        answer: The model's own answering function. It is returned as it is if `thresholds` is None.
+        interface: What the model takes and answers.
+        thresholds: As in `predict`.
+        rare: The rare one of two classes, to which a single number as threshold belongs.
 
     Raises:
         UsageError: they do not fit the model with this `interface`.
@@ -336,9 +358,7 @@ def replace_answers_thresholds(
 
 
 def _find_device_version(model: str | Path) -> tuple[Path, int] | None:
-    """Return the folder and the number of the version that a device runs,
-    or None if `model` is not a device's folder.
-    """
+    """Return the folder and number of the version that a device runs; None if `model` is not a device's folder."""
     path = from_home(model)
     if not belongs_to_device(path):
         return None
@@ -403,6 +423,7 @@ def answer_in_batches(
     has_class = interface.kind == "classification" and not interface.steps
     # Faults in short tables and in arrays show here, before the first answer.
     encoded = [encoder.encode(part.inputs, as_flag) for part in parts.parts]
+    # Each batch is held back until the next one exists, because the last one gets the notes on the whole input.
     held: Predictions | None = None
     outliers: tuple[Outliers, ...] = ()
     totals = RecordingNotes()
@@ -452,8 +473,10 @@ def _collect_span_fields(spans: Sequence[Span]) -> dict[str, tuple[Any, ...]]:
 
 
 def _explain_outweighed_classes(answers: Answers) -> tuple[str, ...]:
-    """Return the rule of the thresholds if several of three or more classes reach theirs in one answer,
-    which only one can win.
+    """Return a note on how thresholds decide, if an answer could surprise the user.
+
+    That is so if the model has three or more classes, and several reach their thresholds in one answer, because only
+    one of them can win.
     """
     thresholds = answers.interface.thresholds
     if thresholds is None or len(thresholds) < 3:

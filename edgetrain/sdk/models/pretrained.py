@@ -1,5 +1,6 @@
-"""Registers the pretrained detectors: the small one as version 1 of task `objects`,
-and DETR as a version of a given task.
+"""Register the pretrained detectors as versions.
+
+The small one becomes version 1 of the task `objects`, and DETR a later version of it.
 """
 
 import time

@@ -1,4 +1,9 @@
-"""`Deployment.models`: published model versions."""
+"""`Deployment.models`: list, download and use published model versions, and make them live.
+
+A version is a folder in ModelsBucket, with a manifest that lists the checksum of each file. To *promote* a version
+makes the task's endpoint answer with it. To *roll it out* makes enrolled devices install it. The modules that do the
+work are imported inside the methods, so that a command loads only what it uses.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -39,10 +44,19 @@ class Models:
     """The published versions of all tasks. `task` is a task's name or file, and `version` is by default the newest."""
 
     def __init__(self, session: "Session") -> None:
+        """Create `Deployment.models`. Programs use that attribute, and do not call this.
+
+        Args:
+            session: The connection to the deployment.
+        """
         self._session = session
 
     def list(self, task: str | Path | None = None) -> "Sequence[ModelVersion]":
-        """Return the versions of one task or of all, newest first."""
+        """Return the versions of one task or of all, newest first.
+
+        Args:
+            task: The task's name or file. Default: all tasks.
+        """
         from edgetrain.sdk.models.registry import describe_model, list_models
 
         name = None if task is None else self._session.resolve_task_name(task)
@@ -52,7 +66,12 @@ class Models:
         )
 
     def show(self, task: str | Path, version: int | None = None) -> "ModelVersion":
-        """Return a version's metrics, origin and files, and in `monitoring` its drift and its evaluations."""
+        """Return a version's metrics, origin and files, and in `monitoring` its drift and its evaluations.
+
+        Args:
+            task: The task's name or file.
+            version: The version's number. Default: the newest.
+        """
         from edgetrain.sdk.models.registry import describe_model
         from edgetrain.server.history.monitoring import read_monitoring
 
@@ -62,8 +81,11 @@ class Models:
         return describe_model(federation, manifest).model_copy(update={"monitoring": monitoring})
 
     def accept_drift(self, task: str | Path, *, device: str | None = None) -> None:
-        """Accept a harmless, lasting change: the next days of all devices and the endpoint, or of one `device`,
-        become the usual ones.
+        """Accept a harmless, lasting change in the data, so that the coming days count as the usual ones.
+
+        Args:
+            task: The task's name or file.
+            device: The name or id of the only device whose data have changed. Default: all devices and the endpoint.
         """
         from edgetrain.sdk.fleet.devices import accept_drift
         from edgetrain.sdk.fleet.publisher import connect_publisher
@@ -82,21 +104,22 @@ class Models:
         pictures: str | Path | None = None,
         columns: bool = False,
     ) -> "DownloadDocument":
-        """Download a version's files into a folder, by default `models/TASK/VERSION`,
-        and check them against its manifest.
+        """Download a version's files into a folder, and check them against its manifest.
 
-        The formats `keras` and `onnx` add `model.keras` or `model.onnx`, as `Result.save` does.
-        With `columns`, that has one input for each column of a table, in place of `input`. With `client`, the files
-        have this client's own weights of a personalised run, and the default folder is `models/TASK/VERSION-CLIENT`.
+        A version with its own trainer also gets `state_dict.safetensors`. Its `model.onnx` is the one that was
+        promoted, or else the one that the trainer's `export` writes.
 
-        A version with its own trainer also gets `state_dict.safetensors`.
-        If `task` is the trainer's file, its `export` writes the subfolder `export`.
-        Its `model.onnx` is the one that was promoted, or else the one that `export` writes.
-
-        The format `int8` writes a detector whose `model.tflite` computes only with integers,
-        by default into `models/TASK/VERSION-int8`.
-        It is calibrated on the task's training images, or on the folder `pictures`.
-        The result's `int8` has its AP next to float's.
+        Args:
+            task: The task's name or file. If it is a trainer's file, its `export` writes the subfolder `export`.
+            folder: Where the files go. Default: `models/TASK/VERSION`, followed by `-CLIENT` or `-int8` for these
+                variants.
+            version: The version's number. Default: the newest.
+            format: `keras` adds `model.keras`, and `onnx` adds `model.onnx`, as `Result.save` does. `int8` writes a
+                detector whose `model.tflite` computes only with integers; the result's `int8` then has its AP next to
+                that of the float model.
+            client: A client of a personalised run. The files then have this client's own weights.
+            pictures: For `int8`: a folder of typical images for the calibration. Default: the task's training images.
+            columns: Whether `model.onnx` has one input for each column of a table, in place of `input`.
         """
         from edgetrain.datasets.owners import client_id
         from edgetrain.models.inference.versions import add_attached_onnx
@@ -132,7 +155,15 @@ class Models:
         thresholds: "ThresholdsLike | None" = None,
         **options: "Unpack[PredictOptions]",
     ) -> "Predictions":
-        """Apply a version to raw input, on this machine, as `edgetrain.predict` does."""
+        """Apply a version to raw input, on this machine, as `edgetrain.predict` does.
+
+        Args:
+            task: The task's name or file.
+            rows: The input, as for `edgetrain.predict`.
+            version: The version's number. Default: the newest.
+            thresholds: As in `edgetrain.predict`.
+            **options: The data options of `edgetrain.predict`.
+        """
         from edgetrain.sdk.models.predictions import join_predictions
 
         return join_predictions(self.predict_in_batches(task, rows, version=version, thresholds=thresholds, **options))
@@ -146,7 +177,15 @@ class Models:
         thresholds: "ThresholdsLike | None" = None,
         **options: "Unpack[PredictOptions]",
     ) -> Iterator["Predictions"]:
-        """Yield the result of `predict` in pieces, so that a long table, log or sound needs bounded memory."""
+        """Yield the result of `predict` in pieces, so that a long table, log or sound needs bounded memory.
+
+        Args:
+            task: The task's name or file.
+            rows: The input, as for `edgetrain.predict`.
+            version: The version's number. Default: the newest.
+            thresholds: As in `edgetrain.predict`.
+            **options: The data options of `edgetrain.predict`.
+        """
         from edgetrain.contracts import TaskSpec
         from edgetrain.models.inference.versions import explain_unusable, list_needed_files
         from edgetrain.sdk.models.predictions import predict_batches_from_files
@@ -157,13 +196,15 @@ class Models:
         rows = attach_options(rows, options)
         manifest = self._find(task, version)
         live = read_served_pointer(self._session.federation.models, manifest.task)
-        other = "" if live is None or live.version == manifest.version else f"; the live one is version {live.version}"
-        self._session.reporter.note(f"Using {manifest.task} version {manifest.version}{other}.")
+        about_live = (
+            "" if live is None or live.version == manifest.version else f"; the live one is version {live.version}"
+        )
+        self._session.reporter.note(f"Using {manifest.task} version {manifest.version}{about_live}.")
         if (exporter := self._exporter(task, manifest)) is not None:
             from edgetrain.federated.weights import decode_as_views
 
-            stored = partial(fetch_version_files, self._session.federation, manifest, [keys.WEIGHTS_FILE])
-            files = exporter.runnable(lambda: decode_as_views(stored()[keys.WEIGHTS_FILE]))
+            fetch_weights = partial(fetch_version_files, self._session.federation, manifest, [keys.WEIGHTS_FILE])
+            files = exporter.runnable(lambda: decode_as_views(fetch_weights()[keys.WEIGHTS_FILE]))
         elif (why := explain_unusable(manifest)) is not None:
             raise UsageError(why)
         else:
@@ -185,11 +226,15 @@ class Models:
     ) -> "ModelVersion":
         """Publish a classifier's weights with other thresholds, as a new version that can be promoted or rolled out.
 
-        Nothing is trained.
+        Nothing is trained. By default the thresholds are measured on the imported test set. If measuring is impossible
+        or would cost privacy, the new version keeps only the metrics that need no thresholds.
 
-        `thresholds` are as in `edgetrain.predict`.
-        They are measured on the imported test set, or at the `sites`, or on so many `devices`.
-        If that is impossible or would cost privacy, the new version keeps only the metrics that need no thresholds.
+        Args:
+            task: The task's name or file.
+            thresholds: The new thresholds, as in `edgetrain.predict`.
+            version: The version whose weights are used. Default: the newest.
+            sites: Measure the thresholds at these sites instead.
+            devices: Measure them on this number of devices instead.
         """
         from edgetrain.sdk.models.choosing_thresholds import publish_thresholds
         from edgetrain.sdk.models.registry import describe_model
@@ -199,7 +244,12 @@ class Models:
         return describe_model(self._session.federation, manifest)
 
     def verify(self, task: str | Path, version: int | None = None) -> "VerifyDocument":
-        """Compare a version's stored files with its manifest. The result is `intact` if all are equal."""
+        """Compare a version's stored files with its manifest. The result is `intact` if all are equal.
+
+        Args:
+            task: The task's name or file.
+            version: The version's number. Default: the newest.
+        """
         from edgetrain.sdk.models.documents import VerifyDocument
         from edgetrain.sdk.models.registry import verify_model
 
@@ -210,10 +260,15 @@ class Models:
         )
 
     def access(self, task: str | Path, version: int, *, is_open: bool | None = None) -> "AccessDocument":
-        """Return whether everybody who can sign in may download a version through the API. `is_open` changes that.
+        """Return whether everybody who can sign in may download a version through the API, or change that.
 
-        A version that sites or devices have trained without noise is closed until it is opened or rolled out.
-        Operators can always download it.
+        A version that sites or devices have trained without noise is closed until it is opened or rolled out. Operators
+        can always download it.
+
+        Args:
+            task: The task's name or file.
+            version: The version's number.
+            is_open: True opens the version, and False closes it. By default nothing is changed.
         """
         from datetime import UTC, datetime
 
@@ -280,13 +335,15 @@ class Models:
     ) -> "PromoteDocument":
         """Test a version at the task's endpoint, and wait until it is live.
 
-        A detector worse than a constant box needs `force`.
-
-        The first promotion of a trainer's version needs the trainer's file as `task`:
-        the `model.onnx` of its `export` is then checked, and attached to the version.
-
         The result's `comparison` is with the version that was live.
-        If that is better or has another interface, `confirm` is called first, and may raise to keep it.
+
+        Args:
+            task: The task's name or file. The first promotion of a trainer's version needs the trainer's file: the
+                `model.onnx` of its `export` is then checked, and attached to the version.
+            version: The version's number. Default: the newest.
+            force: Promote a detector even if it is worse than a constant box.
+            confirm: Called first with the comparison, if the live version is better or has another interface. It may
+                raise an error to keep that version.
         """
         from edgetrain.federated.privacy.audience import describe_api_audience
         from edgetrain.models.evaluation.comparison import warn_about
@@ -325,16 +382,16 @@ class Models:
         comparison = self._compare(manifest, live, confirm)
         audience = describe_api_audience(manifest)
         warning = warn_about(manifest, comparison, read_onnx_caveats(manifest, models.get))
-        done = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
+        promoted = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
         interface = read_served_interface(
-            read_served_description(models, manifest.task, done.version), done.version, models.get
+            read_served_description(models, manifest.task, promoted.version), promoted.version, models.get
         )
         for remark in filter(None, (audience, _omit_change(warning, comparison))):
             session.reporter.note(remark)
         return PromoteDocument(
             task=manifest.task,
-            version=done.version,
-            previous_version=done.previous,
+            version=promoted.version,
+            previous_version=promoted.previous,
             endpoint=outputs.endpoints.get(manifest.task, outputs.shared_endpoint),
             audience=audience,
             warning=warning,
@@ -354,19 +411,23 @@ class Models:
         follow: bool = False,
         confirm: "Callable[[Comparison], None] | None" = None,
     ) -> "RolloutDocument":
-        """Let `percent` of the devices run a version, by default all.
+        """Let all devices, or some of them, run a version.
 
-        The roll-out halts if it fails on too many of them.
+        The roll-out halts if the version fails on too many devices. A trainer's version goes only to the devices that
+        have ONNX Runtime.
 
-        With `stages`, such as `[10, 50, 100]`, it advances by itself after each `wait` (default:
-        `"1d"`) while its devices run, answer, and look like the others. `needs_counts=False` leaves out the last test.
-        With `follow`, the call returns at the end: check `state`.
-
-        A trainer's version goes to the devices that have ONNX Runtime.
-        Unless it was promoted, `task` has to be its file, as for `promote`.
-
-        If the version that it replaces is better or has another interface, `confirm` is called first,
-        and may raise to keep that one.
+        Args:
+            task: The task's name or file. A trainer's version that was never promoted needs the file, as for `promote`.
+            version: The version's number.
+            percent: The percentage of the devices that get it. Default: 100.
+            stages: In place of `percent`: rising percentages, such as `[10, 50, 100]`. The roll-out advances by itself
+                while its devices run, answer, and look like the others.
+            wait: The shortest time of each stage. Default: `"1d"`.
+            needs_counts: Whether a stage passes only if the counts that its devices share look like those of the
+                others.
+            follow: With `stages`: return only when the roll-out has ended. The result's `state` shows how it ended.
+            confirm: Called first with the comparison, if the version that it replaces is better or has another
+                interface. It may raise an error to keep that version.
         """
         from edgetrain.federated.fleet.stage_plans import parse_stage_plan
         from edgetrain.sdk.fleet.stages import check_stages, follow_stages
@@ -398,7 +459,10 @@ class Models:
     def rollback(self, task: str | Path) -> "RolloutDocument":
         """Return all devices to the version before the last roll-out.
 
-        A schedule pauses, and undoes its own promotion.
+        If the task has a schedule, that pauses, and undoes its own promotion.
+
+        Args:
+            task: The task's name or file.
         """
         name = self._session.resolve_task_name(task)
         return self._report_remarks(self._rollouts().roll_back(name))
@@ -435,6 +499,7 @@ class Models:
         )
 
     def _exporter(self, task: str | Path, manifest: "Manifest") -> "Exporter | None":
+        """Return what runs the `export` of a trainer's version, or None for a version without a trainer."""
         if not manifest.has_trainer:
             return None
         from edgetrain.sdk.models.exports import open_exporter
@@ -443,8 +508,10 @@ class Models:
         return open_exporter(self._session, manifest, format_task_argument(task))
 
     def _attach(self, task: str | Path, manifest: "Manifest", *, on_devices: bool) -> "Manifest":
-        """Return the manifest; for a trainer's version with its `model.onnx`,
-        which is exported and attached unless it has one.
+        """Return the manifest of a version that is about to go live.
+
+        Endpoints and devices answer for a trainer's version with its `model.onnx`. If the version has none yet, that
+        file is exported and attached first, and the returned manifest lists it.
         """
         if (exporter := self._exporter(task, manifest)) is None:
             return manifest

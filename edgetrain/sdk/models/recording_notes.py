@@ -10,8 +10,9 @@ from edgetrain.notes import find_note
 
 
 class RecordingNotes:
-    """The `remarks` have each count with its files.
-    `first_refusal` says why the first skipped recording has no window.
+    """Adds up the notes on several recordings, so that each kind of irregularity is reported once.
+
+    `remarks` has each count with its files. `first_refusal` says why the first skipped recording has no window.
     """
 
     def __init__(self) -> None:

@@ -1,4 +1,8 @@
-"""Lists, downloads and verifies published models."""
+"""List, download and verify the published versions in ModelsBucket.
+
+A version's manifest lists its files with their checksums, and each download is checked against it. To *stage* files is
+to write them into a temporary folder, from which `saving.py` makes the user's folder.
+"""
 
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping

@@ -1,7 +1,7 @@
-"""Write a model into a user's folder, and replace or remove only what Edgetrain has written there and the user
-has not changed.
+"""Write a model into a user's folder without harming the user's files.
 
-A hidden record in the folder has the checksums of those files. It is exchanged together with them.
+Only files that Edgetrain has written there, and that the user has not changed, are replaced or removed. They are called
+its *own* files here. A hidden record in the folder has their checksums, and is exchanged together with them.
 """
 
 import json
@@ -65,11 +65,12 @@ def update_model_folder(folder: Path, *, is_placeholder: bool = False) -> Iterat
 
 
 def check_replaceable(folder: Path, names: Collection[str]) -> None:
-    """Refuse a folder before the work, if saving a model with the further files `names` would replace a file
-    of the user's.
+    """Refuse a folder early, before any work is done, if saving a model there would replace a file of the user's.
+
+    `names` are the files that will be saved in addition to the model's `PARTS`.
 
     Raises:
-        UsageError: it would.
+        UsageError: a file of the user's is in the way.
     """
     with explain_write_errors(folder):
         own = find_own_files(folder)

@@ -1,7 +1,7 @@
-"""The one exporter: write a simulation's model, a published version or a saved folder into a user's folder,
-in any format.
+"""Write a simulation's model, a published version or a saved folder into a user's folder, in any format.
 
-A `ModelSource` stages its files. Each format is then made from the `StagedModel`, whatever its source was.
+This is the only exporter. A `ModelSource` first *stages* its files: it writes them into a temporary folder. Each format
+is then made from that `StagedModel`, whatever its source was, and the result replaces the model in the user's folder.
 """
 
 from collections.abc import Mapping
@@ -130,9 +130,9 @@ def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format)
 
         write_onnx(model, by_column=wanted.columns)
     _describe_for_other_programs(model, folder)
-    for client, own in source.clients.items():
+    for client, personal in source.clients.items():
         place = Path("clients", client)
-        failure = stage_model(own, staged / place, folder / place, Format()).failure or failure
+        failure = stage_model(personal, staged / place, folder / place, Format()).failure or failure
     return Saved(files, failure=failure)
 
 

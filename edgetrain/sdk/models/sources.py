@@ -1,4 +1,7 @@
-"""Open a published version, a client's own model or a saved folder for the exporter."""
+"""Open a published version, a client's own model or a saved folder as a `ModelSource`.
+
+A source knows how to write a model's files into an empty folder. `saving.py` makes each format from those files.
+"""
 
 import shutil
 from collections.abc import Callable, Collection
@@ -121,12 +124,12 @@ def personalize(
     def stage(folder: Path) -> None:
         shared.stage(folder)
         model = StagedModel(folder, None, shared.note)
-        own = weights(model)
+        personal_weights = weights(model)
         files = {keys.CLIENT_FILE: f"{describe().model_dump_json(indent=2)}\n".encode()}
-        if not are_equal(own, model.weights):  # exporting trees takes longer than making them personal
-            files[keys.WEIGHTS_FILE] = encode(own)
+        if not are_equal(personal_weights, model.weights):  # exporting trees takes longer than making them personal
+            files[keys.WEIGHTS_FILE] = encode(personal_weights)
             if model.frozen is not None:
-                files[keys.MODEL_FILE] = remake_model_file(model.frozen, model.spec, own)
+                files[keys.MODEL_FILE] = remake_model_file(model.frozen, model.spec, personal_weights)
         for name in (*OF_SHARED_WEIGHTS, *without):
             (folder / name).unlink(missing_ok=True)
         write_files(folder, files)

@@ -72,21 +72,21 @@ class StagedModel:
             from edgetrain.tasks.export.architectures import NeedsCode
             from edgetrain.tasks.export.keras_files import keras_model
 
-            without_task = None
+            task_error = None
             if self.task is not None:
                 try:
                     return keras_model(self.task(), self.spec, self.weights, self.frozen)
                 except (TaskNotFound, TaskInvalid, UsageError) as error:
-                    without_task = error
+                    task_error = error
             try:
                 network = self._load_stored_network()
             except NeedsCode as reason:
                 refusal = f"task {self.spec.task} cannot be converted without its code, because {reason}"
-                if without_task is None:
+                if task_error is None:
                     raise UsageError(f"{refusal}: name its file with --task FILE") from reason
-                raise type(without_task)(f"{refusal}, and {without_task}") from without_task
-        if without_task is not None and not isinstance(without_task, TaskNotFound):
-            self.note(f"The stored architecture is used in place of the task's: {without_task}")
+                raise type(task_error)(f"{refusal}, and {task_error}") from task_error
+        if task_error is not None and not isinstance(task_error, TaskNotFound):
+            self.note(f"The stored architecture is used in place of the task's: {task_error}")
         return network
 
     def _load_stored_network(self) -> Any:

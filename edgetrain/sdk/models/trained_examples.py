@@ -1,4 +1,8 @@
-"""Counts the examples of an evaluation on which the measured version was trained."""
+"""Count the examples of an evaluation on which the measured version was trained.
+
+A model looks better than it is on such examples. The *sides* of a data set say, by a hash of each example, whether it
+was for training or for testing (`sdk/data/stored_sides.py`). The evaluation's examples are looked up in them.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -30,9 +34,9 @@ class TrainingData:
     models: ObjectStore
 
     def describe_overlap(self, version: Manifest, parts: Sequence[ClientPart]) -> list[str] | None:
-        """Return the caveat if a version, or one that it continues, was trained on some of these examples.
+        """Return a caveat if a version, or one that it continues, was trained on some of these examples.
 
-        None: that is unknown.
+        The list is empty if it certainly was not, and the result is None if that cannot be known.
         """
         try:
             known, is_complete = self._read_sides(version)
@@ -61,7 +65,10 @@ class TrainingData:
             if index is not None and _can_be_searched(index):
                 sides = find_sides(self.data, index, known, is_trained=True)
                 is_complete &= index.dataset_id == dataset_id and not index.erased
-            known, is_complete = (known, False) if sides is None else (known.merge(sides), is_complete)
+            if sides is None:
+                is_complete = False
+            else:
+                known = known.merge(sides)
         return known, is_complete
 
 

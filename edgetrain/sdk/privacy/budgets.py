@@ -1,4 +1,8 @@
-"""Show the privacy loss of a task's data, and set their budget."""
+"""Show the privacy loss of a task's data, and set their budget. `Deployment.privacy` calls this.
+
+The state table has one `PrivacyBudget` for each task, with a *share* for each private run: its rounds, noise and
+sampling. The epsilons are computed from these shares whenever they are shown.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -35,10 +39,10 @@ def read_privacy(federation: Federation, task: str) -> PrivacyDocument:
 def set_budget(federation: Federation, task: str, epsilon: float | None, delta: float | None) -> PrivacyDocument:
     """Limit the privacy loss of a task's data in all private runs together. Without `epsilon`, remove the limit."""
 
-    def set_lost(budget: PrivacyBudget) -> PrivacyBudget:
+    def set_limit(budget: PrivacyBudget) -> PrivacyBudget:
         return budget.model_copy(update={"epsilon": epsilon, "delta": budget.delta if delta is None else delta})
 
-    return _document(federation, federation.state_table.change_privacy_budget(task, set_lost))
+    return _document(federation, federation.state_table.change_privacy_budget(task, set_limit))
 
 
 def set_lost_epsilon(federation: Federation, task: str, epsilon: float) -> PrivacyDocument:
@@ -61,17 +65,20 @@ def open_seeds(connection: Connection) -> ObjectStore:
     """
     flat = read_outputs(connection)
     require(flat, ("RunsBucket", "NoiseRoleArn"), "the application is", connection)
-    given = connection.client("sts").assume_role(RoleArn=flat["NoiseRoleArn"], RoleSessionName=SESSION)["Credentials"]
+    credentials = connection.client("sts").assume_role(RoleArn=flat["NoiseRoleArn"], RoleSessionName=SESSION)[
+        "Credentials"
+    ]
     session = replace(
         connection,
-        access_key=given["AccessKeyId"],
-        secret_key=given["SecretAccessKey"],
-        session_token=given["SessionToken"],
+        access_key=credentials["AccessKeyId"],
+        secret_key=credentials["SecretAccessKey"],
+        session_token=credentials["SessionToken"],
     )
     return S3ObjectStore(session.client("s3"), flat["RunsBucket"])
 
 
 def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
+    """Return the privacy loss of all runs together, and the loss that each run would have by itself."""
     devices = charged_devices(federation.tickets, budget)
     running = running_runs(federation.state_table, budget, federation.executions.describe)
 

@@ -1,4 +1,8 @@
-"""Recognise evaluations on clients' examples, which no epsilon covers."""
+"""Recognise evaluations on clients' examples, which no epsilon covers.
+
+A run with `rounds=0` publishes metrics without noise. Unless its test set is public, that is a use of the data without
+privacy: `privacy show` lists it, and the user is warned before it.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -27,7 +31,7 @@ def has_measured_clients(federation: Federation, run_id: str) -> bool:
 def warn_of_evaluation(federation: Federation, run_input: Mapping[str, Any]) -> list[str]:
     """Return a warning if a run would evaluate a private version on clients' examples.
 
-    For any other version no epsilon holds already.
+    Other versions need none, because they have no epsilon that this could break.
     """
     wanted = parse_input(dict(run_input))
     if not wanted.is_evaluation or wanted.base_version is None:

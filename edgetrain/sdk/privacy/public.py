@@ -17,18 +17,30 @@ class Privacy:
     """Differential privacy over all runs on a task's data (docs/privacy.md). A run is private with `epsilon=`."""
 
     def __init__(self, session: "Session") -> None:
+        """Create `Deployment.privacy`. Programs use that attribute, and do not call this.
+
+        Args:
+            session: The connection to the deployment.
+        """
         self._session = session
 
     def show(self, task: str | Path) -> "PrivacyDocument":
-        """Return the spent `epsilon`, the `budget`, the private `runs`, and the uses `without_privacy`."""
+        """Return the spent `epsilon`, the `budget`, the private `runs`, and the uses `without_privacy`.
+
+        Args:
+            task: The task's name or file.
+        """
         from edgetrain.sdk.privacy.budgets import read_privacy
 
         return read_privacy(self._session.federation, self._session.resolve_task_name(task))
 
     def set_budget(self, task: str | Path, epsilon: float | None, delta: float | None = None) -> "PrivacyDocument":
-        """Limit the epsilon of all runs together; from then on only private runs can use the data.
+        """Limit the epsilon of all runs together. From then on, only private runs can use the data.
 
-        None lifts the limit.
+        Args:
+            task: The task's name or file.
+            epsilon: The most that all runs on the task's data may spend. None lifts the limit.
+            delta: The delta at which the epsilon is computed. By default it stays as it is.
         """
         from edgetrain.sdk.privacy.budgets import set_budget
 
@@ -36,9 +48,13 @@ class Privacy:
         return set_budget(self._session.federation, self._session.resolve_task_name(task), epsilon, delta)
 
     def set_lost_epsilon(self, task: str | Path, epsilon: float) -> "PrivacyDocument":
-        """Record the total epsilon of the runs that restores have lost.
+        """Record the epsilon of private runs whose records were lost when a backup was restored.
 
         It counts as spent, and replaces an earlier such entry.
+
+        Args:
+            task: The task's name or file.
+            epsilon: The total epsilon of all lost runs.
         """
         from edgetrain.sdk.privacy.budgets import set_lost_epsilon
 

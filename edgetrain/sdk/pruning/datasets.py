@@ -1,4 +1,8 @@
-"""The stored data sets of one task. They share objects, each of which stays as long as a data set that names it."""
+"""Decide which of a task's stored data sets have to stay, and find the objects of the others.
+
+Each import stores a data set: an index, and the files that it names. Data sets can share files and images, so an object
+stays as long as any data set that names it.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
@@ -18,8 +22,9 @@ MAX_IMPORT_PAUSE: Final = timedelta(days=1)
 
 
 class StoredDatasets:
-    """A listing of a task's data sets, with an item for each.
-    One that an erasure has replaced goes with its successor.
+    """A listing of a task's data sets, with one of the `items` for each.
+
+    A data set that an erasure has replaced is deleted together with its successor.
     """
 
     def __init__(self, data: ObjectStore, task: str, now: datetime) -> None:
@@ -49,11 +54,11 @@ class StoredDatasets:
 
         A shared object is listed once.
         """
-        going = [item.id for item in self.items if item.why is None]
+        to_delete = [item.id for item in self.items if item.why is None]
         taken = {key for item in self.items if item.why is not None for key in self._list_files(item.id)}
-        taken |= list_images(self._data, self._task, taken if going else ())
+        taken |= list_images(self._data, self._task, taken if to_delete else ())
         assigned = {}
-        for name in going:
+        for name in to_delete:
             files = {key for key in self._list_files(name) if key in self._versions} - taken
             images = list_images(self._data, self._task, files) - taken
             taken |= files | images

@@ -1,4 +1,9 @@
-"""Decides what goes and what stays in one task, and finds the objects to delete. Nothing here writes."""
+"""Decide what pruning deletes and what it keeps in one task, and find the objects to delete. Nothing here writes.
+
+Each run, training, version and data set is an `Item`, and an item stays if it gets a reason (`why`). Reasons spread in
+this order: versions that are in use stay; then what the user has not selected; then what the remaining runs and
+trainings need; and last what the personal models of the remaining versions are made from.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -88,13 +93,14 @@ class TaskPlan:
     @cached_property
     def _states(self) -> dict[str, list[StoredVersion]]:
         """Return the clients' states by run."""
-        found = defaultdict(list)
+        by_run = defaultdict(list)
         for version in self._federation.data.versions(keys.STATES_PREFIX):
             if (state := keys.CLIENT_STATE.match(version.key)) and state["run"] in self.rows:
-                found[state["run"]].append(version)
-        return found
+                by_run[state["run"]].append(version)
+        return by_run
 
     def _keep(self, kind: str, name: object, why: str) -> None:
+        """Give an item a reason to stay, unless it has one, or its deletion has already removed some of its files."""
         item = self._by_name.get((kind, str(name)))
         if item is None:
             return
@@ -104,8 +110,9 @@ class TaskPlan:
             item.why = why
 
     def _keep_released(self, versions: Sequence[Item], list_released: ListReleased) -> None:
-        """Keep the versions that are in use with their runs, which prove them,
-        and those that commands take by default.
+        """Keep the versions that are in use, and their runs, by which they can be verified.
+
+        Pretrained versions and the newest one stay, too, because commands take them by default.
         """
         numbers = [int(item.id) for item in versions]
         for number, why in list_released(self._task, numbers):
@@ -119,9 +126,7 @@ class TaskPlan:
         self._keep("version", max(numbers, default=None), "the newest")
 
     def _keep_own_models(self, version: Item, run: RunRecord) -> None:
-        """Keep what the clients' own models of a version are made from:
-        a strategy's states, and the local step's examples.
-        """
+        """Keep what a version's personal models are made from: the clients' states in its run, or their examples."""
         if run.client.is_personal:
             self._keep("run", run.run_id, f"has the clients' own models of version {version.id}")
         if run.input.personal and run.input.functions:

@@ -1,4 +1,15 @@
-"""Prunes in four steps: plan, mark what was confirmed so that nothing starts to use it, plan again, and delete."""
+"""Delete old runs, trainings, versions and data sets, for `Deployment.prune`.
+
+Something may start to use an item while it is being deleted, so pruning has four steps:
+
+1. Plan, and show the user a preview to confirm.
+
+2. Mark the confirmed versions and data sets as deleted, so that nothing starts to use them.
+
+3. Wait briefly, and plan again. What has come into use meanwhile stays, and loses its mark.
+
+4. Delete the objects. The marks stay, so the next call completes an interrupted one.
+"""
 
 import time
 from collections.abc import Callable, Iterable, Sequence

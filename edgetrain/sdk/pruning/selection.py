@@ -20,8 +20,10 @@ Name = tuple[str, Kind, str]
 
 @dataclass
 class Item:
-    """Something that can be pruned. `is_marked`: its deletion has begun or ended.
-    `why` is the reason for which it stays.
+    """A run, an evaluation, a training, a version, a data set or a stray file that can be pruned.
+
+    `is_marked` means that its deletion has begun or ended. `why` is the reason for which it stays, or None if it may be
+    deleted. `objects` and `bytes` count what is deleted with it.
     """
 
     task: str

@@ -1,4 +1,8 @@
-"""Decide which release wrote a deployment, from what it has recorded or else from its templates."""
+"""Decide which release of Edgetrain wrote a deployment.
+
+Later releases record their number in a stack's output. Earlier ones did not, and are recognised by texts that first
+appeared in their CloudFormation templates.
+"""
 
 from typing import Final
 
@@ -20,9 +24,10 @@ MARKS: Final = {
 
 
 def identify_by_record(release: str, upgrade: Upgrade | None) -> DeployedRelease:
-    """Describe a deployment that has recorded its release.
+    """Describe a deployment that has recorded its `release`.
 
-    An `upgrade` to another release has failed or is out of date.
+    `upgrade` is its record of the last upgrade. One that leads to another release has failed or is out of date, and is
+    ignored.
     """
     upgraded_from = None
     is_unfinished = False

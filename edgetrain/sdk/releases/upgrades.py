@@ -1,5 +1,7 @@
-"""Refuse a downgrade, record the release whose templates are about to be replaced,
-and record the end of the upgrade.
+"""Check and record an upgrade, around the deployment of a new release.
+
+Before deploying, `plan_upgrade` refuses a downgrade. The earlier release is recorded then, because the templates that
+show it are about to be replaced. Afterwards, `finish_upgrade` records that the upgrade has ended.
 """
 
 from dataclasses import dataclass

@@ -40,10 +40,13 @@ SECONDS_PER_HOUR: Final = 3_600
 
 @dataclass(frozen=True)
 class Settings:
-    """Settings of a comparison.
+    """The settings of a comparison.
 
-    Large batches have `times` the clients' batch size, and reach their learning rate after `warm_up_epochs`. The cost
-    of central training is that of the SageMaker `instance`. `epochs` of central training; None: the same as the run.
+    Attributes:
+        times: The factor by which large batches exceed the clients' batch size.
+        warm_up_epochs: The epochs after which large batches reach their learning rate.
+        instance: The SageMaker instance type whose price is used for central training.
+        epochs: The epochs of central training. None: as many as the run has trained.
     """
 
     times: int = 4
@@ -187,6 +190,7 @@ def _summarise_federated_run(
 def _central(
     way: Central, plan: Plan, run: RunDocument, pooled: _Pooled, epochs: float, instance: str, progress: Progress
 ) -> WayDocument:
+    """Train centrally by one plan, and return its curve and cost. A training that diverges keeps its curve so far."""
     marks = marks_of(len(pooled.train.x), epochs)
     points = train_centrally(
         pooled.program,

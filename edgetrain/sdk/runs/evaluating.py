@@ -1,4 +1,8 @@
-"""Measure one or two versions of a deployment's task: on files of this machine, or in runs without rounds."""
+"""Measure one or two versions of a deployment's task, for `Deployment.evaluate`.
+
+Files of this machine are measured here. The imported test set, sites and devices are measured by a run with `rounds=0`,
+which trains nothing.
+"""
 
 import tempfile
 from collections.abc import Mapping, Sequence
@@ -130,9 +134,9 @@ def _evaluate_in_run(session: Session, manifest: Manifest, where: Mapping[str, A
 
 
 def measure_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any]) -> RunDocument:
-    """Measure a version in a run without rounds, whose input also has the fields in `where`.
+    """Measure a version in a run without rounds, and return that run when it has succeeded.
 
-    Return the run when it has succeeded.
+    `where` has further fields of the run's input, such as `sites`, or the number of `devices`.
     """
     run_input = {"task": manifest.task, "rounds": 0, "base_version": manifest.version, **where}
     if isinstance(sites := run_input.get("sites"), str):

@@ -56,22 +56,22 @@ def check_and_start(
     wanted = use_task_devices(session, wanted)
     check_changes(session, wanted)
     federation = session.federation
-    complete = complete_input(federation, wanted, lambda: session.task(wanted.task))
-    check_reachable(session, complete, require_enrolled=require_enrolled)
-    complete = settle_masks(federation, complete, session.reporter.note)
+    run_input = complete_input(federation, wanted, lambda: session.task(wanted.task))
+    check_reachable(session, run_input, require_enrolled=require_enrolled)
+    run_input = settle_masks(federation, run_input, session.reporter.note)
     for sentence in (
         *notes_on_unused(Draft(wanted.parsed, "deployment")),
-        *describe_start(federation, complete),
+        *describe_start(federation, run_input),
         *describe_resumption(federation, wanted.parsed.run_id),
-        *site_needs(federation, complete),
-        *warn_of_evaluation(federation, complete),
+        *site_needs(federation, run_input),
+        *warn_of_evaluation(federation, run_input),
     ):
         session.reporter.note(sentence)
-    if wanted.parsed.promote and not federation.outputs.has_endpoint(complete["task"]):
+    if wanted.parsed.promote and not federation.outputs.has_endpoint(run_input["task"]):
         session.reporter.note(f"No endpoint will answer with the promoted version until you {DEPLOY_ENDPOINTS}.")
     if wanted.parsed.privacy is None and wanted.parsed.example_privacy is None:  # it has figures of the data
-        note_model(federation, complete["task"], session.reporter.note)
+        note_model(federation, run_input["task"], session.reporter.note)
     run_id = wanted.parsed.run_id
     if wanted.parsed.promote and (run_id is None or federation.runs.find(keys.run_record(run_id)) is None):
-        complete = announce_change(federation, complete, confirm, session.reporter.note)
-    return Run(session, start_or_resume(federation, complete), wanted.task)
+        run_input = announce_change(federation, run_input, confirm, session.reporter.note)
+    return Run(session, start_or_resume(federation, run_input), wanted.task)

@@ -1,4 +1,4 @@
-"""Polls the progress of a run until it ends."""
+"""Poll the progress of a run until it ends, for `Run.wait` and `Run.follow`."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -24,7 +24,9 @@ LONG_WAIT_SECONDS = 60
 
 @dataclass(frozen=True)
 class RunProgress:
-    """Progress of a run. `rounds` and `devices` are the requested numbers;
+    """The progress of a run at one moment.
+
+    `done` are its finished rounds, and `live` is the one in progress. `rounds` and `devices` are the requested numbers;
     `rounds` is None before the run's record exists.
     """
 
@@ -128,18 +130,18 @@ def follow_run(
         RunNotFound: the execution does not exist.
         TransientError: the cloud was unreachable for a minute.
     """
-    seen = clock()
+    last_answer_at = clock()
     while True:
         try:
             progress = watcher.look()
         except TransientError:
-            if clock() - seen > PATIENCE_SECONDS:
+            if clock() - last_answer_at > PATIENCE_SECONDS:
                 raise
         else:
             yield progress
             if progress.ended:
                 return
-            seen = clock()
+            last_answer_at = clock()
         sleep(interval)
 
 
@@ -152,10 +154,10 @@ def follow_rounds(
         EdgetrainError: the run failed; the class is that of the run's error.
     """
     count = 0
-    for look in follow_run(RunWatcher(federation, run), interval=interval, sleep=sleep):
-        yield from look.done[count:]
-        count = len(look.done)
-        if look.ended and look.status != "SUCCEEDED":
+    for progress in follow_run(RunWatcher(federation, run), interval=interval, sleep=sleep):
+        yield from progress.done[count:]
+        count = len(progress.done)
+        if progress.ended and progress.status != "SUCCEEDED":
             raise why_it_failed(federation, run)
 
 

@@ -1,5 +1,8 @@
-"""Compose a run's input from options (`edgetrain.server.validation.run_options`),
-which override the fields of a document.
+"""Compose a run's input, the JSON that starts the state machine, from the user's options.
+
+Options are flat, such as `epochs=2`, while the input is nested: `{"client": {"epochs": 2}}`. The table in
+`server/validation/run_options.py` gives each option's field. The user may also give a whole input as a *document*,
+whose fields the options override.
 """
 
 from collections.abc import Mapping
@@ -27,10 +30,15 @@ OWN: Final = ("name", "settings")
 
 @dataclass(frozen=True)
 class WantedRun:
-    """A run's checked input. `task` is its task's name or file as it was given,
-    and `strategy_file` the user's own strategy.
+    """A run that the user wants, checked as far as that needs no deployment.
 
-    `fits_clients`: the input has the default number of clients next to devices, which the data may not have.
+    Attributes:
+        task: The task's name or file, as the user gave it.
+        input: The fields that the user has set.
+        strategy_file: The file of the user's own strategy, which still has to be uploaded.
+        parsed: The same input with all defaults.
+        fits_clients: Whether the run has devices, and its number of imported clients is only the default. That
+            number is adjusted later to the clients that the data have.
     """
 
     task: str
@@ -47,11 +55,13 @@ def compose(
     *,
     metric: str | None = None,
 ) -> WantedRun:
-    """Return a run's input: the fields of `document`, overridden by the `options` that are not None.
+    """Return a run's input, checked as StartRun checks it.
 
-    It is checked as in StartRun.
-
-    `metric` is the task's first, for a target that names none; by default it is looked up.
+    Args:
+        task: The task's name or file. None: the document names it.
+        options: The run's options. Those that are not None override the document's fields.
+        document: A whole input.
+        metric: The task's first metric, for a `target` that names none. By default it is looked up.
 
     Raises:
         UsageError: the task is missing, or the file of a strategy.
@@ -69,11 +79,11 @@ def compose(
     if "task" not in run_input:
         raise UsageError("the task is missing: expected --task, or --input FILE with a field `task`")
     given = {name: _plain(value) for name, value in options.items() if value is not None}
-    own_values = _parse_own_values(given.pop("set", {}))
+    tunable_values = _parse_own_values(given.pop("set", {}))
     # Whole fields such as `client` come first, so that `epochs` is added to them.
     for name, value in sorted(given.items(), key=lambda item: not isinstance(item[1], dict)):
         _put(run_input, *_place_option(name, value, task, metric, has_devices="devices" in given))
-    for name, value in own_values.items():
+    for name, value in tunable_values.items():
         _put(run_input, ["client", "tunable", name], value)
     cohort = run_input.get("cohort")
     fits_clients = (
@@ -83,15 +93,13 @@ def compose(
         run_input["cohort"]["lambda"] = CLIENTS
     strategy = run_input.get("strategy")
     named = strategy.get("name") if isinstance(strategy, dict) else None
-    own = find_own_strategy(named) if isinstance(named, str) else None
-    common = (
-        {}
-        if own is None
-        else {"strategy": {key: value for key, value in run_input["strategy"].items() if key not in OWN}}
-    )
-    if own is not None:
-        common["strategy"] |= {"name": CUSTOM_STRATEGY, "code": "0" * 64}
-    return WantedRun(task or run_input["task"], run_input, own, parse_input(run_input | common), fits_clients)
+    strategy_file = find_own_strategy(named) if isinstance(named, str) else None
+    common = {}
+    if strategy_file is not None:
+        # The file is not uploaded yet, so the input is checked with a placeholder for its hash.
+        fields = {key: value for key, value in run_input["strategy"].items() if key not in OWN}
+        common["strategy"] = fields | {"name": CUSTOM_STRATEGY, "code": "0" * 64}
+    return WantedRun(task or run_input["task"], run_input, strategy_file, parse_input(run_input | common), fits_clients)
 
 
 def overridden(document: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
@@ -138,8 +146,9 @@ def _parse_own_values(given: Any) -> dict[str, Any]:
 
 
 def _plain(value: Any) -> Any:
-    """Return a value as JSON has it: a path as text, NumPy's numbers as Python's,
-    settings as the fields that were set.
+    """Return a value in the types of JSON.
+
+    A path becomes text, NumPy's numbers become Python's, and settings become a dict of the fields that were set.
     """
     if isinstance(value, Mapping):
         return {name: _plain(inner) for name, inner in value.items()}
@@ -147,7 +156,9 @@ def _plain(value: Any) -> Any:
         return [_plain(inner) for inner in value]
     if hasattr(value, "model_dump"):
         return value.model_dump(mode="json", exclude_unset=True)
-    return str(value) if isinstance(value, Path) else value.tolist() if hasattr(value, "tolist") else value
+    if isinstance(value, Path):
+        return str(value)
+    return value.tolist() if hasattr(value, "tolist") else value
 
 
 def _place_option(

@@ -29,8 +29,12 @@ class RunMethods:
     def plan(
         self, task: str | Path | None = None, run_input: Mapping[str, Any] | None = None, **options: Unpack[RunOptions]
     ) -> "PlanDocument":
-        """Estimate the time, the data transfer and the cost on AWS of the run that `federate` would start with
-        these arguments.
+        """Estimate the time, the data transfer and the cost on AWS of a run, without starting it.
+
+        Args:
+            task: The task's name or file, as for `federate`.
+            run_input: A whole input of the state machine, whose fields `task` and the options override.
+            **options: The run's options, such as `rounds`, `strategy` and `epochs`.
         """
         from edgetrain.sdk.runs.federating import compose_run, plan_run
 
@@ -52,7 +56,6 @@ class RunMethods:
             run_input: A whole input of the state machine, whose fields `task` and the options override.
             require_enrolled: Refuse a run that needs more devices than are enrolled.
                 By default it starts with a note, and waits for them.
-            **options: The data options of `edgetrain.evaluate`.
             confirm: Called before the start if the result would go live with another interface.
                 Returns `accept_interface_change`.
             **options: The run's options, such as `rounds`, `strategy` and `epochs`.
@@ -107,7 +110,11 @@ class RunMethods:
         return evaluate_versions(self._session, task, version, attach_options(data, options), given, thresholds)
 
     def run(self, run_id: str) -> Run:
-        """Return a run that was started before, in any way."""
+        """Return a run that was started before, in any way.
+
+        Args:
+            run_id: The run's id, as `runs` lists it.
+        """
         from edgetrain.sdk.runs.records import find_run
 
         return Run(self._session, find_run(self._session.federation, run_id))
@@ -119,12 +126,13 @@ class RunMethods:
         return tuple(list_runs(self._session.federation))
 
     def verify(self, run_id: str, *, noise: bool = False) -> "VerifiedRunDocument":
-        """Recompute every round of a run from its updates, bit for bit,
-        and check the hash chain of its records (docs/security.md).
+        """Recompute every round of a run from its updates, bit for bit.
 
-        A difference raises no error:
-        the result is not `verified`, and its `findings` name each missing or altered object.
-        It is also not `verified` if updates have expired or were erased; each such round has the reason in `deleted`.
+        This also checks the hash chain of the run's records (docs/security.md).
+
+        A difference raises no error: the result is not `verified`, and its `findings` name each missing or altered
+        object. It is also not `verified` if updates have expired or were erased; each such round has the reason in
+        `deleted`.
 
         Args:
             run_id: The run's id.
@@ -175,9 +183,11 @@ class RunMethods:
             )
 
     def report(self, first: str, /, *others: str) -> str:
-        """Return the HTML report of a run or a central training, by its id.
+        """Return the HTML report of a run or a central training, or one that compares several runs.
 
-        With the ids of several runs, it compares them.
+        Args:
+            first: The id of a run or of a training.
+            *others: The ids of further runs to compare it with.
 
         Raises:
             RunNotFound: A run does not exist.
@@ -217,11 +227,14 @@ class RunMethods:
         trainings = connect_trainings(session.connection)
         name = prepare_job(lambda: session.federation, typed, session.reporter.note)
         note_model(session.federation, name, session.reporter.note)
-        given = announce_change(session.federation, {**settings, "task": name}, confirm, session.reporter.note)
-        return Training(session, trainings, start_training(trainings, given))
+        training_input = announce_change(session.federation, {**settings, "task": name}, confirm, session.reporter.note)
+        return Training(session, trainings, start_training(trainings, training_input))
 
     def training(self, training_id: str) -> Training:
         """Return a central training that was started before, in any way.
+
+        Args:
+            training_id: The training's id, as `trainings` lists it.
 
         Raises:
             TrainingNotFound: The training does not exist.

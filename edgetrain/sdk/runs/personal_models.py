@@ -1,4 +1,9 @@
-"""The own models of the clients that functions train in a personalised run. Devices and sites keep theirs."""
+"""The personal models of a run's imported clients. Devices and sites keep theirs, so they are not here.
+
+A client can get its own model in two ways, which can be combined. A *strategy* that personalises, such as Ditto or
+local layers, keeps a state for each client, from which its weights follow. With `personal=True`, a *local step* after
+the last round lets each client choose between the model that it has and further ones (`simulation/local_step.py`).
+"""
 
 import csv
 import io
@@ -26,11 +31,16 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class PersonalModels:
-    """All that is needed to make clients' models after a round, with their states in `data`.
-    None in `clients`: it has not trained.
+    """What is needed to make the clients' own models after one round of a run.
 
-    A run with `personal` has a `step`, which begins with the shared model,
-    or with the client's own if the strategy has one.
+    Attributes:
+        data: The store with the clients' states.
+        run_id: The run's id.
+        settings: The clients' settings, which name the strategy's client side.
+        code: The code of the user's own strategy, if the run has one.
+        clients: Each client's last counted update, which names its state. None: it has not trained.
+        step: The local step of a run with `personal`. It begins with the shared model, or with the client's own if
+            the strategy gives it one.
     """
 
     data: ObjectStore
@@ -62,9 +72,7 @@ class PersonalModels:
         return ClientModel(client=client, choice=choice, description=sentence)
 
     def format_choices(self) -> bytes | None:
-        """Return the result of the local step as CSV, with a line for each client;
-        None until all have made their model.
-        """
+        """Return each client's choice in the local step as CSV, or None until all have made their model."""
         if self.step is None or self.step.chosen.keys() != self.clients.keys():
             return None
         table = csv.writer(text := io.StringIO())

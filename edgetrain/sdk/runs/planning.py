@@ -1,5 +1,7 @@
-"""Estimates a run in a deployment (see `edgetrain.server.reports.planning`),
-and finds what it takes of its sites' budgets.
+"""Check a run before it starts: estimate its cost, and tell the user what it will get and need.
+
+The state StartRun checks each run in the cloud. The functions here make the same checks (`server/validation/`) on the
+caller's machine, so that notes and refusals come before the start. The estimate is `server/reports/planning.py`.
 """
 
 from collections.abc import Callable, Mapping
@@ -51,8 +53,10 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
 def check_as_caller(
     check: Callable[[StoredContext, Any], Checked], context: StoredContext, run_input: Mapping[str, Any]
 ) -> Checked:
-    """Check a run. If the caller may not ask the mask keeper, like the notebook instance,
-    its terms are left to StartRun.
+    """Return the result of a `check` of a run's input, made with the caller's permissions.
+
+    Some callers, such as the notebook instance, may not invoke the mask keeper. The check is then repeated without
+    asking it, and its terms are left to StartRun.
     """
     with quiet() if run_input.get("base_version") else nullcontext():  # LiteRT prints a greeting
         try:
@@ -113,11 +117,10 @@ def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str
 
 
 def settle_masks(federation: Federation, run_input: dict[str, Any], say: Callable[[str], None]) -> dict[str, Any]:
-    """Say whether a learner's new run masks its sums.
+    """Tell the user whether a learner's new run masks its sums, and return the run's input.
 
-    Return its input, which declines masks if only they would need more devices.
-
-    StartRun decides all else, but does not know the fleet. Raises as `check_run` does.
+    The returned input declines masks if only they would need more devices. That is decided here because StartRun, which
+    decides all else, does not know the fleet. Raises as `check_run` does.
     """
     if _exists(federation, parse_input(run_input).run_id):
         return run_input

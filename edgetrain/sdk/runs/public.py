@@ -1,4 +1,7 @@
-"""Runs and central trainings that were started in a deployment."""
+"""`Run` and `Training`: handles of a federated run and of a central training in a deployment.
+
+Step Functions does the work. A handle only knows the execution, and reads its state from the cloud at each call.
+"""
 
 from collections.abc import Callable, Iterator
 from functools import cache
@@ -35,6 +38,13 @@ class Run:
     """
 
     def __init__(self, session: "Session", started: "StartedRun", task: str | None = None) -> None:
+        """Wrap a started run. Programs get one from `Deployment.federate` or `Deployment.run`.
+
+        Args:
+            session: The connection to the deployment.
+            started: The run's id and execution.
+            task: The task's name or file as the caller gave it, so that the result can find its Keras model or trainer.
+        """
         self._session = session
         self._started = started
         self._task = task
@@ -74,7 +84,7 @@ class Run:
     def follow(self) -> "Iterator[RunProgress]":
         """Poll the run until it has ended, and yield its `status`, the rounds that are `done`, and the `live` one.
 
-        Shows nothing.
+        Unlike `wait`, this prints nothing.
         """
         from edgetrain.sdk.runs.following import RunWatcher, follow_run
 
@@ -103,7 +113,11 @@ class Run:
         return stop_run(self._session.federation, self.run_id)
 
     def resume(self, rounds: int | None = None) -> "Run":
-        """Continue after the last finished step. `rounds` is a larger total number of rounds."""
+        """Continue the run after its last finished step.
+
+        Args:
+            rounds: A larger total number of rounds. By default the run keeps its total.
+        """
         from edgetrain.sdk.runs.planning import describe_resumption
         from edgetrain.server.state.starting import resume_run
 
@@ -112,6 +126,7 @@ class Run:
         return Run(self._session, resume_run(self._session.federation, self.run_id, rounds), self._task)
 
     def _result(self) -> "Result":
+        """Download the version that the finished run has published, and return it as a `Result`."""
         from edgetrain.contracts import TaskSpec
         from edgetrain.federated.weights import decode
         from edgetrain.sdk.models.exports import open_exporter
@@ -132,9 +147,8 @@ class Run:
         )
         refuse_deleted_version(federation.models.get, run.model.task, run.model.version or 0)
         published = keys.model_file(run.model.task, run.model.version or 0, keys.SPEC_FILE)
-        spec = spec.with_thresholds(
-            read_record(federation.models, published, TaskSpec).thresholds
-        )  # perhaps an operator's
+        # The version's thresholds may be an operator's, and then differ from the program's.
+        spec = spec.with_thresholds(read_record(federation.models, published, TaskSpec).thresholds)
         weights = decode(read_verified(federation.models, str(run.model.key), str(run.model.sha256)))
         exporter = None
         if spec.trainer is not None:
@@ -167,6 +181,13 @@ class Training:
     """
 
     def __init__(self, session: "Session", trainings: "Trainings", started: "TrainingExecution") -> None:
+        """Wrap a started training. Programs get one from `Deployment.train` or `Deployment.training`.
+
+        Args:
+            session: The connection to the deployment.
+            trainings: Access to the deployment's central trainings.
+            started: The training's id and execution.
+        """
         self._session = session
         self._trainings = trainings
         self._started = started
@@ -177,8 +198,9 @@ class Training:
         return f"<Training {self.training_id}>"
 
     def read(self) -> "TrainingDocument":
-        """Return the training as it is now: its `status`, the reason for it,
-        and its metrics next to those of the live version.
+        """Return the training as it is now.
+
+        The result has its `status`, the reason for that, and its metrics next to those of the live version.
         """
         from edgetrain.sdk.runs.trainings import read_training
 
@@ -193,6 +215,12 @@ class Training:
         images: str | Path | None = None,
     ) -> Path:
         """Write the training's version into a folder, as `Result.save` does, and return the folder.
+
+        Args:
+            folder: It is created if it is missing.
+            format: `keras`, `onnx` or `int8`, as in `Result.save`.
+            columns: Whether `model.onnx` has one input for each column of a table. Default: if the model allows that.
+            images: For `int8`: a folder of typical images. Default: the task's.
 
         Raises:
             UsageError: The training has published no version; or as `Result.save`.
@@ -210,11 +238,9 @@ class Training:
         return from_home(folder)
 
     def wait(self) -> "TrainingDocument":
-        """Show the job's log until the training has ended.
+        """Show the job's log until the training has ended, and return the finished training.
 
-        Return its `status`, `version`, `metrics`, `history` and `verdict`.
-
-        The result also has the method `save`.
+        The result has its `status`, `version`, `metrics`, `history` and `verdict`, and the method `save`.
 
         Raises:
             EdgetrainError: The training failed. The class is that of its error.

@@ -13,19 +13,18 @@ from edgetrain.server.state.fleet.reachable import ENROL, describe_sleep, lack_o
 from edgetrain.server.validation.inputs import parse_input
 
 
-def check_reachable(session: Session, given: Mapping[str, Any], *, require_enrolled: bool) -> None:
+def check_reachable(session: Session, run_input: Mapping[str, Any], *, require_enrolled: bool) -> None:
     """Refuse a new run whose rounds need devices that cannot come.
 
-    If they only have to enrol, it may start with a note instead.
-
-    Sleeping devices get a note, too.
+    If the devices only have to enrol first, the run starts with a note, unless `require_enrolled` is set. Devices that
+    are asleep get a note, too.
 
     Raises:
         NotDeployed: the deployment has no API.
         InvalidRunInput: with `require_enrolled`, if too few devices are enrolled, and browsers cannot train the task.
     """
     federation = session.federation
-    wanted = parse_input(dict(given))
+    wanted = parse_input(dict(run_input))
     for sentence in describe_sleep(federation.tickets, wanted, time.time()):
         session.reporter.note(sentence)
     if not needed_devices(wanted) or (

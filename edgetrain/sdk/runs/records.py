@@ -1,4 +1,9 @@
-"""Lists, reads and stops runs."""
+"""List, read and stop a deployment's runs.
+
+A run's state is in three places: its *row* in the state table has its progress, its *record* and those of its rounds in
+RunsBucket are written once, and Step Functions knows whether its execution still runs. A run can have several
+executions, such as after `resume`. `read_run` joins all of this into one `RunDocument`.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -194,6 +199,7 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
 
 
 def _conditions(federation: Federation, run: RunRecord) -> tuple[PrivacyCondition, ...]:
+    """Return the conditions under which a run's epsilon holds. A run without privacy has none."""
     if run.example_uses is not None:
         return list_run_conditions(run, None, None)
     if run.input.privacy is None:
@@ -245,6 +251,7 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
 def _model(
     federation: Federation, run: RunRecord, spec: TaskSpec | None, row: RunRow, rounds: Sequence[RoundDocument]
 ) -> ModelDocument:
+    """Describe the version that a run has published, which may be the model of an earlier round than the last."""
     if row.model_version is None:
         return ModelDocument(task=row.task)
     manifest_key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)

@@ -1,4 +1,8 @@
-"""The result of a run, simulated or deployed."""
+"""`Result`: the model, the history and the report of a finished run, simulated or deployed.
+
+A result has the final weights in memory. What is slow to get, such as the Keras model, the report and the clients'
+personal models, is passed in as a function, and is fetched when it is first needed.
+"""
 
 import csv
 import io
@@ -73,6 +77,21 @@ class Result:
         reference: bytes | None = None,
         open_source: "Callable[[], ModelSource] | None" = None,
     ) -> None:
+        """Collect the parts of a result. Programs do not call this: `simulate` and `Run.wait` do.
+
+        Args:
+            run: The run's record, with its rounds.
+            weights: The final model's trained weights by name.
+            spec: The description of the task's program, as in `task.json`.
+            task: Returns the task, for `keras_model`.
+            report: Returns the report's HTML.
+            frozen: The version's `model.tflite`, if it has one.
+            own_models: Returns the clients' personal models.
+            detector: The file that describes a detector, if the model is one.
+            exporter: For a task with its own trainer: runs its `export`.
+            reference: The version's `reference.json`, by which predictions notice outliers.
+            open_source: Returns the version's files, for `save` and `export`.
+        """
         self._open_files = open_source
         self._client: str | None = None
         self._reference = {} if reference is None else {keys.REFERENCE_FILE: reference}
@@ -139,8 +158,8 @@ class Result:
                     [spread[name].mean if name in spread else np.nan for spread in spreads]
                 )
         for name in dict.fromkeys(name for round_ in rounds for name in round_.train_metrics):
-            own = f"train_{name}" if name in {*metrics, "train_loss", "seconds"} else name
-            metrics[own] = np.array([round_.train_metrics.get(name, np.nan) for round_ in rounds])
+            column = f"train_{name}" if name in {*metrics, "train_loss", "seconds"} else name
+            metrics[column] = np.array([round_.train_metrics.get(name, np.nan) for round_ in rounds])
         losses = [np.nan if round_.train_loss is None else round_.train_loss for round_ in rounds]
         return {**metrics, "train_loss": np.array(losses), "seconds": np.array([round_.seconds for round_ in rounds])}
 
@@ -160,16 +179,17 @@ class Result:
         shared = self.run.model.verdict
         if self._client is None:
             return shared
-        own = self._own_models()
-        about = own.describe(self._client)
-        if shared is None or about.choice != "shared" or own.settings.is_personal:
+        personal_models = self._own_models()
+        about = personal_models.describe(self._client)
+        if shared is None or about.choice != "shared" or personal_models.settings.is_personal:
             return Verdict(is_poor=False, summary=f"{about.description} {NOT_OF_CLIENT}")
         return shared.model_copy(update={"summary": f"{about.description} {OF_ALL_CLIENTS} {shared.summary}"})
 
     @property
     def baselines(self) -> Baselines | None:
-        """What federating is worth: `pooled`, `federated`, `alone`, `new_client`, `personal`,
-        `conclusion` and `advice`, if measured.
+        """The comparison that shows what federating is worth, or None if it was not measured.
+
+        It has the fields `pooled`, `federated`, `alone`, `new_client`, `personal`, `conclusion` and `advice`.
         """
         return self.run.baselines
 
@@ -186,11 +206,13 @@ class Result:
         return self._report()
 
     def for_client(self, client: str) -> "Result":
-        """Return the result of a personalised run with a client's own model, for `weights`, `keras_model`,
-        `save` and `predict`.
+        """Return the result of a personalised run with one client's own model.
 
-        `client` is the client's name in the data, or its id.
-        In a run with `personal=True`, the first call trains that model on this machine, from the client's examples.
+        Its `weights`, `keras_model`, `save` and `predict` use that model. In a run with `personal=True`, the first call
+        trains it on this machine, from the client's examples.
+
+        Args:
+            client: The client's name in the data, or its id.
 
         Raises:
             UsageError: The run is not personalised, or has no such client.
@@ -199,14 +221,16 @@ class Result:
         from edgetrain.datasets.owners import client_id
         from edgetrain.sdk.models.sources import remake_model_file
 
-        own = copy(self)
-        own._client = client_id(str(client))
-        vars(own).pop("weights", None)
-        own._trained = self._own_models().weights(own._client, self._spec, self._shared)
-        own._frozen = None if self._frozen is None else remake_model_file(self._frozen, self._spec, own._trained)
-        own._exporter = self._exporter and replace(self._exporter, attached=dict)
-        own._runnable = {}
-        return own
+        personal = copy(self)
+        personal._client = client_id(str(client))
+        vars(personal).pop("weights", None)  # the copy may have the shared model's cached `weights`
+        personal._trained = self._own_models().weights(personal._client, self._spec, self._shared)
+        personal._frozen = (
+            None if self._frozen is None else remake_model_file(self._frozen, self._spec, personal._trained)
+        )
+        personal._exporter = self._exporter and replace(self._exporter, attached=dict)
+        personal._runnable = {}
+        return personal
 
     @property
     def personal_choice(self) -> Choice | None:
@@ -287,11 +311,13 @@ class Result:
         return from_home(folder)
 
     def export(self, folder: str | Path) -> None:
-        """Write a trainer's files and `state_dict.safetensors` into a folder,
-        and let its `export` write the subfolder `export`.
+        """Write a trainer's files and `state_dict.safetensors`, and let its `export` write the subfolder `export`.
 
-        If that has a `model.onnx`, `edgetrain.predict` takes the folder.
-        `save` also writes the report, and takes any model.
+        If that subfolder has a `model.onnx`, `edgetrain.predict` takes the folder. `save` also writes the report, and
+        takes any model.
+
+        Args:
+            folder: Where the files go. It is created if it is missing.
 
         Raises:
             UsageError: The task has no trainer, or the folder cannot be written.
@@ -326,15 +352,23 @@ class Result:
     def predict(
         self, rows: "RowsLike", *, thresholds: "ThresholdsLike | None" = None, **options: "Unpack[PredictOptions]"
     ) -> "Predictions":
-        """Apply the final model to raw input, as `edgetrain.predict` does. A trainer has to export a `model.onnx`."""
+        """Apply the final model to raw input, as `edgetrain.predict` does. A trainer has to export a `model.onnx`.
+
+        Args:
+            rows: The input, as for `edgetrain.predict`.
+            thresholds: As in `edgetrain.predict`.
+            **options: The data options of `edgetrain.predict`.
+        """
         from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
         from edgetrain.sdk.models.predictions import predict_from_files
 
         rows = attach_options(rows, options)
         if thresholds is not None:
             verdict = self.run.model.verdict
-            found = None if verdict is None else verdict.assessment
-            thresholds = name_chosen_thresholds(self._spec, thresholds, None if found is None else found.rare_class)
+            assessment = None if verdict is None else verdict.assessment
+            thresholds = name_chosen_thresholds(
+                self._spec, thresholds, None if assessment is None else assessment.rare_class
+            )
         if self._exporter is not None:
             self._runnable = self._runnable or self._exporter.runnable(lambda: self._trained)
             return predict_from_files(self._runnable | self._reference, rows, thresholds)
@@ -372,6 +406,9 @@ class Result:
 
     def save_history(self, path: str | Path) -> None:
         """Write `history` as CSV, with one line for each round.
+
+        Args:
+            path: The file to write.
 
         Raises:
             UsageError: The file cannot be written.

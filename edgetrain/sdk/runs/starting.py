@@ -18,8 +18,14 @@ from edgetrain.tasks.base import Task
 
 
 def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[], Task] | None) -> dict[str, Any]:
-    """Return the input with which the run starts, after storing its own strategy and, with a `task`,
-    its initial weights.
+    """Store what a run's input refers to, and return the input with which the run starts.
+
+    Args:
+        federation: The deployment.
+        wanted: The run. The file of its own strategy is uploaded, and its default number of imported clients is
+            adjusted to the data.
+        task: Returns the task, to draw and store the weights for an `initial_seed`. None leaves that out, as for a
+            plan.
 
     Raises:
         InvalidRunInput: an option does not apply to the task's learner.
@@ -31,7 +37,11 @@ def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[],
     run_id = run_input.get("run_id")
     record = None if run_id is None else find_record(federation.runs, keys.run_record(run_id), RunRecord)
     spec = find_current_spec(federation.models, run_input["task"])
-    learner = record.learner if record else spec and spec.learner
+    learner = None
+    if record is not None:
+        learner = record.learner
+    elif spec is not None:
+        learner = spec.learner
     # A private run trains the layer of `Linear` as a network's,
     # and only `check_run` knows whether sites make a run private.
     may_be_private = wanted.parsed.example_privacy is not None or bool(wanted.parsed.sites)

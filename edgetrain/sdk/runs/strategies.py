@@ -56,16 +56,19 @@ def upload_strategy(models: ObjectStore, file: Path, run_input: dict[str, Any]) 
 
 
 def _first_tensor(models: ObjectStore, task: str | None) -> str:
-    """Return the name of a weight of the task, with which the strategy is tried;
-    an empty one if the task has no program.
-    """
+    """Return the name of one of the task's weights, to try the strategy with. It is empty without a program."""
     program = None if task is None else current_program(models, task)
-    return (
-        "" if program is None else read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec).weights[0].name
-    )
+    if program is None:
+        return ""
+    return read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec).weights[0].name
 
 
 def _describe_strategy(file: Path, code: bytes, typed: dict[str, Any], tensor: str) -> dict[str, Any]:
+    """Load and try a user's strategy, and return the field `strategy` of the run's input.
+
+    `typed` is that field as the user gave it. The server's learning rate is one of the strategy's settings in its
+    class, but a separate field in the input.
+    """
     rate = {RATE: typed[RATE]} if RATE in typed else {}
     strategy = load_custom_strategy(code, {**(typed.get("settings") or {}), **rate}, str(file))
     try_strategy(strategy, describe_client_side(CUSTOM_STRATEGY, strategy, None), tensor)
@@ -77,5 +80,6 @@ def _describe_strategy(file: Path, code: bytes, typed: dict[str, Any], tensor: s
     if RATE in settings:
         rate = {RATE: settings.pop(RATE)}
     common = {name: value for name, value in typed.items() if name in ("schedule", "weighting", "population")}
-    common |= {} if strategy.rule is None else {"rule": strategy.rule}
+    if strategy.rule is not None:
+        common["rule"] = strategy.rule
     return {**common, **rate, "name": CUSTOM_STRATEGY, "code": hashlib.sha256(code).hexdigest(), "settings": settings}

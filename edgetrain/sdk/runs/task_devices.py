@@ -1,4 +1,8 @@
-"""Give a run of a task without imported data its devices, before the other checks ask who trains."""
+"""Give a run of a task without imported data its devices.
+
+Such a run can only train on devices, so StartRun fills in their number if the user has named none. The same is done
+here first, because the caller's other checks have to know who will train.
+"""
 
 import time
 from dataclasses import replace
@@ -52,10 +56,10 @@ def _count_devices(session: Session, wanted: RunInput) -> int:
     """
     # Only these fields decide, and the input may name a strategy's file, which is not uploaded yet.
     sizes = {"clients_per_round", "min_clients", "min_devices", "device_goal"}
-    given = wanted.model_dump(include={"task", "rounds", "base_version", *sizes}, exclude_unset=True)
+    run_input = wanted.model_dump(include={"task", "rounds", "base_version", *sizes}, exclude_unset=True)
     try:
         _wait_for_new_devices(session, wanted.task)
-        return parse_input(add_task_devices(session.federation, given, time.time())).devices
+        return parse_input(add_task_devices(session.federation, run_input, time.time())).devices
     except ClientError as error:
         if code_of(error) != "AccessDeniedException":
             raise
@@ -66,13 +70,14 @@ def _wait_for_new_devices(session: Session, task: str) -> None:
     """Wait until the devices that have just enrolled ask for the task's work, or have had the time for it."""
     federation = session.federation
     now = time.time()
-    due = {
-        row.device: until
-        for row in islice(federation.enrolled(), limits.SAMPLED_DEVICES)
-        if not (row.is_site or row.revoked_at)
-        and now < (until := datetime.fromisoformat(row.enrolled_at).timestamp() + STARTING_SECONDS)
-    }
-    # this machine's clock may be behind
+    due: dict[str, float] = {}
+    for row in islice(federation.enrolled(), limits.SAMPLED_DEVICES):
+        if row.is_site or row.revoked_at:
+            continue
+        until = datetime.fromisoformat(row.enrolled_at).timestamp() + STARTING_SECONDS
+        if now < until:
+            due[row.device] = until
+    # If this machine's clock is behind the cloud's, the times of enrolment would make it wait too long.
     latest = now + STARTING_SECONDS
     is_told = False
     while due:

@@ -1,4 +1,8 @@
-"""Starts, follows and lists central trainings."""
+"""Start, follow and list central trainings, for `Deployment.train` and `Training`.
+
+A central training is an execution of a state machine that runs a SageMaker job. Its steps write records into
+RunsBucket, from which `read_training` makes one document.
+"""
 
 import json
 import re
@@ -94,6 +98,7 @@ def follow(
     token: dict[str, Any] = {}
     stream = None
     while True:
+        # The status is read before the log, so that the last lines of an ended job are not missed.
         execution = trainings.executions.describe(started.execution_arn)
         stream = stream or _find_log_stream(trainings, started)
         if stream is not None:
@@ -132,10 +137,11 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
         trainings.runs, lambda arn: execution or trainings.executions.describe(arn), record
     )
     scored = find_record(trainings.runs, keys.training_file(training_id, keys.SCORED_FILE), ScoredModel)
+    ended_as: Final = "FAILED" if outcome is None else outcome.status
     return TrainingDocument(
         training_id=training_id,
         task=record.task,
-        status="RUNNING" if status == "RUNNING" else "FAILED" if outcome is None else outcome.status,
+        status="RUNNING" if status == "RUNNING" else ended_as,
         input=record.input,
         dataset_id=record.dataset_id,
         execution_arn=record.execution_arn,

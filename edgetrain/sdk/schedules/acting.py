@@ -1,6 +1,7 @@
-"""Run, pause and remove schedules.
+"""Run, pause and remove schedules, for `Deployment.schedules`.
 
-The functions in the cloud do the work; calling them only saves waiting for the minute.
+A schedule is a row in the state table. Functions in the cloud look at these rows each minute (a *tick*), and start and
+advance the *attempts*. This module only changes rows. It also invokes a tick, which saves waiting for the next minute.
 """
 
 import time
@@ -41,7 +42,10 @@ def pause_schedules(connection: Connection) -> None:
 
 
 def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
-    """See `Schedules.run`."""
+    """Ask for an attempt now, or join the one in progress, and return it when it has ended.
+
+    An attempt is recognised by the time for which it was due. See `Schedules.run`.
+    """
     from edgetrain.sdk.schedules.progress import describe_progress
     from edgetrain.server.operations.schedules.planning import make_attempt
 
@@ -53,7 +57,7 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
         if one.is_paused and one.purpose == schedule.purpose:  # also that of `-c retrain`, which cannot be set again
             update_attention(store, MonitoringStore(store.rows), store.set_paused(one, None))
     due_at = schedule.asked_at if schedule.current is None else schedule.current.due_at
-    said = set[str]()
+    noted = set[str]()
     while True:
         invoke_tick(session.connection, TICKS[schedule.next_architecture], {"task": task})
         row = next((one for one in store.schedules(task) if one.name == schedule.name), None)
@@ -62,8 +66,8 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
         schedule = row
         if row.current is not None:
             for sentence in describe_progress(session.federation, row.current, only_measures=row.purpose == "evaluate"):
-                if sentence not in said:
-                    said.add(sentence)
+                if sentence not in noted:
+                    noted.add(sentence)
                     session.reporter.note(sentence)
         time.sleep(max(MIN_PAUSE_SECONDS, session.poll_interval))
     if (attempt := store.ended.find(make_attempt(schedule, due_at or now))) is not None:

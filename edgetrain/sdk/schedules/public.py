@@ -16,10 +16,16 @@ if TYPE_CHECKING:
 @word_for_python()
 class Schedules:
     """Schedules, which the cloud runs by itself (docs/runs.md#retrain-on-a-schedule).
-    A task has one to retrain, and one to measure.
+
+    A task can have one schedule that retrains it, and one that only measures it.
     """
 
     def __init__(self, session: Session) -> None:
+        """Create `Deployment.schedules`. Programs use that attribute, and do not call this.
+
+        Args:
+            session: The connection to the deployment.
+        """
         self._session = session
 
     def set(
@@ -81,7 +87,11 @@ class Schedules:
         return set_schedule(self._session, wanted, datetime.now(UTC))
 
     def list(self, task: str | Path | None = None) -> "SchedulesDocument":
-        """Return the `schedules` of a task, or of all tasks, each with what it has spent, and its latest `attempts`."""
+        """Return the `schedules` of a task, or of all tasks, each with what it has spent, and its latest `attempts`.
+
+        Args:
+            task: The task's name or file. Default: all tasks.
+        """
         from edgetrain.contracts.schedules import SchedulesDocument
         from edgetrain.sdk.schedules.acting import connect_schedules
 

@@ -55,8 +55,8 @@ def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> Sch
     terms = parse_terms(wanted.every, wanted.at, wanted.monthly_dollars, wanted.total_epsilon, now)
     refuse_own_fields({**wanted.document, **wanted.options})
     outputs = _check_deployment(session, wanted)
-    given = _check_training(session, wanted, outputs) if wanted.is_central else _check_run(session, wanted)
-    schedule = make_schedule(session.federation, terms, given, wanted.rollout, is_central=wanted.is_central)
+    attempt_input = _check_training(session, wanted, outputs) if wanted.is_central else _check_run(session, wanted)
+    schedule = make_schedule(session.federation, terms, attempt_input, wanted.rollout, is_central=wanted.is_central)
     allow_rollouts(session.federation.models, schedule)
     return store_schedule(connect_schedules(session), schedule, terms)
 
@@ -85,8 +85,8 @@ def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[s
         raise UsageError("--total-epsilon: expected none with --central, which has no differential privacy")
     federation = session.open_federation(wanted.task)
     task = prepare_job(lambda: federation, wanted.task, session.reporter.note)
-    given = {**wanted.document, **wanted.options, "task": task}
-    training = parse_as(TrainingInput, given)
+    training_input = {**wanted.document, **wanted.options, "task": task}
+    training = parse_as(TrainingInput, training_input)
     index = read_index(federation.data, task)
     refuse_without_privacy(federation.state_table.privacy_budget(task), INSTEAD_OF_CENTRAL)
     if training.min_feedback is not None and index.pictures is None:
@@ -101,9 +101,7 @@ def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[s
 
 
 def _check_run(session: Session, wanted: WantedSchedule) -> dict[str, Any]:
-    """Return the input of the schedule's runs, after storing what it refers to,
-    and checking it as StartRun would now.
-    """
+    """Return the input of the schedule's runs, after storing what it refers to and checking it as StartRun would."""
     if "min_feedback" in wanted.options:
         raise UsageError("--min-feedback is for central training: add --central")
     federation = session.federation
@@ -112,11 +110,11 @@ def _check_run(session: Session, wanted: WantedSchedule) -> dict[str, Any]:
     typed = compose(wanted.task, options, document)
     composed = use_task_devices(session, typed)
     check_changes(session, composed)
-    given = complete_input(federation, composed, lambda: session.task(wanted.task))
-    check_reachable(session, given, require_enrolled=False)
-    given, notes = check_attempts(
-        make_run_checker(federation), given, wanted.total_epsilon, names_clients=typed.parsed.names_clients
+    run_input = complete_input(federation, composed, lambda: session.task(wanted.task))
+    check_reachable(session, run_input, require_enrolled=False)
+    run_input, notes = check_attempts(
+        make_run_checker(federation), run_input, wanted.total_epsilon, names_clients=typed.parsed.names_clients
     )
     for sentence in notes:
         session.reporter.note(sentence)
-    return given | consent
+    return run_input | consent

@@ -1,4 +1,15 @@
-"""Train clients in processes on this machine."""
+"""Train a simulation's clients on this machine, in place of the Lambda function TrainClient.
+
+The clients run the server's own `train_client`, on buckets that are folders. `start_workers` chooses the fastest of
+three ways:
+
+1. A learner's exact sums are computed over all clients' examples at once (`joined_sums.py`).
+
+2. *Light* work is done in this process, because other processes would cost more than they save.
+
+3. Otherwise a pool of processes trains batches of clients. The processes share the folders, but not the state table in
+memory, so each returns its receipts and refusals.
+"""
 
 import logging
 import os
@@ -79,7 +90,7 @@ def _load_with_saved_features(body: bytes, spec: TaskSpec, delivery: Delivery) -
 
 
 class HoldingCache(ProgramCache):
-    """Also keeps the examples of small clients from round to round."""
+    """A `ProgramCache` that also keeps the examples of small clients in memory from round to round."""
 
     def __init__(self, load: Load) -> None:
         super().__init__(load)
@@ -166,20 +177,24 @@ def start_workers(
 ) -> Iterator[tuple[CohortTrainer, MeasureClients]]:
     """Yield the functions that train a cohort and measure a model, and end their processes afterwards.
 
-    `stores` are those below `folder`. `say` receives the different reasons for which clients were refused, and a
-    trainer's different notes. Unless a number of `processes` is given, this one does light work itself,
-    and if the caller does not say that it `needs_updates`, computes a learner's total at once.
+    Args:
+        folder: The folder with the simulation's buckets.
+        stores: The stores below that folder.
+        processes: The most processes. If it is given, the pool does all the work.
+        say: Gets the distinct reasons for which clients were refused, and a trainer's distinct notes.
+        has_trainer: Whether the task has its own trainer. It always runs in the pool.
+        needs_updates: Whether each client's update has to be stored. If not, a learner's total is computed at once.
     """
     state_table = cast("MemoryStateTable", stores.state_table)
     runs = cast("FolderStore", stores.runs)
     cores = usable_cores()
     told = set[str]()
-    are_short = False
+    are_batches_short = False
     work = partial(_train, folder, isinstance(runs, PrivateFolder), has_trainer)
     joined: JoinedSums | None = None
     is_light = False
-    alike = _alike() if has_trainer else {}
-    pool = Processes(cores, processes or max(1, cores // int(alike.get(OPENMP, 1))), alike)
+    variables = _make_trainer_variables() if has_trainer else {}
+    pool = Processes(cores, processes or max(1, cores // int(variables.get(OPENMP, 1))), variables)
     with libraries_limited_to(cores), closing(pool), ExitStack() as one_core:
 
         def tell(message: str, start: str) -> None:
@@ -201,7 +216,7 @@ def start_workers(
 
         def train_batches(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> Iterator[Trained]:
             nonlocal is_light
-            left = join_batches(batches, 1 if is_light else pool.most) if are_short else [*batches]
+            left = join_batches(batches, 1 if is_light else pool.most) if are_batches_short else [*batches]
             began = time.thread_time()
             while is_light and left:
                 yield _train_batch(stores, has_trainer, cohort.run_id, cohort.round, left.pop())
@@ -211,7 +226,7 @@ def start_workers(
             yield from pool.map(partial(work, cohort.run_id, cohort.round), left)
 
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
-            nonlocal are_short, joined
+            nonlocal are_batches_short, joined
             if cohort.round == 1 and processes is None and not has_trainer:
                 choose_way(read_run_record(runs, cohort.run_id))
             if joined is not None:
@@ -233,7 +248,7 @@ def start_workers(
                     tell(refusal.message, f"Client {refusal.client} is refused in round {cohort.round}")
                 for note in notes:
                     tell(note, f"At a client in round {cohort.round}")
-            are_short = seconds < SHORT_SECONDS * len(batches)
+            are_batches_short = seconds < SHORT_SECONDS * len(batches)
 
         def measure(run: RunRecord, number: int, model: ModelPointer, tests: Sequence[ClientData]) -> Iterable[Tally]:
             each = partial(_measure, folder, isinstance(runs, PrivateFolder), run, number, model)
@@ -250,16 +265,19 @@ def _is_light(run: RunRecord, spec: TaskSpec, examples: int) -> bool:
     return work <= min(MAX_LIGHT_CLIENT, MAX_LIGHT_ROUND / run.input.clients_per_round)
 
 
-def _alike() -> dict[str, str]:
-    """Return the variables of a trainer's processes.
+def _make_trainer_variables() -> dict[str, str]:
+    """Return the environment variables with which a trainer's processes compute the same each time.
 
-    The order of a framework's sums depends on its threads, and a set's on a seed.
+    The order of a framework's sums depends on its number of threads, and the order of a set on Python's hash seed.
     """
     return {**thread_variables(1), "PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED") or "0"}
 
 
 def join_batches(batches: Sequence[ClientBatch], most: int) -> list[ClientBatch]:
-    """Join batches to at most `most`. They come largest first, so they are dealt back and forth."""
+    """Join batches into at most `most` larger ones.
+
+    The batches come largest first, so they are dealt back and forth, which gives the groups similar amounts of work.
+    """
     groups: list[list[str]] = [[] for _ in batches[:most]]
     for group, batch in zip(cycle([*groups, *reversed(groups)]), batches):
         group.extend(batch.clients)

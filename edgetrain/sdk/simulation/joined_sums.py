@@ -1,6 +1,8 @@
-"""Compute a learner's round from the clients' joined examples.
+"""Compute a learner's round in a simulation from all clients' examples at once.
 
-Its sums are exact, so their total is that of the single updates.
+A *learner* (boosted trees, or a solved linear layer) needs only sums over the examples. These are integers, so the sum
+over the joined examples is exactly the total of the clients' single updates. This saves making, storing and reading one
+update for each client.
 """
 
 import math
@@ -33,6 +35,7 @@ MIN_GROUP_ROWS: Final = 8192
 
 def can_join(run: RunRecord, program: TrainingProgram, examples: int) -> bool:
     """Return whether each round of a run is the plain sum over all its examples, and these fit into memory."""
+    # An input has four bytes, and the examples may take a third of the memory.
     fits = 4 * examples * program.spec.x.size <= usable_memory() // 3
     return run.learner is not None and run.masks is None and has_all_clients(run) and fits
 
@@ -54,7 +57,8 @@ def join_examples(parts: Sequence[Examples]) -> Examples:
 
 class JoinedSums:
     """Does the work of TrainClient, SealRound and AggregateTile for a run that `can_join`.
-    Those steps then find their records.
+
+    It writes the records that those steps would write. They then find them, and have nothing left to do.
     """
 
     def __init__(self, stores: RoundStores, programs: ProgramCache, program: TrainingProgram, run: RunRecord) -> None:
@@ -72,11 +76,11 @@ class JoinedSums:
         step = Step(number, self._run.input.seed)
 
         def compute(numbered: tuple[int, Examples]) -> tuple[BatchSums, int, float]:
-            at, (x, y) = numbered
+            position, (x, y) = numbered
             began = time.perf_counter()
-            found = sum_examples(self._program, model, as_array(x), y, step, data_id=str(at), held=self._held)
-            assert found is not None, "there is no deadline"  # noqa: S101
-            return found, len(x), time.perf_counter() - began
+            sums = sum_examples(self._program, model, as_array(x), y, step, data_id=str(position), held=self._held)
+            assert sums is not None, "there is no deadline"  # noqa: S101
+            return sums, len(x), time.perf_counter() - began
 
         if self._program.spec.is_standalone and not self._groups:  # only these have many rounds
             self._groups = [*self._read_groups(cohort.clients)]
@@ -85,10 +89,10 @@ class JoinedSums:
         with ThreadPoolExecutor(usable_cores()) as pool:
             groups = enumerate(self._groups or self._read_groups(cohort.clients))
             results = pool.map(compute, groups) if len(self._groups) > 1 else map(compute, groups)
-            for found, examples, taken in results:
-                total += found.sums
-                loss += math.nan if found.loss is None else found.loss * examples
-                seconds += taken
+            for sums, examples, duration in results:
+                total += sums.sums
+                loss += math.nan if sums.loss is None else sums.loss * examples
+                seconds += duration
         self._record(cohort, total, loss, seconds)
 
     def _read_groups(self, members: Sequence[ClientData]) -> Iterator[Examples]:
@@ -113,9 +117,10 @@ class JoinedSums:
             yield join_examples(waiting)
 
     def _record(self, cohort: Cohort, total: Int64, loss: float, seconds: float) -> None:
-        """Store the total, and receipts with its checksum.
+        """Store the total, and the records of a round in which every client has sent an update.
 
-        A client's time and bytes follow from its share of the examples.
+        Each receipt gets the total's checksum. A client's seconds and bytes are estimated from its share of the
+        examples.
         """
         runs = self._stores.runs
         run_id = cohort.run_id

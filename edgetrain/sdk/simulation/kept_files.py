@@ -1,4 +1,10 @@
-"""The folder in which a simulation keeps its results."""
+"""The folder in which a simulation keeps its results.
+
+With `save=`, the folder gets only the model and its report. With `folder=`, it also *keeps records*: the subfolders
+`data`, `runs` and `models` are then the run's buckets. The folder is claimed before the rounds, so that a problem with
+it shows before the work. A marker file shows that a simulation has not ended, and allows the next one to delete its
+records.
+"""
 
 import fcntl
 import os
@@ -62,9 +68,7 @@ class ClaimedFolder:
     replaced: tuple[str, ...] = ()
 
     def mark_unfinished(self) -> None:
-        """Note that the folder gets the records of a run,
-        so that the next simulation may delete them unless this one ends.
-        """
+        """Mark the folder, so that the next simulation may delete this run's records unless it ends."""
         save_file(self.path / UNFINISHED_FILE, _format_marker(self.replaced))
 
     def mark_finished(self) -> None:
@@ -126,8 +130,7 @@ def explain_record_errors(folder: Path, *, is_temporary: bool) -> Iterator[None]
 
 
 def _clear_unfinished(folder: Path) -> tuple[str, ...]:
-    """Delete the records of an unfinished simulation in a folder,
-    and return the names of the results that it has saved.
+    """Delete the records of an unfinished simulation, and return the names of the results that it has saved.
 
     Raises:
         UsageError: the folder has other files.
@@ -178,7 +181,7 @@ def open_simulation(
     spec: TaskSpec,
     task: Task,
     trainer: Exporter | None,
-    own: PersonalModels,
+    personal_models: PersonalModels,
     note: Callable[[str], None],
 ) -> ModelSource:
     """Return a simulation's version for the exporter.
@@ -194,20 +197,24 @@ def open_simulation(
 
     def stage_with_named_files(folder: Path) -> None:
         stage(folder)
-        if (choices := own.format_choices()) is not None:
+        if (choices := personal_models.format_choices()) is not None:
             write_files(folder, {CHOICES_FILE: choices})
         if trainer is not None:
             stage_named_files(folder, spec, trainer.delivery, note)
 
     def read_own_weights(client: str, model: StagedModel) -> Weights:
-        return own.weights(client, spec, model.weights)
+        return personal_models.weights(client, spec, model.weights)
 
     shared = ModelSource(stage, note, lambda: task, trainer, shared_manifest=manifest)
     clients = {
         client: personalize(
-            shared, client, partial(read_own_weights, client), partial(own.describe, client), without=ONLY_SHARED
+            shared,
+            client,
+            partial(read_own_weights, client),
+            partial(personal_models.describe, client),
+            without=ONLY_SHARED,
         )
-        for client in own.clients
+        for client in personal_models.clients
     }
     return replace(shared, stage=stage_with_named_files, clients=clients)
 
@@ -235,9 +242,7 @@ def save_results(source: ModelSource, folder: ClaimedFolder) -> UsageError | Key
 
 
 def _rescue_results(write: Callable[[Path], object]) -> str:
-    """Let `write` fill a temporary folder that stays, and return a sentence with its path or with the reason
-    for a failure.
-    """
+    """Let `write` fill a temporary folder that stays, and return a sentence with its path, or with the failure."""
     try:
         with ExitStack() as unless_complete:
             folder = Path(tempfile.mkdtemp(prefix="edgetrain-results-"))
@@ -251,12 +256,12 @@ def _rescue_results(write: Callable[[Path], object]) -> str:
 
 def estimate_kept_bytes(run: CheckedRun) -> int:
     """Return about how large a run's data, updates, sums and models are together."""
-    given = run.input
+    run_input = run.input
     spec = run.spec.exchanged(run.client)
-    update = spec.parameters * (1 if given.update_format == "int8" else 4)
-    if given.secure_aggregation:
+    update = spec.parameters * (1 if run_input.update_format == "int8" else 4)
+    if run_input.secure_aggregation:
         update = spec.parameters * 8
-    sums = 8 * spec.parameters * -(-given.clients_per_round // given.updates_per_tile)
+    sums = 8 * spec.parameters * -(-run_input.clients_per_round // run_input.updates_per_tile)
     examples = sum(member.num_examples for member in (*run.index.clients, *run.index.client_tests))
     data = run.index.test.size * examples // max(run.index.test_examples, 1)
-    return data + given.rounds * (given.clients_per_round * update + sums + spec.model_bytes)
+    return data + run_input.rounds * (run_input.clients_per_round * update + sums + spec.model_bytes)

@@ -1,6 +1,8 @@
-"""The last step of a run with `personal`, for imported clients.
+"""The *local step* of a run with `personal=True`, for clients whose data were imported.
 
-This machine simulates it when a model is asked for (ADR 72).
+After the last round, each client chooses among the shared model, that model trained further on its own examples, and a
+model trained alone (`models/personal/step.py`). Devices and sites do this themselves. For imported clients, this
+machine does it when their model is asked for (ADR 72).
 
 The step is deterministic, so no bucket stores its result, and an erasure has nothing further to delete.
 """
@@ -89,7 +91,7 @@ class LocalStep:
         held_out = side.read(self._tests[client]) if has_taken_part and client in self._tests else None
         shared = adapt_norm_statistics(self._run, side.program, dict(shared), training)
         with libraries_limited_to(1):  # so that the number of cores cannot change the last bits
-            made = make_personal_model(
+            personal = make_personal_model(
                 side.program,
                 shared,
                 training,
@@ -100,9 +102,11 @@ class LocalStep:
                 seed=self._run.input.seed,
                 client=client,
             )
-        (self._folder.path / client).write_bytes(weights.encode(made.weights))
-        self.chosen[client] = Chosen(made.choice, describe_personal_model(f"Client {client}", made.choice, made.reason))
-        return made
+        (self._folder.path / client).write_bytes(weights.encode(personal.weights))
+        self.chosen[client] = Chosen(
+            personal.choice, describe_personal_model(f"Client {client}", personal.choice, personal.reason)
+        )
+        return personal
 
     def _require_examples(self, client: str) -> None:
         if client in self._index.erased:

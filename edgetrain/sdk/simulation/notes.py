@@ -44,6 +44,8 @@ def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIn
     if not spec.is_standalone or verdict is None or verdict.assessment is None or result.run.model.stopped_because:
         return
     metric = spec.score
+    # The score after four fifths of the rounds. If the whole interval of the final score is better, the model was still
+    # learning.
     earlier = rounds[len(rounds) * 4 // 5 - 1].metrics.get(metric)
     interval = verdict.assessment.intervals.get(metric)
     if interval and earlier is not None and all(metric_of(metric).worsening(earlier, end) > 0 for end in interval):

@@ -20,10 +20,10 @@ WATCH_SECONDS: Final = 1.0
 
 
 class Processes:
-    """At most `most` processes with these environment `variables`.
+    """A pool of at most `most` processes with these environment `variables`.
 
-    They are only as many as the jobs need, because each keeps its own program,
-    with its features and the memory of its threads.
+    It starts only as many as the jobs need, because each process holds its own program, its features and the memory of
+    its threads.
     """
 
     def __init__(self, cores: int, most: int, variables: Mapping[str, str]) -> None:
@@ -40,7 +40,8 @@ class Processes:
             WorkerKilled: a process has ended while it was needed.
         """
         if self._started < min(self.most, len(jobs)):
-            self._start(min(self.most, max(len(jobs), 2 * self._started)))  # so that cohorts of any sizes restart few
+            # Growing restarts all processes. The pool at least doubles, so that this happens seldom.
+            self._start(min(self.most, max(len(jobs), 2 * self._started)))
         if jobs:
             with _report_killed_workers():
                 yield from self._pool.map(_within, shares(self._cores, self.most, len(jobs)), repeat(function), jobs)

@@ -1,5 +1,7 @@
-"""The buckets of a simulation that keeps nothing: its folder does not grow with the rounds,
-and is deleted afterwards.
+"""The buckets of a simulation that keeps no records.
+
+A deployed run keeps every update and every round's model. A simulation without `folder=` needs only the last and the
+best model, so `TidyFolder` frees the rest after each round, and its folder does not grow with the rounds.
 """
 
 import hashlib
@@ -21,8 +23,9 @@ MAX_HELD_BYTES: Final = 2**26
 
 
 class TidyFolder(PrivateFolder):
-    """Deletes the tensors that no later round reads.
-    The records of finished rounds are in memory, for the result and its report.
+    """A store for runs that deletes the tensors which no later round reads.
+
+    The records of finished rounds move into memory, for the result and its report.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -58,16 +61,17 @@ class TidyFolder(PrivateFolder):
             self._updates.append(key)
         elif not key.endswith(IN_MEMORY):
             return super().put_once(key, body, content_type=content_type)
-        if key in self._records and (standing := self.find(key)) is not None:
-            return Written(standing, created=False)
+        if key in self._records and (existing := self.find(key)) is not None:
+            return Written(existing, created=False)
         record = bytes(body)
         stored = StoredObject(key, VERSION, hashlib.sha256(record).hexdigest(), len(record))
         self._records[key] = record, stored
         return Written(stored, created=True)
 
     def after_round(self, run_id: str, number: int, best: int | None = None) -> None:
-        """Give the files of this round's updates and sums to the next round, and free the disk of earlier rounds,
-        except the `best`.
+        """Free the disk of earlier rounds, except the `best`.
+
+        The files of this round's updates and sums are given to the next round to reuse.
         """
         while self._updates:
             self._records.pop(self._updates.pop(), None)
@@ -92,8 +96,9 @@ class TidyFolder(PrivateFolder):
 
 
 class KeptStates(FolderStore):
-    """The clients' states, moved out of a simulation's folder.
-    They are deleted when the last result that uses them is.
+    """The clients' states, moved out of a simulation's folder before that is deleted.
+
+    They are deleted together with the last result that uses them.
     """
 
     def __init__(self, data: Path) -> None:

@@ -1,4 +1,9 @@
-"""The programs that a site's owner has seen, approved and withdrawn."""
+"""The programs that a site's owner has seen, approved and withdrawn.
+
+A site runs only programs whose hashes its owner allows: in the policy, or with `site approve`. That command may be
+given without a hash. The operator could offer another program between the owner's look and the approval, so what was
+shown is recorded, and `check_seen` refuses to approve anything else.
+"""
 
 import itertools
 import re
@@ -20,8 +25,9 @@ HASH: Final = re.compile("[0-9a-f]{64}")
 
 
 class ShownPrograms:
-    """For each task, the program that `check` or `log` has shown last.
-    It is stored beside the policy, since it is about its reader.
+    """For each task, the program that `check` or `log` has last shown to the owner.
+
+    This is stored next to the policy's file, and not with the site, because it is about the person who reads it.
     """
 
     def __init__(self, beside: Path, policy: SitePolicy) -> None:
@@ -69,8 +75,9 @@ def check_seen(store: ObjectStore, policy: SitePolicy, task: str, offered: str, 
 
 
 def read_approvals(store: ObjectStore | None, policy: SitePolicy) -> tuple[Approval, ...]:
-    """Return the programs that may run: those of the policy, and those approved in the `store`,
-    if the site has one yet.
+    """Return the programs that may run: those that the policy names, and those that `approve` has stored.
+
+    `store` is None if the site is not deployed yet.
     """
     named = [
         Approval(task=task, program=program, by="policy")

@@ -1,6 +1,8 @@
-"""Ask sites about their tables.
+"""Ask sites about their tables, for `Sites.describe`.
 
-A question is handed out like a round's work, but the caller waits for the answers itself.
+A question is handed out like a round's work, but the caller waits for the answers itself. The first question asks for
+the columns. The later ones ask for *tallies*: counts and sums as integers, of which only the total over all sites is
+needed. They are masked if possible, against the sites' peers or with the deployment's mask keeper.
 """
 
 import secrets
@@ -94,15 +96,15 @@ class Questions:
         Sites with too few rows are left out of later tallies, unless their peers' masks need them.
         """
         _, outcomes = self._answers("columns", None, None)
-        found = {
+        by_site = {
             one.site: one.result.columns
             for one in outcomes
             if one.result is not None and one.result.columns is not None
         }
-        self._require(found)
+        self._require(by_site)
         if self._peers is None:
-            self._sites = tuple(site for site in self._sites if found[site].can_tally)
-        return list(found.values())
+            self._sites = tuple(site for site in self._sites if by_site[site].can_tally)
+        return list(by_site.values())
 
     def tally(self, question: TallyQuestion) -> Int64:
         """Return the sum of all sites' answers."""
@@ -134,6 +136,7 @@ class Questions:
     def _answers(
         self, work: SiteWork, question: TallyQuestion | None, masks: Masks | PeerMasks | None
     ) -> tuple[SiteTerms, Sequence[SiteOutcome]]:
+        """Give all sites one question, wait for them, and return the question's terms and their outcomes."""
         now = time.time()
         name = fresh_run_id("describe", datetime.now(UTC))
         terms = SiteTerms(

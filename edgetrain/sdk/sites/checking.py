@@ -1,4 +1,9 @@
-"""Check a site's data against its tasks, and say what its policy lets leave."""
+"""Check a site's data against its tasks, and say what its policy lets leave. `Site.check` calls this.
+
+The data are read with the code that the site uses for its work, and nothing is sent. A task's `spec` is the `task.json`
+of its newest program; it is None as long as the operator has offered none. `rules` are the part of the policy for one
+task.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -43,7 +48,7 @@ def read_allowed_code(
         SiteInvalid: a file is not such a trainer of a task, or the policy does not allow it.
     """
     trainers = {task: spec.trainer for task in policy.tasks if (spec := specs.get(task)) and spec.trainer}
-    found = {}
+    codes = {}
     for file, code in zip(files, map(code_of, files), strict=True):
         tasks = [task for task, trainer in trainers.items() if trainer.code == code.sha256]
         if not tasks:
@@ -60,8 +65,8 @@ def read_allowed_code(
                     f"{file} is not run, because tasks.{task}.trainers does not have {code.sha256}: "
                     "read the code, and add its hash"
                 )
-            found[task] = code
-    return found
+            codes[task] = code
+    return codes
 
 
 def find_core_limit(policy: SitePolicy) -> int | None:
@@ -70,8 +75,8 @@ def find_core_limit(policy: SitePolicy) -> int | None:
         return usable_cores(policy.cores)
     if policy.instance_type is not None:
         return policy.cores
-    own = cores_of_function(policy.memory_mb)
-    return min(own, policy.cores or own)
+    of_function = cores_of_function(policy.memory_mb)
+    return min(of_function, policy.cores or of_function)
 
 
 def check_task(
@@ -82,9 +87,15 @@ def check_task(
     invitation: Invitation | None = None,
     code: Code | None = None,
 ) -> CheckedTask:
-    """Read a task's data as the site does.
+    """Read a task's data as the site does, and return their size, what would leave, and warnings.
 
-    Without a `spec` they have to be tables. A trainer's `read` needs its allowed `code`.
+    Args:
+        policy: The site's policy.
+        task: The task's name.
+        spec: The description of its program. Without one, the data have to be tables.
+        open_data: Gives a local folder with the task's data.
+        invitation: The operator's invitation, if the site still has it.
+        code: The owner's allowed copy of a trainer. Without it, data that the trainer's `read` opens are not read.
 
     Raises:
         DataFileInvalid: they cannot be read, do not fit the task, or are too few for the policy.
@@ -200,6 +211,7 @@ def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tupl
 
 
 def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_order: bool) -> Iterator[str]:
+    """Yield a phrase for each thing that the policy lets leave the site for this task."""
     rules = policy.tasks[task]
     masked = (
         "without masks, if the run has none"
@@ -257,6 +269,7 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
 
 
 def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> Iterator[str]:
+    """Yield what the owner should know of the task's program, and of the gaps in the policy's protection."""
     if spec is not None and spec.trainer is not None and spec.trainer.tunable:
         yield describe_tunable(spec.trainer.tunable)
     if spec is not None:

@@ -54,15 +54,17 @@ def check_keys(owner: Connection, policy: SitePolicy, rules: TaskPolicy) -> None
 
 
 def as_setting(keys: Iterable[str]) -> str | list[str] | None:
-    """Return the value of `data_key` for these keys."""
+    """Return the value of the policy's `data_key` for these keys: none, one text, or a list."""
     listed = sorted(set(keys))
-    return listed[0] if len(listed) == 1 else listed or None
+    if not listed:
+        return None
+    return listed[0] if len(listed) == 1 else listed
 
 
 def _is_managed_by_aws(owner: Connection, key: str) -> bool:
     """Return whether this is S3's own key, `aws/s3`, which needs no grant.
 
-    A key that the owner may not describe is granted.
+    A key that the owner may not describe counts as customer-managed, so that the site gets a grant for it.
     """
     try:
         return bool(owner.client("kms").describe_key(KeyId=key)["KeyMetadata"]["KeyManager"] == "AWS")

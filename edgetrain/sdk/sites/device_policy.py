@@ -1,4 +1,7 @@
-"""Read a site's policy as the settings of a device."""
+"""Read a site's policy as the settings of a device.
+
+A device's owner can limit its training with the same file as a site's owner. The result is the device's `Terms`.
+"""
 
 from pathlib import Path
 
@@ -10,8 +13,9 @@ from edgetrain.sdk.sites.homes import PRIVATE, Server
 
 
 def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Terms:
-    """Return the terms that a policy gives a task, or raise `SiteInvalid` if it is invalid, lacks the task,
-    or has an account.
+    """Return the terms that a policy gives a task.
+
+    Raises `SiteInvalid` if the policy is invalid, lacks the task, or names an AWS account.
     """
     policy = read_policy(file)
     beside = file.absolute().parent
@@ -39,8 +43,8 @@ def terms_of_policy(
         raise SiteInvalid(
             f'{file} has test_by = "position", and a device holds out examples by their content: remove it'
         )
-    own = None if rules.data is None else beside / from_home(rules.data)
-    folder = own or data
+    in_policy = None if rules.data is None else beside / from_home(rules.data)
+    folder = in_policy or data
     if folder is None or (data is not None and data.resolve() != folder.resolve()):
         raise SiteInvalid(
             f"expected the folder with the examples either as {option}, or as tasks.{task}.data in {file}"

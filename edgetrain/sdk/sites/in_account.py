@@ -1,4 +1,4 @@
-"""A site's home in an account, with its stack."""
+"""The `Home` of a site that is a stack in its owner's account (see `homes.py`)."""
 
 import json
 import secrets
@@ -29,8 +29,10 @@ from edgetrain.storage.s3 import S3ObjectStore
 
 
 class InAccount:
-    """`Home` in an account: of the embedded cloud on `data_dir` if the operator's API is on this machine,
-    otherwise of AWS.
+    """A site's `Home` in an account, reached with the owner's credentials.
+
+    If the operator's API is on this machine, the account is one of the embedded cloud on `data_dir`. Otherwise it is on
+    AWS.
     """
 
     def __init__(self, policy: SitePolicy, data_dir: Path, stack: str | None) -> None:
@@ -139,11 +141,13 @@ class InAccount:
         executions = StepFunctionsExecutions(self.connection.client("stepfunctions"), self._output("StateMachine"))
         attempt = secrets.token_hex(16)
         executions.start(attempt, json.dumps({"attempt": attempt}))
-        while (found := executions.named(attempt)) is not None and found.status == "RUNNING":
+        while (execution := executions.named(attempt)) is not None and execution.status == "RUNNING":
             time.sleep(poll_interval(self.is_embedded))
-        if found is None or found.status != "SUCCEEDED":
+        if execution is None or execution.status != "SUCCEEDED":
             cause = (
-                "it is unknown" if found is None else failure_of(found.error or "", found.cause or found.status).cause
+                "it is unknown"
+                if execution is None
+                else failure_of(execution.error or "", execution.cause or execution.status).cause
             )
             raise SiteInvalid(
                 f"the site's trial of reading its data did not finish ({cause}): "

@@ -58,16 +58,16 @@ def invite(
             "sites get their work from the API, which is not deployed", remedy="deploy the stack EdgetrainEdge"
         )
     invited = dict(prepare_task(session, task) for task in tasks)
-    for task in (task for task, found in invited.items() if found.program is None):
+    for task in (task for task, offer in invited.items() if offer.program is None):
         how = (
             "The site can describe its tables"
             if epsilon is None
             else "`edgetrain tasks new` writes it from public bounds"
         )
         session.reporter.note(f"Task {task} has no program yet. {how}; its owner approves the program later.")
-    for task, found in invited.items():
-        if found.spec is not None and epsilon is not None:
-            for sentence in describe_budget_needs(task, found.spec):
+    for task, offer in invited.items():
+        if offer.spec is not None and epsilon is not None:
+            for sentence in describe_budget_needs(task, offer.spec):
                 session.reporter.note(sentence)
     connection = session.connection
     publisher, devices = connect_publisher(connection)

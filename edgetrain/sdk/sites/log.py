@@ -1,4 +1,8 @@
-"""Read a site's audit log together with the owner's notes."""
+"""Read a site's audit log together with the owner's notes.
+
+The log has a record of everything that the site was asked, has sent or has refused. Notes on an attempt are stored
+separately, and are joined to its records here.
+"""
 
 import itertools
 
@@ -32,7 +36,10 @@ def read_log(store: ObjectStore, policy: SitePolicy, last: int | None) -> SiteLo
 
 
 def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str] | None = None) -> LogEntry:
-    """Return a record with its notes. With the keys of all that are `noted`, no others are looked for."""
+    """Return a record of the log with the notes on its attempt.
+
+    `noted` may have the keys of all stored notes, which saves a request for each record without any.
+    """
     attempt = "" if record.about is None or record.event == "not accepted" else record.about.attempt
     found = [
         find_record(store, key, SiteNotes) or SiteNotes()
@@ -44,8 +51,9 @@ def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str] | None =
 
 
 def newest_programs(store: ObjectStore) -> dict[str, tuple[AuditedWork, TaskSpec | None]]:
-    """Return for each task the latest work that had a program,
-    with its `task.json` unless the site's copy has expired.
+    """Return for each task the latest work that came with a program, and that program's `task.json`.
+
+    The `task.json` is None if the site's copy has expired.
     """
     newest: dict[str, AuditedWork] = {}
     for record in itertools.islice((one for one in AuditLog(store).records() if one.counts is None), LOOKED_AT):

@@ -1,4 +1,8 @@
-"""Write a site's first policy."""
+"""Write a site's first policy from the operator's invitation, for `edgetrain.new_site`.
+
+If the data can be read already, the policy also gets their rough size and their KMS keys. The owner is then told what
+the budget and the masks protect, and what the tasks still need.
+"""
 
 import os
 import tomllib
@@ -57,8 +61,15 @@ def write_first_policy(
     places = {task: _place(invitation, os.fspath(place).strip(), file.parent) for task, place in named.items()}
     if file.exists():  # before the owner is asked
         raise _exists(file)
-    chosen = epsilon(invitation.epsilon) if callable(epsilon) else invitation.epsilon if epsilon is None else epsilon
-    check_epsilon(budget := None if chosen is False else chosen)
+    chosen: float | Literal[False] | None
+    if callable(epsilon):
+        chosen = epsilon(invitation.epsilon)
+    elif epsilon is None:
+        chosen = invitation.epsilon
+    else:
+        chosen = epsilon
+    budget = None if chosen is False else chosen
+    check_epsilon(budget)
     beside = os.path.relpath(saved.absolute(), file.absolute().parent)
     text_of = partial(first_policy, invitation, beside, places, epsilon=budget and float(budget))
     policy = policy_of(tomllib.loads(text_of()), "the new policy")

@@ -1,6 +1,7 @@
-"""Save a site's own model with the exporter.
+"""Save the personal model that a site has kept after a run as a whole model's folder, for `Site.model`.
 
-The site has its weights and its `task.json`, which for trees is all of it.
+The site stores only the weights and the `task.json`. For trees that is enough to make the model's file. A network also
+needs the files of the run's shared model, whose weights are then replaced.
 """
 
 from collections.abc import Callable
@@ -40,17 +41,17 @@ def save_site_model(
     if shared is not None and shared.resolve() == folder.resolve():
         raise UsageError(f"saving would replace the shared model in {shared}: expected another folder for --save")
     body = store.get(keys.own_model(site, run_id))
-    own = decode(body)
+    site_weights = decode(body)
     spec = find_record(store, keys.own_model_spec(site, run_id), TaskSpec)
     about = ClientModel(client=site, description=f"This is the model that site {site} has kept after run {run_id}.")
 
     def check_fit(model: StagedModel) -> Weights:
-        if not _fits(model, own, spec):
+        if not _fits(model, site_weights, spec):
             raise UsageError(
                 f"--shared has a model of task {model.spec.task} that does not fit the site's: "
                 f"expected the folder of the version that run {run_id} has published"
             )
-        return own
+        return site_weights
 
     if shared is None:
         source = ModelSource(_stage_trees(_require_trees(spec, run_id), body), reporter.note)

@@ -1,4 +1,10 @@
-"""`edgetrain.new_site`, `open_site` and `Site`: a data owner's side of a federation."""
+"""`edgetrain.new_site`, `open_site` and `Site`: a data owner's side of a federation.
+
+The owner writes a *policy*, a file that says which data the site has and what may leave it. The site's *home* is where
+it runs and keeps its state: a folder on the owner's server (`Server`), or a stack in the owner's AWS account
+(`InAccount`). A stack applies the policy with which it was deployed, so the file may differ from the *policy in force*.
+The site's *courier* has its keys and talks to the operator, so joining and leaving are requests to the courier.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
@@ -47,6 +53,14 @@ class Site:
     """
 
     def __init__(self, file: Path, data_dir: Path, stack: str | None, reporter: Reporter) -> None:
+        """Read a site's policy. Programs get a site from `edgetrain.new_site` or `edgetrain.open_site`.
+
+        Args:
+            file: The policy's file.
+            data_dir: The embedded cloud's data directory.
+            stack: The name of the site's stack, if it is not `EdgetrainSite`.
+            reporter: Shows notes.
+        """
         self.file: Path = file
         self.policy: SitePolicy = read_policy(file)
         self._note = reporter.note
@@ -130,9 +144,10 @@ class Site:
             raise SiteInvalid(f"{self.file}: invitation is {self.policy.invitation!r}: expected the operator's file")
         check_current(invitation, datetime.now(UTC))
         for name in ("name", "account", "operator", "api"):
-            if (invited := getattr(invitation, name)) != (own := getattr(self.policy, name)):
+            if (invited := getattr(invitation, name)) != (in_policy := getattr(self.policy, name)):
                 raise SiteInvalid(
-                    f"{name} is {own} in {self.file}, and {invited} in the invitation: use the invitation for this site"
+                    f"{name} is {in_policy} in {self.file}, and {invited} in the invitation: "
+                    "use the invitation for this site"
                 )
         if isinstance(self._home, InAccount):
             if self._home.policy_in_force != self.policy.sha256:
@@ -143,11 +158,12 @@ class Site:
     def serve(
         self, *, once: bool = False, tell: Callable[[LogEntry], None] | None = None, cores: int | None = None
     ) -> None:
-        """Run a site on this server: ask for work and do it, without end or `once`.
+        """Run a site on this server: ask the operator for work, and do it.
 
-        `tell` gets each new entry of the log.
-
-        It uses all cores, but no more than `cores` and the policy allow.
+        Args:
+            once: Ask only once, and then return. By default the call does not end.
+            tell: Called with each new entry of the audit log.
+            cores: The most cores to use. Default: all. The policy may allow fewer.
 
         Raises:
             UsageError: `cores` is not a whole number from 1.
@@ -170,8 +186,12 @@ class Site:
         )
 
     def log(self, last: int | None = None) -> SiteLogDocument:
-        """Return the `last` entries of the audit log, or all; the spent budgets;
-        and the `comparison` with a model of the site's own.
+        """Return the entries of the audit log, and the spent budgets.
+
+        The result also has the `comparison` with a model that the site has trained by itself.
+
+        Args:
+            last: The number of the newest entries to return. Default: all.
 
         Raises:
             DataInvalid: A record was changed or deleted.
@@ -265,17 +285,23 @@ class Site:
         """
         program = parse_program_hash(program)
         store = self._home.store
-        found = [one for one in self.approvals().approvals if one.program == program and task in (None, one.task)]
-        if not found:
+        approvals = [
+            approval
+            for approval in self.approvals().approvals
+            if approval.program == program and task in (None, approval.task)
+        ]
+        if not approvals:
             of_task = "" if task is None else f" for task {task!r}"
             raise SiteInvalid(
                 f"program {program} is not approved{of_task}: `edgetrain site approvals` lists those that are"
             )
-        for one in (one for one in found if one.by == "approve"):
-            store.delete(list(store.versions(layout.approval(one.task, program))))
+        for approval in (approval for approval in approvals if approval.by == "approve"):
+            store.delete(list(store.versions(layout.approval(approval.task, program))))
             # Not an event of its own: a site that runs an earlier version could no longer read its log.
-            self._record("refused", f"the owner has withdrawn the approval of program {program} for task {one.task}")
-        if named := [one.task for one in found if one.by == "policy"]:
+            self._record(
+                "refused", f"the owner has withdrawn the approval of program {program} for task {approval.task}"
+            )
+        if named := [approval.task for approval in approvals if approval.by == "policy"]:
             apply = self._home.how_to_deploy if isinstance(self._home, InAccount) else "the site's process again"
             raise SiteInvalid(
                 f"{self.file} itself allows program {program}: delete it from programs in [tasks.{named[0]}], "
@@ -317,6 +343,9 @@ class Site:
 
     def unpin(self, name: str) -> None:
         """Remove a peer from the policy's file.
+
+        Args:
+            name: The peer's name in the federation.
 
         Raises:
             SiteInvalid: The policy has no such peer.
@@ -379,8 +408,10 @@ class Site:
         return InAccount(self.policy, self._data_dir, self._stack)
 
     def _find_needs(self, task: str, program: str) -> list[Need]:
-        """Return what the policy lacks for a program:
-        by its description, or else by the terms of the run that has offered it.
+        """Return what the policy lacks for a program to run.
+
+        The program's `task.json` shows that best. If the site cannot get it, the terms of the run that has offered the
+        program are used.
         """
         rules = self.policy.tasks[task]
         programs, specs = self._programs()
@@ -430,7 +461,7 @@ class Site:
         self._announce()
 
     def _announce(self) -> None:
-        """Declare a change that holds also if the operator cannot be told now."""
+        """Tell the operator of a changed policy. If that fails, only note it, because the change holds anyway."""
         try:
             self._declare()
         except (ApiUnavailable, ApiRefused, DeviceRefused, TransientError) as error:
@@ -452,16 +483,20 @@ class Site:
         return read_invitation(file) if file is not None and file.exists() else None
 
     def _programs(self) -> tuple[dict[str, str | None], dict[str, TaskSpec | None]]:
-        """Return the hash and the `task.json` of each task's newest program:
-        from the site's work, or else from the invitation.
+        """Return two dicts by task: the hash of its newest program, and that program's `task.json`.
+
+        A program that a run has offered replaces the one in the invitation.
         """
         invitation = self._invitation()
         found = {} if invitation is None else {name: (one.program, one.spec) for name, one in invitation.tasks.items()}
         offered = {} if self._home.policy_in_force is None else newest_programs(self._home.store)
         found |= {task: (work.program, spec) for task, (work, spec) in offered.items() if spec is not None}
-        return {task: one[0] for task, one in found.items()}, {task: one[1] for task, one in found.items()}
+        hashes = {task: program for task, (program, _) in found.items()}
+        specs = {task: spec for task, (_, spec) in found.items()}
+        return hashes, specs
 
     def _remember(self, shown: Mapping[str, str | None]) -> None:
+        """Record which programs the owner was shown, so that `approve` without a hash means one of these."""
         try:
             self._shown.remember({task: shown.get(task) for task in self.policy.tasks})
         except OSError as error:

@@ -1,4 +1,8 @@
-"""Tell an owner what the policy's rules mean for one person, who may have several rows."""
+"""Tell an owner what the policy's rules mean for one person, who may have several rows.
+
+A privacy budget, `min_examples` and `min_group` count rows, unless the policy names a `person_column`. So `site check`
+looks for a column that seems to identify people, and explains how much weaker the protection of a person is.
+"""
 
 import math
 from collections.abc import Iterator
@@ -40,18 +44,18 @@ def notes_on_people(
     read = rules.read
     epsilon = policy.max_example_epsilon
     noun = name_example(spec)
-    is_own = spec is not None and spec.reads_own_data
-    found = None if read.person_column is not None or is_own else _likely_ids(folder, rules, spec)
-    if found is not None:
+    reads_own_data = spec is not None and spec.reads_own_data
+    likely_ids = None if read.person_column is not None or reads_own_data else _likely_ids(folder, rules, spec)
+    if likely_ids is not None:
         yield (
-            f"The column {found[0]} looks like a person's id, and one id has {found[1]:,} rows. If it is, write "
-            f'person_column = "{found[0]}" among the settings for reading: '
+            f"The column {likely_ids[0]} looks like a person's id, and one id has {likely_ids[1]:,} rows. "
+            f'If it is, write person_column = "{likely_ids[0]}" among the settings for reading: '
             f"the rules now count {noun or 'row'}s, not people"
         )
     if epsilon is not None and read.person_column is None:
-        of_rows = _for_rows(epsilon, policy.delta, 2 if found is None else found[1])
+        of_rows = _for_rows(epsilon, policy.delta, 2 if likely_ids is None else likely_ids[1])
         yield _describe_protection(spec) or of_rows
-    if is_own:
+    if reads_own_data:
         yield from _about_own_items(examples, epsilon)
     elif read.test_by == "position" or (read.test_last and (epsilon or read.person_column)):
         setting = "test_last = true" if read.test_last else 'test_by = "position"'
@@ -108,7 +112,10 @@ def _about_equal_inputs(examples: ClientExamples) -> Iterator[str]:
 
 
 def _likely_ids(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tuple[str, int] | None:
-    """Return the column with the most values among those that look like ids and repeat, and the most rows of one id."""
+    """Return the column that most likely identifies people, and the most rows that one of its ids has.
+
+    That is the one with the most values among the columns that look like ids and have repeated values.
+    """
     with for_the_owner(format_as_setting):
         opened = open_owner_folder(folder, rules.read, "site")
         task = None if spec is None else make_reader_task(spec)

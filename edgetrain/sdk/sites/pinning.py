@@ -1,6 +1,7 @@
-"""Change peers and shares in a policy's file.
+"""Change peers and shares in a policy's file, and let a running server follow these changes.
 
-All its other lines and comments stay as they are, and a running server follows.
+*Peers* are the partner sites whose public keys the owner has pinned, and against which the site masks its updates.
+*Shares* are the kinds of results that may leave the site. An edit keeps all other lines and comments of the file.
 """
 
 import tomllib
@@ -69,27 +70,28 @@ def add_shares(file: Path, task: str, added: Sequence[str]) -> None:
 def _rewrite_policy(
     file: Path, change: Callable[[dict[str, Any]], None], edit: Callable[[str], str], by_hand: str
 ) -> None:
-    """Apply `edit` to a policy's text, if that has exactly the effect that `change` has on its settings."""
-    found = decode(file.read_bytes(), str(file))
-    text = found.replace("\r\n", "\n").replace("\r", "\n")
+    """Apply `edit` to a policy's text, if that has exactly the effect that `change` has on its settings.
+
+    Otherwise the file stays as it is, and the error tells the owner how to change it `by_hand`.
+    """
+    original = decode(file.read_bytes(), str(file))
+    text = original.replace("\r\n", "\n").replace("\r", "\n")
     wanted = {"peers": {}, **tomllib.loads(text)}
     change(wanted)
     policy_of(wanted, f"{file} is unchanged")
     edited = edit(text)
     if _parse_settings(edited) != wanted:
         raise SiteInvalid(f"{file} cannot be edited safely: change it by hand, {by_hand}")
-    if "\r\n" in found:
+    if "\r\n" in original:
         edited = edited.replace("\n", "\r\n")
     save_file(file, edited)
 
 
 def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) -> Callable[[], SitePolicy]:
-    """Return a function that returns the policy with the peers and shares that its file has now.
+    """Return a function that returns the policy, with the peers and shares that its file has at that time.
 
-    While that is invalid, they stay.
-
-    Shares follow only if no other setting has changed,
-    because the owner may have agreed to them only together with that.
+    While the file is invalid, they stay as they are. Shares follow only if no other setting has changed, because the
+    owner may have agreed to them only together with that setting.
     """
     fault = ""
 

@@ -25,10 +25,16 @@ if TYPE_CHECKING:
 @word_for_python()
 class Sites:
     """Data owners that train in their own accounts, or on their own servers (docs/sites.md).
-    `federate(task, sites=[...])` runs them.
+
+    `federate(task, sites=[...])` starts a run at them.
     """
 
     def __init__(self, session: "Session") -> None:
+        """Create `Deployment.sites`. Programs use that attribute, and do not call this.
+
+        Args:
+            session: The connection to the deployment.
+        """
         self._session = session
 
     def invite(
@@ -72,6 +78,9 @@ class Sites:
 
         The task is built if it is new or has changed.
 
+        Args:
+            task: The task's name or file, or a `Task`.
+
         Raises:
             TaskNotFound: The task has no program, and is not known here.
         """
@@ -100,6 +109,9 @@ class Sites:
 
         No round waits for it. Its name can then be invited again.
 
+        Args:
+            name: The site's name.
+
         Raises:
             SiteInvalid: No site and no unused invitation has this name.
         """
@@ -122,6 +134,9 @@ class Sites:
 
         New runs that name it are refused, and runs in progress go without it if they may.
 
+        Args:
+            name: The site's name.
+
         Raises:
             SiteInvalid: No site has this name.
         """
@@ -131,6 +146,9 @@ class Sites:
 
     def restore(self, name: str) -> None:
         """Lift a site's suspension.
+
+        Args:
+            name: The site's name.
 
         Raises:
             SiteInvalid: No site has this name.
@@ -154,8 +172,9 @@ class Sites:
     def describe(
         self, task: str | Path, sites: str | Sequence[str] | None = None, *, wait: float = limits.SITE_WAIT_SECONDS
     ) -> "Description":
-        """Return counts, gaps, means, deviations and histograms of the sites' tables,
-        over all sites together and without small groups.
+        """Return counts, gaps, means, deviations and histograms of the sites' tables.
+
+        The figures are those of all sites together, and leave out small groups.
 
         Args:
             task: The name or the file of the task that the sites were invited for.
@@ -179,8 +198,8 @@ class Sites:
         chosen = choose_sites(
             store, name, [site.strip() for site in sites.split(",")] if isinstance(sites, str) else sites
         )
-        clients = {region_of(row.wake) for row in store.sites() if row.wake}
-        wake = waking({region: connection.in_region(region).client("lambda") for region in clients}.__getitem__)
+        regions = {region_of(row.wake) for row in store.sites() if row.wake}
+        wake = waking({region: connection.in_region(region).client("lambda") for region in regions}.__getitem__)
         questions = Questions(
             store,
             wake,
@@ -241,7 +260,7 @@ class Sites:
     ) -> Path:
         """Generate a task for tables from public values, and return its file.
 
-        Sites with a privacy budget describe nothing.
+        Use this for sites with a privacy budget, which do not answer `describe`.
 
         Args:
             task: The task's name, for `NAME.py` in the current folder; or the file, which must not exist.

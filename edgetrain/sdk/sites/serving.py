@@ -43,12 +43,12 @@ def serve(
         worker = Worker(
             store, open_data, load=load_program, limited=libraries_limited_to, running=home.folder / layout.RUNNING
         )
-        current = follow_policy(policy, file, say)
+        read_current_policy = follow_policy(policy, file, say)
 
         def work() -> bool:
             nonlocal told
             with limited_to(cores):
-                has_worked = work_once(store, courier, worker, current())
+                has_worked = work_once(store, courier, worker, read_current_policy())
             for record in log.read_after(told):
                 told = record.number
                 tell(read_entry(store, record))

@@ -33,14 +33,23 @@ def build_task(
     classes: str | Sequence[str] | None = None,
     max_objects: int | None = None,
 ) -> BuildDocument:
-    """Build a task, which the user has named as `typed`.
+    """Build a task's training program, write its files into a folder, and upload it.
 
-    It is uploaded to a federation unless it no longer fits the imported data.
+    Args:
+        federation: The deployment, or None if no cloud runs. A build that no longer fits the imported data is not
+            uploaded.
+        task: The task as its file defines it.
+        typed: Its name or file, as the user gave it.
+        model: One of its models. None: the default.
+        folder: For the program's files. None: `build/tasks/TASK/MODEL` in the project.
+        note: Gets the progress.
+        classes: The classes of a detector that has no imported data.
+        max_objects: The most objects in one image of such a detector.
 
     Raises:
         UsageError: `classes` or `max_objects` are invalid, or the task or its imported data define them.
     """
-    own = task
+    declared = task
     if federation is not None:
         task = task_in_use(federation, task)
     if classes is not None or max_objects is not None:
@@ -49,11 +58,11 @@ def build_task(
                 f"the imported data of task {task.name!r} define its classes and objects: expected neither --classes "
                 "nor --max-objects, or a task with another name (docs/central.md#your-own-network)"
             )
-        if classes is not None and task.labels == own.labels:  # they are named for the first time
-            if model is None and (model := own.model_for(is_generated=False)) == PRETRAINED:
+        if classes is not None and task.labels == declared.labels:  # they are named for the first time
+            if model is None and (model := declared.model_for(is_generated=False)) == PRETRAINED:
                 note(WITHOUT_IMAGES)
-            task = own.with_objects(OBJECTS_WITHOUT_DATA)
-        task = _configure_detector(own, task, parse_classes(DataOptions(classes=classes)), max_objects)
+            task = declared.with_objects(OBJECTS_WITHOUT_DATA)
+        task = _configure_detector(declared, task, parse_classes(DataOptions(classes=classes)), max_objects)
     built = building.recalled_program(task, model, progress=note) or building.build_program(task, model, progress=note)
     building.keep_program(built, progress=note)
     bucket: str | None = None
@@ -87,20 +96,20 @@ def forget_task(typed: str) -> None:
         forget(file)
 
 
-def _configure_detector(own: Task, task: Task, classes: tuple[str, ...], max_objects: int | None) -> Task:
-    """Return a detector with what its user says in place of an import.
+def _configure_detector(declared: Task, task: Task, classes: tuple[str, ...], max_objects: int | None) -> Task:
+    """Return a detector with the classes and the number of objects that its user names in place of an import.
 
-    `task` is the one in use, and `own` that of its file.
+    `task` is the one in use, and `declared` the one that its file defines.
     """
-    if classes and not own.lacks_labels():
+    if classes and not declared.lacks_labels():
         raise UsageError(
-            f"--classes: task {own.name} has its own labels: expected no --classes; change them in its file"
+            f"--classes: task {declared.name} has its own labels: expected no --classes; change them in its file"
         )
     if max_objects is not None and not 1 <= max_objects <= limits.PICTURE_OBJECTS:
         raise UsageError(f"--max-objects is {max_objects}: expected 1 to {limits.PICTURE_OBJECTS}")
-    if max_objects is not None and own.with_objects(max_objects) is own:
+    if max_objects is not None and declared.with_objects(max_objects) is declared:
         raise UsageError(
-            f"--max-objects: task {own.name} is not a detector, or its file defines y: expected no --max-objects"
+            f"--max-objects: task {declared.name} is not a detector, or its file defines y: expected no --max-objects"
         )
     task = task.with_labels(classes) if classes else task
     return task if max_objects is None else task.with_objects(max_objects)

@@ -1,4 +1,8 @@
-"""Detects changes of a task's file since its program was built and its data were imported."""
+"""Keep a task's stored program in step with the task's file.
+
+A run trains the *program* that was built from the task and uploaded, and not the file itself. So before a run starts by
+the task's file, `update_program` builds it again if it has changed, and checks that the imported data still fit.
+"""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -107,8 +111,9 @@ def task_in_use(federation: Federation, task: Task) -> Task:
 
 
 def task_of_data(index: DataIndex | None, task: Task) -> Task:
-    """Return the task as its imported data define it: their labels, if they have their own,
-    a detector's shapes, and weights.
+    """Return the task as its imported data define it.
+
+    The data can give it their labels, a detector's shapes, and weights of examples.
     """
     if index is None:
         return task

@@ -63,16 +63,21 @@ def new_task(
         raise UsageError(f"{unknown[0]} is no option of a new task: {hint}")
     note = choose_reporter(progress).note
     file = choose_file(name, None if out is None else from_home(Path(out)))
-    given = DataOptions(**options)
+    data_options = DataOptions(**options)
     request = TaskRequest(
-        file=file.with_stem(name), folder=None, options=given, classes=parse_classes(given), model=model, say=note
+        file=file.with_stem(name),
+        folder=None,
+        options=data_options,
+        classes=parse_classes(data_options),
+        model=model,
+        say=note,
     )
     if sample is None:
-        kind = _choose_kind_without_sample(input, given, public=public)
+        kind = _choose_kind_without_sample(input, data_options, public=public)
     else:
-        kind, format_name = _choose_kind_of_sample(sample, input, given)
+        kind, format_name = _choose_kind_of_sample(sample, input, data_options)
         origin = TaskOrigin(kind="public" if public else "clients")
-        request = replace(request, folder=open_sample(sample, format_name, given), sample=origin)
+        request = replace(request, folder=open_sample(sample, format_name, data_options), sample=origin)
     proposal = load_propose_module(kind).propose_task(request)
     write_task(name, file, source=proposal.source)
     if sample is not None:
@@ -132,10 +137,10 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
     contents = list_formats()[formats[0]].contents
     kind = choose_kind(formats[0], options.given()) if name is None else _get_named_kind(name)
     usable = [one.name for one in kind.formats if not one.names_clients]
-    if (found := next((one for one in formats if one in usable), None)) is None:
+    if (format_name := next((one for one in formats if one in usable), None)) is None:
         expected = "files as a device or a site has them" if name is None else f"{kind.noun}, or another --input"
         raise UsageError(f"the sample has {contents}: expected {expected}")
     if kind is ARRAYS:  # an import of arrays generates no task, and so lacks these options
         options = replace(options, classes=None, learn=None)
-    check_kind_options(options, kind, found)
-    return kind, found
+    check_kind_options(options, kind, format_name)
+    return kind, format_name

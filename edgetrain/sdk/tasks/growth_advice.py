@@ -1,4 +1,9 @@
-"""Say what is new in the data of an existing task, and how the task gets it."""
+"""Say what is new in the data of an existing task, and how the task gets it.
+
+A task fixes its classes, columns and categories, and later data may have more. That difference is a `Growth`. The
+remedy depends on the task: `edgetrain tasks update` changes a generated file, while the user of a hand-written one is
+told which lines to change.
+"""
 
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -134,9 +139,7 @@ class TaskData:
         return shlex.join(["edgetrain", "tasks", "update", name, *words])
 
     def list_wide_columns(self) -> list[str]:
-        """Return the columns that the generated task has left out for their many categories,
-        and that are still no inputs.
-        """
+        """Return the columns that the generated task has left out for their many categories, and still lacks."""
         columns = columns_of(self.task)
         file = self.file
         if columns is None or file is None or not file.is_file():
@@ -192,7 +195,8 @@ def describe_edits(task: Task, file: Path, growth: Growth) -> str:
             "insert": f"add {text} after {lines}",
             "delete": f"delete {lines}",
         }
-        steps += [wording[kind]] if kind in wording else []
+        if kind in wording:
+            steps.append(wording[kind])
     advice = f"In {file}, {'; '.join([*steps, *rest])}"
     if growth.classes:
         advice += ". The model needs an output for each class"

@@ -1,6 +1,6 @@
-"""Draw a task's initial weights with a run's `initial_seed`.
+"""Draw a task's initial weights with a run's `initial_seed`, and store them for the run.
 
-This needs Keras or the task's own code, which the functions lack.
+This happens on the caller's machine, because it needs Keras or the task's own code, which the Lambda functions lack.
 """
 
 from collections.abc import Callable, Mapping
@@ -24,9 +24,9 @@ from edgetrain.tasks.files.trainer_file import TrainerTask
 
 
 def store_seeded_weights(federation: Federation, name: str, task: Callable[[], Task], seed: int) -> None:
-    """Store the initial weights for a seed with the current program of the task `name`, unless they exist.
+    """Store the initial weights for a seed with the current program of the task `name`.
 
-    Then `task` is not called.
+    If they are stored already, nothing is done, and `task` is not called.
 
     Raises:
         TaskChanged: the task's model is not that of the program.

@@ -1,4 +1,8 @@
-"""Uploads a task's training program to ModelsBucket."""
+"""Upload a task's training program to ModelsBucket.
+
+A *program* is the set of files that clients train with, built from a task. Its files are stored once under its id. A
+*pointer* names the task's current program, and is written last, so that runs never see half a program.
+"""
 
 import hashlib
 from collections.abc import Callable, Mapping
@@ -67,11 +71,13 @@ def with_names(models: ObjectStore, task: Task, built: BuiltProgram, index: Data
 def store_build(
     federation: Federation, task: Task, built: BuiltProgram, note: Callable[[str], None]
 ) -> tuple[ProgramPointer, bool]:
-    """Store a task's build as `store_program` does, the files that its trainer names,
-    and the archive for a central training.
+    """Store a task's build as `store_program` does, with everything that belongs to it.
+
+    That is the files that its trainer names, the model's architecture, and the archive of its sources for central
+    training. `note` gets a line with the user's files in a new archive. A trainer has no archive: its build lists its
+    files.
 
     Clients can read a program, so what it has from their data is first recorded in the privacy budget.
-    `note` gets a line with the user's files in a new archive. A trainer has no archive: its build lists its files.
 
     Raises:
         InvalidRunInput, PrivacyBudgetSpent: the budget does not allow that.
@@ -101,12 +107,17 @@ def store_build(
 
 
 def use_program(models: ObjectStore, program: ProgramPointer, in_use: ProgramPointer | None = None) -> None:
-    """Make a stored build the task's current program. Data that do not belong to it keep the program `in_use`."""
+    """Make a stored build the task's current program.
+
+    `in_use` is the program that the imported data fit now. It is recorded as `previous`, so that data which do not
+    belong to the new build keep it.
+    """
     current = current_program(models, program.task)
     if current is not None and current.model_copy(update={"previous": None}) == program:
         return
-    is_other = in_use is not None and in_use.program_id != program.program_id
-    previous = in_use.model_copy(update={"previous": None}) if in_use is not None and is_other else None
+    previous = None
+    if in_use is not None and in_use.program_id != program.program_id:
+        previous = in_use.model_copy(update={"previous": None})
     body = program.model_copy(update={"previous": previous}).model_dump_json().encode()
     models.put(keys.program_pointer(program.task), body, content_type=JSON)
 

@@ -1,4 +1,7 @@
-"""List a task's training settings with their origins."""
+"""List a task's training settings for `edgetrain tasks show`, each with its origin.
+
+The origin says whether the task has stated the value, a Keras model's `compile` has given it, or it is a default.
+"""
 
 from typing import Any
 
@@ -26,7 +29,8 @@ def list_settings(task: Task) -> tuple[TaskSetting, ...]:
         "class_weight": weights,
     }
     stated = {name for name in ("kind", "loss", "metrics") if is_stated(type(task), name)} | client.model_fields_set
-    stated |= set() if weights is None else {"class_weight"}
+    if weights is not None:
+        stated.add("class_weight")
     if (thresholds := thresholds_of(task)) is not None:
         values["class_thresholds"] = thresholds
         stated.add("class_thresholds")
@@ -56,4 +60,6 @@ def _format_value(value: Any) -> str:
         return ", ".join(map(_format_value, value)) or "none"
     if hasattr(value, "model_dump_json"):
         return str(value.model_dump_json(exclude_none=True))
-    return "none" if value is None else ("yes" if value else "no") if isinstance(value, bool) else str(value)
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    return "none" if value is None else str(value)

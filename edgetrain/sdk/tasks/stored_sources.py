@@ -1,7 +1,7 @@
 """Read the sources in a task's stored archives, and remove the stray files in them.
 
-A stray file is one that the task's code does not name. Releases 0.3 to 0.7 uploaded those that a class,
-a cell or a column named.
+A task's sources are uploaded as an archive, for central training. A *stray file* is one in that archive that the task's
+code does not name. Releases 0.3 to 0.7 uploaded a file if a class, a cell or a column had its name.
 """
 
 import tarfile

@@ -1,5 +1,8 @@
-"""Give a task its current program before a run or a training starts: its file may have changed,
-or it may have had no import.
+"""Give a task its current program before a run or a central training starts.
+
+Clients train the program that was built from the task and uploaded. The task's file may have changed since, and a task
+for devices or sites may never have had an import, which usually builds it. `typed` is the task as the user gave it. If
+that is a file, it is built again; if it is a name, a change only gets a note.
 """
 
 import shlex

@@ -1,4 +1,11 @@
-"""Update a generated task with new classes, categories and columns (ADR 65)."""
+"""`edgetrain.update_task`: add new classes, categories and columns to a generated task's file (ADR 65).
+
+What the task lacks is collected in a `Growth`: from the data, and from options such as `--classes`. The file's text is
+then edited in place, so that the user's own changes stay. The edited text is executed and checked before it replaces
+the file.
+
+A task *from public values* was written without looking at private data, so it takes only values that the user names.
+"""
 
 import os
 import shlex
@@ -82,9 +89,9 @@ def update_task(
     """
     note = choose_reporter(progress).note
     with random_state_kept():
-        found = get_task_lazily(format_task_argument(task), note)
+        loaded = get_task_lazily(format_task_argument(task), note)
         given = gather_arguments(
-            task=found,
+            task=loaded,
             data=data,
             label_column=label_column,
             client_column=client_column,
@@ -101,7 +108,7 @@ def update_task(
         options = replace(options, ignore_column=ignored or None, classes=classes or options.classes)
         if options.csv is not None and options.client_column is None:  # a single table needs no clients here
             options = replace(options, clients=options.clients or 1)
-        return _update_file(TaskData(found, options, frames), note, dry_run=dry_run)
+        return _update_file(TaskData(loaded, options, frames), note, dry_run=dry_run)
 
 
 def _update_file(data: TaskData, note: Callable[[str], None], *, dry_run: bool) -> TaskUpdateDocument:
@@ -141,8 +148,9 @@ def _update_file(data: TaskData, note: Callable[[str], None], *, dry_run: bool) 
 
 
 def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
-    """Return what the task gets: the values that the options name,
-    and those of the data unless it has only public ones.
+    """Return what the task gets, and note what the user should know about it.
+
+    It gets the values that the options name. It also gets those of the data, unless it may have only public values.
     """
     task = data.task
     options = data.options
@@ -155,15 +163,15 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
         )
     if fixed := [name for name in ("window", "hop", "ahead") if name in options.given()]:
         note(f"An update does not apply {' or '.join(map(flag, fixed))}: the task keeps its `input_kind`.")
-    found = data.find_growth() if has_data else Growth()
-    inputs = own.names if (own := columns_of(task)) else ()
+    in_data = data.find_growth() if has_data else Growth()
+    inputs = task_columns.names if (task_columns := columns_of(task)) else ()
     ignored = list_texts(options.ignore_column)
-    header = found.header
+    header = in_data.header
     texts = list_text_columns(options) if has_data else ()
     if unknown := _list_new((*ignored, *texts, *list_texts(options.keep_column)), (*header, *inputs)):
         raise UsageError(f"there is no column {listed(unknown)}: expected one of {listed(header or inputs)}")
-    growth = _add_named_values(task, options, Growth() if has_public_values(task) else found, note)
-    gone = tuple(name for name in inputs if name in found.gone or not _list_new([name], ignored))
+    growth = _add_named_values(task, options, Growth() if has_public_values(task) else in_data, note)
+    gone = tuple(name for name in inputs if name in in_data.gone or not _list_new([name], ignored))
     categories = {name: values for name, values in growth.categories.items() if values and name not in gone}
     growth = replace(growth, gone=gone, categories=categories, incomplete=())
     if growth.unclear:
@@ -171,19 +179,24 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
     for name, values in (("the label", [*growth.classes]), *categories.items()):
         if len(values) > REMEMBERED:
             raise DataFileInvalid(f"{name} has {len(values):,} new values: expected at most {REMEMBERED:,}")
-    if has_public_values(task) and describe_growth(found) and not (describe_growth(growth) or ignored):
-        if found.classes or (options.classes, options.bounds, options.categories) == (None, None, None):
-            raise UsageError(data.advise(found))
-        note(data.advise(found))
+    if has_public_values(task) and describe_growth(in_data) and not (describe_growth(growth) or ignored):
+        if in_data.classes or (options.classes, options.bounds, options.categories) == (None, None, None):
+            raise UsageError(data.advise(in_data))
+        note(data.advise(in_data))
     for name, reason in growth.left_out.items():
         note(f"The column {name} is left out, because {explain_left_out(name, reason)}.")
-    if own and not own.text_inputs and task.learner is None and any(isinstance(one, Text) for one in growth.columns):
+    if (
+        task_columns
+        and not task_columns.text_inputs
+        and task.learner is None
+        and any(isinstance(one, Text) for one in growth.columns)
+    ):
         note("The network keeps its layers and settings. A new task gets ones that suit text, and may learn more.")
-    for name in _list_new(found.incomplete, gone):
+    for name in _list_new(in_data.incomplete, gone):
         note(f"Some tables lack the column {name}: add it to them, even if empty, or remove it with --ignore-column.")
-    if own and (first := _list_new(gone, own.added)):
+    if task_columns and (original := _list_new(gone, task_columns.added)):
         note(
-            f"Without {listed(first)}, test rows are drawn anew, except in imports of tables that still have all "
+            f"Without {listed(original)}, test rows are drawn anew, except in imports of tables that still have all "
             "earlier columns: compare versions on new files, with `edgetrain evaluate --data`."
         )
     if single := [repr(name) for name, count in growth.classes.items() if count == 1]:
@@ -192,18 +205,19 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
 
 
 def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Callable[[str], None]) -> Growth:
-    """Return the growth with the values of `--classes`, `--categories`,
-    `--bounds` and `--text-column` in place of those of the data.
+    """Return the growth with the values that the options name, in place of those of the data.
+
+    These options are `--classes`, `--categories`, `--bounds` and `--text-column`.
     """
     public = parse_public_values(options)
-    own = columns_of(task)
+    task_columns = columns_of(task)
     classes = parse_classes(options)
     described = list_public_columns(public) if public else [*map(Text, list_text_columns(options))]
-    if described and own is None:
+    if described and task_columns is None:
         raise UsageError(
             f"task {task.name} has no `columns`: expected neither --bounds nor --categories nor --text-column"
         )
-    inputs = {plain(column.name): column for column in own.columns} if own else {}
+    inputs = {plain(column.name): column for column in task_columns.columns} if task_columns else {}
     label = options.label_column or (task.label_column if task.kind == "classification" else task.labels[0])
     categories = {**growth.categories}
     columns = dict[str, Column]()
@@ -246,11 +260,13 @@ def _edit_source(source: TaskFile, data: TaskData, growth: Growth) -> None:
     options = data.options
     ignored = list_texts(data.options.ignore_column)
     source.grow(data.task, growth)
-    if (own := columns_of(data.task)) is None:
+    if (task_columns := columns_of(data.task)) is None:
         return
-    source.extend_columns("missing", _list_new(list_texts(options.missing), own.missing))
+    source.extend_columns("missing", _list_new(list_texts(options.missing), task_columns.missing))
     if describe_growth(growth) or ignored:
-        source.add_known_columns([*own.names, *(one.name for one in growth.columns), *growth.left_out, *ignored])
+        source.add_known_columns(
+            [*task_columns.names, *(one.name for one in growth.columns), *growth.left_out, *ignored]
+        )
     if describe_growth(growth) and (public := parse_public_values(options)) is not None:
         source.set_public_checksum(public.checksum)
 

@@ -183,7 +183,7 @@ def list_users(sign_in: SignIn) -> UsersDocument:
 def operators_without_second_factor(sign_in: SignIn) -> list[str]:
     """Return the names of the operators who can sign in with only a password.
 
-    Cognito lists factors only for one user at a time.
+    This takes one request for each operator, because Cognito lists factors only for one user at a time.
     """
     if sign_in.idp.get_user_pool_mfa_config(UserPoolId=sign_in.pool_id).get("MfaConfiguration") == "ON":
         return []
@@ -221,9 +221,7 @@ def remove(sign_in: SignIn, name: str) -> None:
 
 
 def sync(sign_in: SignIn) -> tuple[str, ...]:
-    """Restore access of machine users that a deployment removed from the authoriser's audience,
-    and return their names.
-    """
+    """Let the API accept the machine users that a deployment has removed from its audience. Return their names."""
     audience = sign_in.audience()
     lost = [machine for machine in sign_in.machines() if machine.client_id not in audience]
     sign_in.admit(*(machine.client_id for machine in lost))

@@ -19,13 +19,19 @@ Role = Literal["reviewer", "admin", "operator"]
 @word_for_python()
 class Users:
     """The accounts of the web app and the API (docs/api.md).
-    Every method raises `NotDeployed` if the API is not deployed.
 
-    A person can have roles: a `reviewer` reviews feedback, an `admin` starts and stops runs,
-    and an `operator` manages runs, models, devices and sites. A machine user has scopes instead.
+    A person can have roles: a `reviewer` reviews feedback, an `admin` starts and stops runs, and an `operator` manages
+    runs, models, devices and sites. A machine user has scopes instead.
+
+    Every method raises `NotDeployed` if the API is not deployed.
     """
 
     def __init__(self, session: "Session") -> None:
+        """Create `Deployment.users`. Programs use that attribute, and do not call this.
+
+        Args:
+            session: The connection to the deployment.
+        """
         self._session = session
 
     def add(self, name: str, scopes: str | Sequence[str] = "detect") -> "MachineDocument":
@@ -46,6 +52,9 @@ class Users:
 
     def token(self, name: str) -> str:
         """Return a new bearer token of a machine user, with all its scopes. It is valid for one hour.
+
+        Args:
+            name: The machine user's name.
 
         Raises:
             UserNotFound: No user has this name.
@@ -78,7 +87,12 @@ class Users:
         return invite(self._sign_in, name, email=email, password=password, groups=groups)
 
     def set_role(self, name: str, role: Role, *, enabled: bool = True) -> None:
-        """Give a person a role, or take it away with `enabled=False`. It takes effect at the next sign-in.
+        """Give a person a role, or take it away. That takes effect at the next sign-in.
+
+        Args:
+            name: The person's name.
+            role: `reviewer`, `admin` or `operator`.
+            enabled: False takes the role away.
 
         Raises:
             UserNotFound: No user has this name.
@@ -98,6 +112,9 @@ class Users:
     def remove(self, name: str) -> None:
         """Remove a person or a machine user. A person who is signed in keeps access for up to one hour.
 
+        Args:
+            name: The name of the person or of the machine user.
+
         Raises:
             UserNotFound: No user has this name.
         """
@@ -106,7 +123,10 @@ class Users:
         remove(self._sign_in, name)
 
     def changes(self, last: int | None = None) -> "ChangesDocument":
-        """Return who has changed what through the API or the console, newest first: the `last` changes, or all.
+        """Return who has changed what through the API or the console, newest first.
+
+        Args:
+            last: The number of changes to return. Default: all.
 
         Raises:
             UsageError: `last` is not a positive whole number.
@@ -120,8 +140,9 @@ class Users:
         return read_changes(ChangeStore(rows), last)
 
     def sync(self) -> Sequence[str]:
-        """Restore the access of machine users after a deployment has reset the API's authoriser,
-        and return their names.
+        """Restore the access of machine users after a deployment has reset the API's authoriser.
+
+        Returns the names of these users.
         """
         from edgetrain.sdk.users.accounts import sync
 

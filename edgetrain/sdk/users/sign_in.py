@@ -1,4 +1,8 @@
-"""Access to the deployed user pool, and to the API's authoriser, which accepts or rejects tokens."""
+"""Access to the deployed Cognito user pool, and to the API's authoriser, which accepts or rejects tokens.
+
+A machine user is an app client of the pool. The authoriser accepts the tokens of the clients in its *audience*, so
+adding or removing a machine user also changes that list.
+"""
 
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -123,6 +127,7 @@ class SignIn:
             raise SignInFailed("another process is changing the API's authoriser: try again")
 
     def _jwt(self) -> tuple[str, list[str]]:
+        """Return the authoriser's issuer and its audience."""
         authorizer = self.gateway.get_authorizer(ApiId=self.api_id, AuthorizerId=self.authorizer_id)
         settings = authorizer["JwtConfiguration"]
         return settings["Issuer"], list(settings.get("Audience", []))

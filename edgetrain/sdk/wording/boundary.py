@@ -1,4 +1,10 @@
-"""Reword the errors, notes and verdicts of the API's functions, if a program has called them, and not a command."""
+"""Reword the errors, notes and verdicts of the API's functions when a program has called them, and not a command.
+
+Edgetrain's messages are written once, for the command line: "give --rounds 5". A Python user should read `rounds=5`
+instead (ADR 28). The decorator `word_for_python` marks the API's boundary. While a decorated call runs, its notes are
+reworded, and so are its error and the sentences in its result. `rewording.py` changes the text, with the words of
+`vocabulary.py`.
+"""
 
 import inspect
 import os

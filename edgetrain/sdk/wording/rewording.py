@@ -1,4 +1,9 @@
-"""Rewrite the commands and options in a message as calls and keywords."""
+"""Rewrite the commands and options in a message as Python's calls and keywords, for `boundary.py`.
+
+For example, `--rounds 5` becomes `rounds=5`, and the command `edgetrain runs list` in backticks becomes
+`deployment.runs()`. One regular expression finds users' own text, code in backticks and options, in this order of
+precedence, so that nothing inside a quotation is changed.
+"""
 
 import json
 import re
@@ -49,19 +54,19 @@ def reword(text: str, words: Vocabulary, own_texts: Collection[str] = ()) -> str
     return NAMED_TWICE.sub(r"\1", reworded)
 
 
-def _reword_option(found: re.Match[str], words: Vocabulary) -> str:
+def _reword_option(match: re.Match[str], words: Vocabulary) -> str:
     """Return the keyword for an option in a sentence."""
-    keyword = words.keywords.get(found["option"]) or words.own.get(found["option"])
+    keyword = words.keywords.get(match["option"]) or words.own.get(match["option"])
     if keyword is None:
-        return found[0]
-    value = found["value"]
+        return match[0]
+    value = match["value"]
     if keyword.constant is not None and value is not None:  # a switch has none, so this word belongs to the sentence
-        return f"{keyword.name}={keyword.constant}" + found[0].removeprefix(found["option"])
+        return f"{keyword.name}={keyword.constant}" + match[0].removeprefix(match["option"])
     values = [] if value is None else _split(value) or [value]
     written = _format_keyword(keyword, values, blank="")
-    if (other := found["other"]) is not None:
+    if (other := match["other"]) is not None:
         return f'{written} or "{other}"' if other in keyword.choices else f"{written} or {other}"
-    return written if found["more"] is None else f"{written},"
+    return written if match["more"] is None else f"{written},"
 
 
 def _reword_code(code: str, words: Vocabulary) -> str | None:

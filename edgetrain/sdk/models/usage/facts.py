@@ -24,8 +24,10 @@ EXAMPLE_READING: Final = 100
 
 @dataclass(frozen=True)
 class ModelFiles:
-    """The `names` in a model's folder, the `output` that all its models have with its `parts`,
-    and whether its ONNX takes columns.
+    """What a model's folder has.
+
+    `names` are its files, `output` is the output that all its formats have, and `parts` are the answers in that output.
+    `takes_columns` says whether its `model.onnx` has an input for each column.
     """
 
     names: Collection[str]

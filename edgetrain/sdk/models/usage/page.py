@@ -1,5 +1,7 @@
-"""Write `USAGE.md`, which says how to use a model's files without Edgetrain,
-and the `usage.json` that its code reads.
+"""Write `USAGE.md`, which says how to use a model's files without Edgetrain.
+
+The page is put together from the paragraphs in `wording.py` and the code in `programs.py`. That code reads `usage.json`
+(`facts.py`), which is written here, too.
 """
 
 import json

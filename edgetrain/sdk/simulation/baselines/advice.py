@@ -36,9 +36,14 @@ FORMAT_COMMAND: Final[ContextVar[Callable[[Changes], str]]] = ContextVar("format
 def list_advice(
     found: Baselines, run: RunRecord, spec: TaskSpec, given: Collection[str], *, can_regenerate: bool
 ) -> Iterator[tuple[str, Changes]]:
-    """Yield sentences with their changes to the `given` options.
+    """Yield sentences of advice, each with the changes of options that follow it.
 
-    `can_regenerate`: a new task from these data would have `fedsgd`.
+    Args:
+        found: The run's baselines.
+        run: The run's record.
+        spec: The task's description.
+        given: The names of the options that the user has set.
+        can_regenerate: Whether a new task from these data would train with `fedsgd`.
     """
     if found.is_personal:
         return
@@ -83,11 +88,12 @@ def advise_trees(trees: Baseline, spec: TaskSpec, task: str, options: Mapping[st
     """
     if trees.outcome == "better":
         metric = spec.score
-        own, run = (format_metric(metric, one[metric]) for one in (trees.metrics, trees.federated))
+        score, run = (format_metric(metric, one[metric]) for one in (trees.metrics, trees.federated))
         dropped = [name for name, value in options.items() if value is not None and name not in ("seed", "personal")]
         changes = {**dict.fromkeys(dropped), "task": task, "model": Trees.name}
         text = (
-            f"Boosted trees do better on the same test examples: their {metric} is {own}, and this run's is {run}. Try:"
+            f"Boosted trees do better on the same test examples: their {metric} is {score}, "
+            f"and this run's is {run}. Try:"
         )
         yield Advice(text=text, options=changes, command=FORMAT_COMMAND.get()(changes))
 
@@ -95,6 +101,7 @@ def advise_trees(trees: Baseline, spec: TaskSpec, task: str, options: Mapping[st
 def _approach_pooled(
     found: Baselines, run: RunRecord, spec: TaskSpec, given: Collection[str], *, can_regenerate: bool
 ) -> tuple[str, Changes]:
+    """Return the first advice that applies to a run which is worse than pooled data."""
     start = "To come closer to pooled data, try"
     defaults = spec.run_defaults
     if can_regenerate and not spec.has_fedsgd:
@@ -105,8 +112,8 @@ def _approach_pooled(
         return f"{start} a newly generated task, whose clients take one step in a round:", changes
     if defaults is not None:
         is_short = run.input.rounds < (defaults.fedsgd or defaults).rounds
-        if own := _leave_out(given, (*TRAINING, "rounds") if is_short else TRAINING):
-            return f"{start} the task's own settings:", own
+        if without_options := _leave_out(given, (*TRAINING, "rounds") if is_short else TRAINING):
+            return f"{start} the task's own settings:", without_options
     if run.input.clients_per_round < (cohort := min(found.clients, MAX_COHORT)):
         return f"{start} more clients in a round:", {"clients_per_round": cohort}
     return f"{start} more rounds:", {

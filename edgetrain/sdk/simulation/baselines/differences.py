@@ -1,4 +1,10 @@
-"""Decide whether two models differ on the same test examples by more than chance explains."""
+"""Decide whether two models differ on the same test examples by more than chance explains.
+
+A *tally* has the counts and sums of a model's answers on a group of examples, from which its metrics follow. The margin
+of a difference is a jackknife's: it comes from leaving out one group at a time. A baseline is `better` or `worse` than
+the run if its lead exceeds both that margin and what is too small to matter. It is `similar` if the lead stays small
+even with the margin, and otherwise `unclear`.
+"""
 
 import math
 from collections.abc import Collection, Mapping, Sequence
@@ -29,8 +35,8 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     name = spec.score
     tallies = np.array(pairs)
     metric = metric_of(name)
-    own, run = (metrics_of(spec, total) for total in tallies.sum(0))
-    if name not in own or name not in run:
+    baseline, run = (metrics_of(spec, total) for total in tallies.sum(0))
+    if name not in baseline or name not in run:
         return Baseline(reason=f"{name} cannot be computed over these test examples")
 
     def compute_lead(groups: Array) -> float:
@@ -42,7 +48,7 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     is_enough = len(pairs) > 1 and examples >= MIN_EXAMPLES
     margin = compute_margin(compute_lead, np.arange(len(pairs))) if is_enough else math.nan
     small = SMALL_ERROR * abs(run[name]) if metric.is_error and not metric.is_share else SMALL_SCORE
-    row = Baseline(metrics=own, federated=run, examples=examples, outcome="unclear")
+    row = Baseline(metrics=baseline, federated=run, examples=examples, outcome="unclear")
     if not math.isfinite(margin):
         is_same_model = np.array_equal(tallies[:, 0], tallies[:, 1]) and spec.learner is not None
         return row.model_copy(update={"outcome": "similar"}) if is_same_model else row
@@ -56,23 +62,25 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     return row.model_copy(update={"margin": margin, "outcome": outcome})
 
 
-def keep_run(found: Mapping[str, list[Pair]], *, except_for: Collection[str]) -> dict[str, list[Pair]]:
+def keep_run(by_client: Mapping[str, list[Pair]], *, except_for: Collection[str]) -> dict[str, list[Pair]]:
     """Return the clients' tallies with those of the run's model on both sides, except for some clients."""
     return {
         client: pairs if client in except_for else [(of_run, of_run) for _, of_run in pairs]
-        for client, pairs in found.items()
+        for client, pairs in by_client.items()
     }
 
 
 def compare_personal(spec: TaskSpec, found: Mapping[str, list[Pair]], switched: Collection[str]) -> Baseline:
-    """Return the row for the clients' cross-fitted tallies.
+    """Return the row that compares the clients' personal models with the run's model.
 
-    Only the `switched` clients have left the run's model in the end.
+    The figure has all clients, because their test examples have decided who switches: leaving out the losses of the
+    others would flatter it. But a client that keeps the run's model neither gains nor loses. So a difference is named
+    only if it remains when those clients count as ties.
 
-    The figure has all clients, because their test examples have decided who switches:
-    leaving out the others' losses would flatter it.
-    But a client that keeps the run's model neither gains nor loses,
-    and a difference is named only if it remains without these.
+    Args:
+        spec: The task's description.
+        found: Each client's cross-fitted tallies.
+        switched: The clients that have left the run's model in the end.
     """
     row, delivered = (
         compare_tallies(spec, [pair for pairs in tallies.values() for pair in pairs])
@@ -94,8 +102,10 @@ def _weigh_rarest_example(spec: TaskSpec, tally: Tally) -> float:
 
 
 def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) -> Baseline:
-    """Return the row of new clients, marked if its models also lose on `known` clients:
-    they have had fewer examples than the run.
+    """Return the row of new clients, with `is_due_to_size` if less training data explain its loss.
+
+    The row's models were trained without some clients, and so on fewer examples than the run. The `known` pairs measure
+    them on clients that did take part. If they lose at least half as much there, being new is not the cause.
     """
     name = spec.score
     control = compare_tallies(spec, known)
@@ -113,6 +123,8 @@ def count_gains(spec: TaskSpec, clients: Sequence[Sequence[Pair]]) -> dict[str, 
     name = spec.score
     losses = []
     for pairs in clients:
-        own, run = (metrics_of(spec, total, only_defined=True).get(name, math.nan) for total in np.sum(pairs, axis=0))
-        losses.append(metric_of(name).worsening(run, own))
+        baseline, run = (
+            metrics_of(spec, total, only_defined=True).get(name, math.nan) for total in np.sum(pairs, axis=0)
+        )
+        losses.append(metric_of(name).worsening(run, baseline))
     return {"gaining": sum(loss < 0 for loss in losses), "losing": sum(loss > 0 for loss in losses)}

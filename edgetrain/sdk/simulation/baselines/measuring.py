@@ -1,4 +1,9 @@
-"""Decide whether a simulation gets baselines, and measure them so that no failure costs the run."""
+"""Decide whether a simulation gets baselines, and measure them so that no failure costs the run.
+
+Baselines show what federating is worth: they compare the run with all data in one place, with each client alone, and
+with new clients (`rows.py`). They are trained after the run's model is finished, so an error or Ctrl-C only leaves out
+rows. By default, only runs for which they are cheap get them.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -40,8 +45,10 @@ NOT_COVERED: Final = (
 
 @dataclass(frozen=True)
 class FinishedRun:
-    """A simulated run with the `weights` that it has published after `rounds` rounds,
-    and the run `options` that its user gave.
+    """A simulated run, with what its baselines need.
+
+    `weights` are those that it has published, after `rounds` rounds. `own` has the clients' personal models, and
+    `options` are the run's options as the user gave them.
     """
 
     stores: RoundStores
@@ -127,10 +134,10 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
     """
     record = run.facts.record
     personal = ["personal"] if record.input.personal else []
-    found = dict.fromkeys(("federated", *personal, "pooled", "alone", "new_client"), INTERRUPTED)
+    by_name = dict.fromkeys(("federated", *personal, "pooled", "alone", "new_client"), INTERRUPTED)
     if not has_all_rows:
-        found |= dict.fromkeys(("pooled", "alone", "new_client"), NOT_ASKED)
-    wanted = [name for name, row in found.items() if row is not NOT_ASKED]
+        by_name |= dict.fromkeys(("pooled", "alone", "new_client"), NOT_ASKED)
+    wanted = [name for name, row in by_name.items() if row is not NOT_ASKED]
     against_alone = None
     caveats = [*_list_caveats(run)]
     is_personal = False
@@ -165,11 +172,11 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
                 "new_client": rows.measure_new_client,
             }
             for done, name in enumerate(wanted, 1):
-                found[name] = _attempt(steps[name])
+                by_name[name] = _attempt(steps[name])
                 count(done, len(wanted))
-            if found["alone"].outcome == "unclear" and rows.enlarge_sample():
-                found |= {name: _attempt(steps[name]) for name in (*personal, "alone")}
-            if found["alone"].outcome == "unclear" and rows.can_test_more_clients():
+            if by_name["alone"].outcome == "unclear" and rows.enlarge_sample():
+                by_name |= {name: _attempt(steps[name]) for name in (*personal, "alone")}
+            if by_name["alone"].outcome == "unclear" and rows.can_test_more_clients():
                 caveats.append(MORE_CLIENTS)
             against_alone = rows.compare_personal_with_alone()
             if has_all_rows and not (record.is_protected or is_personal):
@@ -177,13 +184,13 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
     except KeyboardInterrupt:
         reporter.note("The baselines were interrupted. The run's model is complete.")
     if personal:
-        found["personal"] = PersonalBaseline(**found["personal"].model_dump() | {"against_alone": against_alone})
+        by_name["personal"] = PersonalBaseline(**by_name["personal"].model_dump() | {"against_alone": against_alone})
     table = Baselines.model_validate(
         {
             "metric": run.facts.spec.score,
             "clients": len(run.facts.data.clients),
             "is_personal": is_personal,
-            **found,
+            **by_name,
         }
     )
     advice = () if record.is_protected else (*for_trees, *_advise(run, table))

@@ -1,4 +1,4 @@
-"""Choose the settings with which a single owner trains: one client, or the owner of all data."""
+"""Choose the settings with which a baseline's single owner trains: one client, or the owner of all data."""
 
 from dataclasses import replace
 from math import ceil
@@ -20,44 +20,58 @@ def choose_alone(run: RunRecord, spec: TaskSpec, rounds: int) -> Recipe:
 
     For tables it does not depend on the run's options, so poor ones do not lower the baseline.
     """
-    own = _follow_run(run, spec, rounds)
+    recipe = _follow_run(run, spec, rounds)
     if spec.has_table_defaults:
-        own = Recipe(own.input, spec.client, ROUNDS, is_local=True)
-    return replace(own, stops_early=True)
+        recipe = Recipe(recipe.input, spec.client, ROUNDS, is_local=True)
+    return replace(recipe, stops_early=True)
 
 
 def list_pooled(run: RunRecord, spec: TaskSpec, rounds: int, examples: int) -> list[Recipe]:
     """Return the recipes for this many pooled examples, among which validation examples choose."""
-    own = _follow_run(run, spec, rounds)
+    of_run = _follow_run(run, spec, rounds)
     cohort = run.input.clients_per_round
     if spec.has_table_defaults:
         lengths = sorted({1, min(MAX_EPOCHS, ceil(ROUND_EXAMPLES / examples))})
         settings = (
             spec.client.changed({"epochs": epochs, "schedule": Schedule(name="cosine", final=0)}) for epochs in lengths
         )
-        recipes = [Recipe(own.input, one, ROUNDS, is_local=True) for one in settings]
-        if own.client.full_batch and not own.is_local:
-            recipes.insert(0, own)
+        recipes = [Recipe(of_run.input, one, ROUNDS, is_local=True) for one in settings]
+        if of_run.client.full_batch and not of_run.is_local:
+            recipes.insert(0, of_run)
         return recipes
     # It sees at least as many examples as all clients of the run together.
-    if own.client.steps is not None:
+    if of_run.client.steps is not None:
         return [
-            Recipe(own.input, own.client.model_copy(update={"steps": own.client.steps * cohort}), rounds, own.is_local)
+            Recipe(
+                of_run.input,
+                of_run.client.model_copy(update={"steps": of_run.client.steps * cohort}),
+                rounds,
+                of_run.is_local,
+            )
         ]
-    if spec.learner is None and own.is_local and not own.client.full_batch and own.client.batch_size < examples:
+    if (
+        spec.learner is None
+        and of_run.is_local
+        and not of_run.client.full_batch
+        and of_run.client.batch_size < examples
+    ):
         rounds = max(min(rounds, ROUNDS), ceil(rounds * cohort / (run.clients or cohort)))
-    return [Recipe(own.input, own.client, rounds, own.is_local)]
+    return [Recipe(of_run.input, of_run.client, rounds, of_run.is_local)]
 
 
 def _follow_run(run: RunRecord, spec: TaskSpec, rounds: int) -> Recipe:
     """Return the run's settings without privacy, and without those that keep clients together."""
-    given = run.input
+    run_input = run.input
     if run.has_dp_sgd:  # those settings are made for noise, so the task's usual ones take their place
-        usual = RunInput(task=run.task, seed=given.seed, max_abs_delta=given.max_abs_delta)
-        given = usual.fitted_to(None, usual.defaults_for(spec, DataIndex.without_data(run.task)))
-        rounds = given.rounds
+        usual = RunInput(task=run.task, seed=run_input.seed, max_abs_delta=run_input.max_abs_delta)
+        run_input = usual.fitted_to(None, usual.defaults_for(spec, DataIndex.without_data(run.task)))
+        rounds = run_input.rounds
     plain = RunInput(
-        task=run.task, rounds=rounds, strategy=given.strategy, seed=given.seed, max_abs_delta=given.max_abs_delta
+        task=run.task,
+        rounds=rounds,
+        strategy=run_input.strategy,
+        seed=run_input.seed,
+        max_abs_delta=run_input.max_abs_delta,
     )
-    client = merged_settings(given, spec.client).changed({"proximal_mu": 0.0})
-    return Recipe(plain, client, rounds, is_local=not given.strategy.has_server_optimizer)
+    client = merged_settings(run_input, spec.client).changed({"proximal_mu": 0.0})
+    return Recipe(plain, client, rounds, is_local=not run_input.strategy.has_server_optimizer)

@@ -1,4 +1,13 @@
-"""Compute each baseline: choose its clients and examples, train its models, and measure them next to the run's."""
+"""Compute each baseline: choose its clients and examples, train its models, and measure them next to the run's.
+
+The baselines are a table that shows what federating is worth. Each `measure_` method of `Rows` returns one row:
+`federated` is the run itself, `pooled` a model of all data in one place, `alone` each client's model of only its own
+data, `new_client` the run's model at clients that took no part, and `personal` the clients' personal models.
+
+Each row measures its model and the run's on the same examples. The examples are divided into groups, and each group
+gives a `Pair` of *tallies*: counts and sums that can be added up, and from which the metrics follow. `differences.py`
+then decides whether the difference is more than chance. `measuring.py` calls this module.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -73,12 +82,17 @@ ONE_CLIENT: Final = "there is only one client"
 
 
 class Rows:
-    """The baselines of a run whose published `weights` are those after `rounds` rounds.
-    Without `has_owners`, clients are artificial.
+    """The baselines of one run.
 
-    If the run `is_pooled`, the division of the examples among clients does not matter.
-    With `is_thorough`, more networks train alone.
-    If it `has_folds`, its verdict has the result for new clients.
+    Args:
+        side: Reads the run's examples, and trains further models.
+        weights: The run's published weights.
+        own: The clients' personal models.
+        rounds: The round after which the weights were published.
+        has_owners: False if the examples were divided among artificial clients.
+        is_pooled: Whether the run's model is that of the joined examples, however they are divided among clients.
+        is_thorough: Whether the user has asked for the baselines. More networks then train alone.
+        has_folds: Whether the run's verdict already has a result for new clients.
     """
 
     def __init__(
@@ -195,15 +209,16 @@ class Rows:
         return self._compare_on_test_set(program, model)
 
     def measure_alone(self) -> Baseline:
-        """Train a model for each client of a sample, and measure it on that client's test examples,
-        or on the test clients.
+        """Train a model for each client of a sample, on only that client's examples.
+
+        It is measured on the client's own test examples or, if whole clients were held out, on those.
         """
         if self._index.test_row_clients and len(self._members) > 1:
             return self._measure_alone_on_test_clients()
         if (reason := self._explain_missing_tests()) is not None:
             return Baseline(reason=reason)
         recipe = choose_alone(self._run, self._spec, self._rounds)
-        found = self._of_alone
+        pairs_by_client = self._of_alone
         tests, groups = self._sample_alone(self._tests)
         for_others: list[Tally] = []
         for test in tests:
@@ -214,17 +229,15 @@ class Rows:
                 self._trained_alone[test.client] = model
             if self._has_folds:
                 for_others += self._tally_others(model, test.client)
-            found[test.client] = self._tally_client(model, test, groups)
-        row = self._compare(found).model_copy(update=count_gains(self._spec, [*found.values()]))
+            pairs_by_client[test.client] = self._tally_client(model, test, groups)
+        row = self._compare(pairs_by_client).model_copy(update=count_gains(self._spec, [*pairs_by_client.values()]))
         if not for_others:
             return row
         metrics = metrics_of(self._spec, np.sum(for_others, axis=0))
         return row.model_copy(update={"for_others": metrics.get(self._spec.score)})
 
     def _sample_alone(self, tests: Sequence[ClientData]) -> tuple[Sequence[ClientData], int]:
-        """Return the test sets of the clients that get a model of their own,
-        and in how many groups each is measured.
-        """
+        """Return the test sets of the clients that get their own model, and the number of groups for each test set."""
         sample = self._sample(tests, self._count_clients_alone(tests))
         # The clients of a sample stand for the others, so each is one group.
         return sample, ceil(GROUPS / len(sample)) if len(sample) == len(tests) else 1
@@ -253,14 +266,18 @@ class Rows:
         tests, groups = self._sample_alone(self._tests or self._index.client_tests)
         for test in tests:
             of_run = self._own.apply_strategy(test.client, self._spec, self._weights)
-            made = self._personal.get(test.client) or step.make(test.client, of_run)
+            personal = self._personal.get(test.client) or step.make(test.client, of_run)
             if self._spec.learner is not None:
-                self._personal[test.client] = made
-            of_run = self._adapt(of_run, (made.tested.x, dict(made.tested.y))) if made.tested.size else of_run
-            parts = [np.arange(first, made.tested.size, groups) for first in range(min(groups, made.tested.size))]
+                self._personal[test.client] = personal
+            of_run = (
+                self._adapt(of_run, (personal.tested.x, dict(personal.tested.y))) if personal.tested.size else of_run
+            )
+            parts = [
+                np.arange(first, personal.tested.size, groups) for first in range(min(groups, personal.tested.size))
+            ]
             if parts:
                 self._of_personal[test.client] = [
-                    (made.tally(part), made.tally(part, instead=of_run)) for part in parts
+                    (personal.tally(part), personal.tally(part, instead=of_run)) for part in parts
                 ]
         choices = Counter(step.chosen[test.client].choice for test in tests)
         if not self._of_personal:
@@ -325,7 +342,7 @@ class Rows:
         if (reason := self._explain_missing_tests() or self._explain_no_folds()) is not None:
             return Baseline(reason=reason)
         recipe = Recipe(self._run.input, self._run.client, self._rounds)
-        found = dict[str, list[Pair]]()
+        pairs_by_client = dict[str, list[Pair]]()
         known = list[Pair]()
         order = np.random.default_rng(self._run.input.seed).permutation(len(self._tests))
         for fold in np.array_split(order, min(len(order), MAX_FOLDS, max(MIN_FOLDS, len(order) // MIN_NEW))):
@@ -336,13 +353,13 @@ class Rows:
             else:
                 model = self._side.federate(recipe, others)
             for name, test in new.items():
-                found[name] = self._tally_client(self._adapt(model, self._side.read(test)), test, 1)
+                pairs_by_client[name] = self._tally_client(self._adapt(model, self._side.read(test)), test, 1)
             if kept := [test for test in self._tests if test.client not in new]:
                 for test in self._sample(kept, max(len(new), MIN_NEW)):
                     known += self._tally_client(self._adapt(model, self._side.read(test)), test, 1)
-            if len(found) >= MIN_NEW and self._compare(found).examples >= MIN_EXAMPLES:
+            if len(pairs_by_client) >= MIN_NEW and self._compare(pairs_by_client).examples >= MIN_EXAMPLES:
                 break
-        row = self._compare(found)
+        row = self._compare(pairs_by_client)
         # With personal models, the global one is worse for known clients anyway.
         return row if self.is_personal or not known else mark_loss_from_size(self._spec, row, known)
 
@@ -368,14 +385,16 @@ class Rows:
         return None if self._run.input.cohorts is None else "`cohorts` names the clients of each round"
 
     def _challenge_run(self, examples: Examples) -> Tensors:
-        """Return the network of the longest training in epochs,
-        or with few examples the run's own if that recipe validates better.
+        """Return the pooled model for a network whose run already equals one step at a time on the pooled examples.
+
+        The other way to use pooled data is the longest training in epochs. With few examples, validation examples
+        choose between the two recipes; if the run's is better, its own weights are returned.
         """
         recipe = list_pooled(self._run, self._spec, self._rounds, len(examples[0]))[-1]
-        own = Recipe(self._run.input, self._run.client, self._rounds)
-        if recipe.client == own.client:
+        of_run = Recipe(self._run.input, self._run.client, self._rounds)
+        if recipe.client == of_run.client:
             return self._weights
-        if len(examples[0]) <= MAX_TRIED_EXAMPLES and self._choose_recipe([own, recipe], examples) is own:
+        if len(examples[0]) <= MAX_TRIED_EXAMPLES and self._choose_recipe([of_run, recipe], examples) is of_run:
             return self._weights
         return self._side.train(recipe, "pooled", examples)
 
@@ -396,8 +415,9 @@ class Rows:
         return min(recipes, key=lambda recipe: self._rank(validation, self._side.train(recipe, "pooled", kept)))
 
     def _mark_validation(self) -> Array:
-        """Hold out pooled training examples as the test set was: whole clients, each client's last ones,
-        or random ones.
+        """Return which of the pooled training examples are held out to choose a recipe.
+
+        They are chosen as the test set was: whole clients, each client's last examples, or random ones.
         """
         sizes = [member.num_examples for member in self._index.clients]
         rng = np.random.default_rng(self._run.input.seed)
@@ -416,9 +436,9 @@ class Rows:
             {test.client: self._tally_client(model, test, ceil(GROUPS / len(tests))) for test in tests}
         )
 
-    def _compare(self, found: dict[str, list[Pair]]) -> Baseline:
-        row = compare_tallies(self._spec, [pair for pairs in found.values() for pair in pairs])
-        return row.model_copy(update={"clients": tuple(sorted(found))})
+    def _compare(self, pairs_by_client: dict[str, list[Pair]]) -> Baseline:
+        row = compare_tallies(self._spec, [pair for pairs in pairs_by_client.values() for pair in pairs])
+        return row.model_copy(update={"clients": tuple(sorted(pairs_by_client))})
 
     def _tally_client(self, model: Tensors, test: ClientData, groups: int) -> list[Pair]:
         """Measure a model, and the one that the client has from the run, on the client's test examples."""
@@ -445,6 +465,6 @@ class Rows:
         )
         pairs: list[Pair] = []
         for part in parts:
-            own = measure(program, model, part)
-            pairs.append((own, own if model is of_run else measure(self._side.program, of_run, part)))
+            of_model = measure(program, model, part)
+            pairs.append((of_model, of_model if model is of_run else measure(self._side.program, of_run, part)))
         return pairs

@@ -39,9 +39,9 @@ from edgetrain.storage.base import write_record
 
 @dataclass(frozen=True)
 class Recipe:
-    """How a model is trained, for `rounds` of the input's. If it `is_local`, a single client needs no server for it.
+    """How a model is trained: with this run input and these client settings, for `rounds` rounds.
 
-    For `stops_early` see `train_alone`.
+    With `is_local`, a single client can do that without a server. For `stops_early`, see `train_alone`.
     """
 
     input: RunInput
@@ -52,8 +52,10 @@ class Recipe:
 
 
 class SideRuns:
-    """Reads a run's examples, and trains on any of them.
-    If frozen layers make examples smaller, they are applied only once.
+    """Reads a run's examples, and trains further models on any of them, for baselines and personal models.
+
+    If the model's frozen layers make the examples smaller, they are applied once when the examples are read. `program`
+    is then only the rest of the model.
     """
 
     def __init__(self, stores: RoundStores, run: RunRecord, program: Program) -> None:
@@ -104,9 +106,9 @@ class SideRuns:
         names = [f"part{number}" for number in range(parts)]
         owners = np.random.default_rng(recipe.input.seed).permutation(len(examples[0])) % parts
         turns = tuple((names[number % parts],) for number in range(recipe.rounds))
-        given = recipe.input.model_copy(update={"cohorts": turns, "clients_per_round": 1})
+        run_input = recipe.input.model_copy(update={"cohorts": turns, "clients_per_round": 1})
         clients = ((name, select_rows(examples, owners == number)) for number, name in enumerate(names))
-        return self.federate(replace(recipe, input=given), clients)
+        return self.federate(replace(recipe, input=run_input), clients)
 
     def federate(self, recipe: Recipe, clients: Iterable[tuple[str, Examples]]) -> Tensors:
         """Return the global model of these clients, which the steps of a run compute in a temporary folder."""
