@@ -1,7 +1,11 @@
 """Build the keys of the objects in a deployment's three buckets. No other module builds one.
 
-Rounds count from 1. `globals/00000` holds the initial weights;
-round r starts from `globals/(r-1)` and writes `globals/r`.
+DataBucket has the imported data, ModelsBucket the programs and the published versions, and RunsBucket what runs and
+central trainings write. docs/reference/objects.md says who reads and writes what. IAM grants match these keys by the
+patterns of `edgetrain.common.key_patterns`, so a new kind of object needs a pattern there, too.
+
+Rounds count from 1. `globals/00000` holds the initial weights; round r starts from `globals/(r-1)` and writes
+`globals/r`. Numbers are padded with zeros, so that S3 lists them in order.
 """
 
 import re
@@ -11,9 +15,9 @@ from typing import Final
 
 
 INDEX_FILE: Final = "index.json"
-#: The keys of one client's examples or their sides, and those of the files that may have examples or annotations
-#: of all clients.
+#: The keys of one client's examples, or of their *sides*: whether each was used for training or for testing.
 CLIENT_DATA: Final = re.compile(r"datasets/[^/]+/[^/]+/(?:clients|client-tests|sides)/(?P<client>[^/]+)\.safetensors")
+#: The keys of the files that may have examples or annotations of all clients.
 COMMON_DATA: Final = re.compile(
     r"datasets/[^/]+/[^/]+/(?:(?:test|validation)\.safetensors|instances_\w+\.json|\w+\.manifest)"
 )
@@ -37,7 +41,7 @@ def dataset_index(task: str, dataset_id: str) -> str:
 def dataset_pointer(task: str) -> str:
     """Return the key of the record that names a task's current import.
 
-    It changes, unlike a data set that is not retired.
+    Each import replaces this record, whereas a data set stays as it is until it is deleted or a client is erased.
     """
     return f"datasets/{task}/current.json"
 
@@ -53,10 +57,9 @@ def dataset_sides_prefix(task: str, dataset_id: str) -> str:
 
 
 def dataset_sides(task: str, dataset_id: str, client: str = "") -> str:
-    """Return the key of the sides of a client's examples in a deleted data set,
-    or of the examples that have no client.
-    """
-    return f"{dataset_sides_prefix(task, dataset_id)}{client and '/' + client}.safetensors"
+    """Return the key at which a deleted data set keeps the sides of a client's examples, or of those without one."""
+    prefix = dataset_sides_prefix(task, dataset_id)
+    return f"{prefix}/{client}.safetensors" if client else f"{prefix}.safetensors"
 
 
 def client_data(task: str, dataset_id: str, client: str) -> str:
@@ -178,13 +181,14 @@ REFERENCE_FILE: Final = "reference.json"
 THRESHOLDS_FILE: Final = "class_thresholds.json"
 #: In a download: all weights of a trainer, in their own types.
 STATE_DICT_FILE: Final = "state_dict.safetensors"
-#: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.
+#: An operator's decision whether everybody who can sign in may download a version.
 ACCESS_FILE: Final = "access.json"
-#: In a saved folder: how to use the model without Edgetrain, for people and for their programs.
 #: In the folder of a client's model: whose it is, and whether it differs from the shared one.
 CLIENT_FILE: Final = "client_model.json"
+#: In a saved folder: how to use the model without Edgetrain, for people and for their programs.
 USAGE_FILE: Final = "USAGE.md"
 USAGE_FACTS_FILE: Final = "usage.json"
+#: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.
 ONNX_FILE: Final = "model.onnx"
 ONNX_SPEC_FILE: Final = "onnx.json"
 GOLDEN_FILE: Final = "golden.jpg"  # the image of a detector's self-test
@@ -206,6 +210,7 @@ TASKS_PREFIX: Final = "tasks/"
 
 
 def job_archives(task: str) -> str:
+    """Return the prefix of a task's archives for training jobs."""
     return f"{TASKS_PREFIX}{task}/"
 
 
@@ -326,9 +331,7 @@ def run_record(run_id: str) -> str:
 
 
 def central_comparison(run_id: str) -> str:
-    """Return the key of the empty object which shows that `edgetrain compare` has trained on a private run's data
-    without privacy.
-    """
+    """Return the key of an empty marker: `edgetrain compare` has trained on this private run's data without privacy."""
     return f"runs/{run_id}/compared"
 
 
@@ -361,8 +364,8 @@ DELETION: Final = re.compile(r"runs/[^/]+/deletions/(?P<round>[0-9]{5})/(?:expir
 
 def sender_of(key: str) -> str | None:
     """Return the client whose update or tally has this key, or None."""
-    found = ROUND_CONTENT.fullmatch(key)
-    return None if found is None else found["client"]
+    match = ROUND_CONTENT.fullmatch(key)
+    return None if match is None else match["client"]
 
 
 def deletions_prefix(run_id: str, round_number: int | None = None) -> str:
@@ -371,9 +374,7 @@ def deletions_prefix(run_id: str, round_number: int | None = None) -> str:
 
 
 def deletion(run_id: str, round_number: int, client: str | None) -> str:
-    """Return the key of the record that a client's update was erased,
-    or without a client that the round's updates expired.
-    """
+    """Return the key of the record that a client's update was erased, or without a client that all have expired."""
     return deletions_prefix(run_id, round_number) + ("expired.json" if client is None else f"clients/{client}.json")
 
 
@@ -404,6 +405,7 @@ def noise_seed(run_id: str) -> str:
 
 
 def batches(run_id: str, round_number: int) -> str:
+    """Return the key of the list that divides a round's clients among the invocations of TrainClient."""
     return round_prefix(run_id, round_number) + "batches.json"
 
 
@@ -421,7 +423,8 @@ def run_uploads(run_id: str) -> str:
 
 def update_parts(run_id: str, round_number: int, client: str = "") -> str:
     """Return the prefix of the parts of a client's update, or of all in a round."""
-    return f"{UPLOADS_PREFIX}{run_id}/{round_number}/{client and client + '/'}"
+    prefix = f"{UPLOADS_PREFIX}{run_id}/{round_number}/"
+    return f"{prefix}{client}/" if client else prefix
 
 
 def tally(run_id: str, round_number: int, work: str, client: str) -> str:
@@ -430,10 +433,12 @@ def tally(run_id: str, round_number: int, work: str, client: str) -> str:
 
 
 def sealed_round(run_id: str, round_number: int) -> str:
+    """Return the key of the record that fixes which updates a round has accepted."""
     return round_prefix(run_id, round_number) + "sealed.json"
 
 
 def partial_sum(run_id: str, round_number: int, tile: int) -> str:
+    """Return the key of the exact sum that one invocation of AggregateTile has computed, as int64."""
     return round_prefix(run_id, round_number) + f"partials/{tile:04d}.i64"
 
 
@@ -474,12 +479,15 @@ ROUND_RESULT: Final = re.compile(r"runs/[^/]+/rounds/[0-9]{5}/(?:quality|referen
 
 
 def replacement(key: str) -> str:
-    """Return the key under which an erasure keeps a record's next content while it replaces the record."""
+    """Return the key under which an erasure keeps a record's new content while it replaces the record.
+
+    A write-once record has to be deleted before it is written again. The copy survives an interruption in between.
+    """
     return f"{key}.next"
 
 
 def round_quality(run_id: str, round_number: int) -> str:
-    """Return the key of what the score threshold of a run's last detector gives."""
+    """Return the key of the detailed results of the model that a run has measured last."""
     return round_prefix(run_id, round_number) + "quality.json"
 
 
@@ -498,8 +506,7 @@ def evaluated_round(run_id: str, round_number: int) -> str:
 
 
 def round_statistics(run_id: str, round_number: int) -> str:
-    """Return the key of the normalisation statistics, computed on the test set,
-    of the model after round `round_number`.
+    """Return the key of the normalisation statistics that were computed on the test set for a round's model.
 
     They exist only if clients keep their own statistics.
     """
@@ -515,16 +522,12 @@ def run_report(run_id: str, execution: str) -> str:
 
 
 def interim_report(run_id: str, sha256: str) -> str:
-    """Return the key of a report with this checksum that was written on request,
-    as for a run that is running or was stopped.
-    """
+    """Return the key of a report that was written on request, as for a running or stopped run, by its checksum."""
     return f"runs/{run_id}/reports/interim/{sha256}.html"
 
 
 def training_file(training_id: str, name: str) -> str:
-    """Return the key of a central training's file: `training.json`, `scored.json`, `promotion.json`, `outcome.json`,
-    `report.html`.
-    """
+    """Return the key of a central training's file. The constants below are the possible names."""
     return f"trainings/{training_id}/{name}"
 
 

@@ -1,6 +1,7 @@
-"""Limits of the AWS services, and shared limits of Edgetrain's input.
+"""The limits of the AWS services, and those of Edgetrain's own limits that several modules share.
 
-Other bounds are next to the code that enforces them.
+They are grouped by service or topic. Many names end in their unit, and the comment says what they apply to. Other
+bounds are next to the code that enforces them.
 """
 
 from typing import Final
@@ -166,7 +167,7 @@ PREDICTION_RATE: Final = 50
 PREDICTION_BURST: Final = 100
 OPENAPI_RATE: Final = 10
 OPENAPI_BURST: Final = 20
-# longer than DETECTION_SECONDS, shorter than API Gateway's time-out
+#: The time-out of the API's functions: longer than DETECTION_SECONDS, and shorter than API Gateway's.
 API_FUNCTION_SECONDS: Final = HTTP_API_TIMEOUT_SECONDS - 2
 IMAGE_NAME_CHARACTERS: Final = 255
 S3_METADATA_BYTES: Final = 2 * KIB  # all user metadata of an object
@@ -214,11 +215,10 @@ ENROLMENT_RATE: Final = 5
 ENROLMENT_BURST: Final = 10
 DEVICE_RATE: Final = 200  # 12,000 devices that each ask once a minute and ignore Retry-After
 DEVICE_BURST: Final = 400
-DEVICE_TOKEN_SECONDS: Final = 300
+DEVICE_TOKEN_SECONDS: Final = 300  # how long a token that a device has signed is valid
 DEVICE_CLOCK_SECONDS: Final = 60  # tolerated difference between a device's clock and the API's
-DEVICE_AUTHORISED_SECONDS: Final = (
-    60  # how long API Gateway caches the authoriser's answer, and so how long a revoked device may still call
-)
+#: How long API Gateway caches the authoriser's answer, and so how long a revoked device may still call.
+DEVICE_AUTHORISED_SECONDS: Final = 60
 DEVICE_REASON_CHARACTERS: Final = 500
 DEVICE_NAMED_COLUMNS: Final = 10  # missing ones, in a report
 DEVICE_COLUMN_CHARACTERS: Final = 100
@@ -238,7 +238,7 @@ ROLLOUT_FAILED_DEVICES: Final = 20
 # or when the roll-out has covered only a part of the devices for the second.
 ROLLOUT_TAKEN_SECONDS: Final = 24 * 3600
 ROLLOUT_PART_SECONDS: Final = 7 * 24 * 3600
-# Roll-outs in stages, and schedules.
+# Roll-outs in stages, and schedules. A tick is one call of WatchFleet or RunSchedules, which advance them.
 TICK_MEMORY_MB: Final = 1_024
 TICK_SECONDS: Final = 60  # between two calls of the functions that advance them
 MAX_STAGES: Final = 10
@@ -256,7 +256,7 @@ MAX_COMPARING_DEVICES: Final = 100  # that measure both versions for a schedule
 #: The fewest examples behind a threshold, a range or a count that others see (`edgetrain.federated.small_groups`).
 MIN_GROUP: Final = 10
 # Counts of a version's input and answers. The distances are those of `edgetrain.federated.fleet.histograms`.
-MAX_BIN: Final = 128
+MAX_BIN: Final = 128  # bins are numbered from minus this to plus this
 MAX_HISTOGRAMS: Final = 256
 MAX_COUNTS_BYTES: Final = 64 * KIB  # a row of the state table holds four, and has at most 400 KB
 MIN_COUNTED_ANSWERS: Final = 50  # in a part that leaves a device or an endpoint, and in a day that is judged
@@ -269,9 +269,9 @@ OUTLIER_DEVIATIONS_WITHOUT_RANGE: Final = 10
 MAX_OUTLIER_NOTES: Final = 10  # for one input
 MIN_BATCH_ANSWERS: Final = 500  # from which an input that has an end is judged as a day
 COUNTED_DAY_SECONDS: Final = 86_400
-BASELINE_DAYS: Final = 7
-DRIFT_OF_SOURCE: Final = 0.125
-DRIFT_OF_FLEET: Final = 0.075
+BASELINE_DAYS: Final = 7  # the first days of a source, with which its later days are compared
+DRIFT_OF_SOURCE: Final = 0.125  # the distance from which one source, such as a device, counts as changed
+DRIFT_OF_FLEET: Final = 0.075  # the same for all sources together
 MIN_FLEET_SOURCES: Final = 5  # fewer are judged together by DRIFT_OF_SOURCE
 DRIFT_OUTSIDE_SHARE: Final = 0.5  # of a number's values that are far from the training data, from which it has a fault
 UNCOVERED_COLUMN_SHARE: Final = 0.25  # the same for a column's values beyond the reference
@@ -372,11 +372,10 @@ MAX_RANKED_COLUMNS: Final = 20
 # Devices and browsers in a run (docs/device_training.md).
 MAX_DEVICE_WAIT_SECONDS: Final = 86_400
 SITE_JOB_SLACK_SECONDS: Final = 300  # after a ticket's deadline, for a site's job to write its notes and to end
-SITE_JOB_SECONDS: Final = (
-    MAX_DEVICE_WAIT_SECONDS + 60
-)  # the longest work of a site's job; a ticket's deadline comes first
+#: The longest work of a site's job. A ticket's deadline comes first.
+SITE_JOB_SECONDS: Final = MAX_DEVICE_WAIT_SECONDS + 60
 MAX_SITE_JOB_DISK_MB: Final = 16_384 * 1024  # the largest EBS volume
-# cap on the example count that weights a device's update; the count is self-reported
+#: A device reports its own number of examples, which weights its update. By default it counts for at most this many.
 DEFAULT_DEVICE_EXAMPLES: Final = 1_000
 MIN_TICKET_SECONDS: Final = 2  # no client is asked to train for less
 HEARTBEAT_SECONDS: Final = 20  # between two heartbeats while a device trains
@@ -412,7 +411,7 @@ TALLY_MESSAGE_BYTES: Final = MESSAGE_BYTES + 4 * -(-8 * TALLY_NUMBERS // 3)
 MAX_TALLIES: Final = 1000
 #: The test examples of a round's devices together. Fewer say too little to be worth holding out.
 MIN_MEASURED: Final = 20
-#: Those that a sum of fractions takes (`edgetrain.federated.sums.wide_sums`).
+#: The whole numbers of a tally that one sum of fractions takes (`edgetrain.federated.sums.wide_sums`).
 SUM_DIGITS: Final = 6
 #: The logit of a class that a model lacks. It is finite, so that cross-entropies are, too.
 NEVER_LOGIT: Final = -100.0

@@ -1,4 +1,9 @@
-"""Keep imports of moved modules working: an earlier name is another name of the same module."""
+"""Keep imports from earlier releases working after modules and names have moved.
+
+Users' programs, and the applications that `edgetrain app` has written for them, import such names. Importing
+`edgetrain` installs a finder for them, which follows the tables below. An earlier name of a module gives the very same
+module object as today's name, so there is only one copy of each class.
+"""
 
 import sys
 from collections.abc import Mapping, Sequence
@@ -199,7 +204,10 @@ RENAMED: Final = {
 
 
 def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None:
-    """Return today's name of a module, or None if it has not moved."""
+    """Return today's name of a module, or None if it has not moved.
+
+    The row of the module itself applies, or else that of its nearest package. The result may have moved again.
+    """
     if name in STAYED:
         return None
     earlier = name
@@ -223,8 +231,9 @@ def _find_earlier_name(module: str, name: str) -> object:
 
 
 class _FallbackLoader(SourceFileLoader):
-    """Loads a module with a fallback for its earlier names.
-    Type checkers do not see it, so our code cannot use them.
+    """Loads a module, and gives it a `__getattr__` that finds its earlier names.
+
+    Type checkers do not see that fallback, so our own code cannot come to depend on these names.
     """
 
     def exec_module(self, module: ModuleType) -> None:
@@ -255,6 +264,7 @@ class _MovedModules(MetaPathFinder, Loader):
 
     def exec_module(self, module: ModuleType) -> None:
         if module.__name__ not in DISSOLVED:
+            # `import` returns what `sys.modules` has after this call, so today's module replaces the empty one.
             sys.modules[module.__name__] = import_module(str(find_current_name(module.__name__, self._moved)))
 
     def get_code(self, fullname: str) -> CodeType:

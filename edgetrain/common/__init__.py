@@ -1,3 +1,1 @@
-"""Helpers that know nothing of training: text as people write it, files, caches, keys, locks,
-and the application's sources.
-"""
+"""Helpers that know nothing of training: text as people write it, files, caches, keys, locks and sources."""

@@ -18,8 +18,9 @@ MAILBOX: Final = re.compile(
 
 def new_password() -> str:
     """Generate a password with more than 100 bits of entropy that satisfies any policy of a user pool."""
-    letters = "".join(KINDS)
+    characters = "".join(KINDS)
     while True:
-        made = "".join(secrets.choice(letters) for _ in range(PASSWORD_LENGTH))
-        if all(set(kind) & set(made) for kind in KINDS):
-            return made
+        password = "".join(secrets.choice(characters) for _ in range(PASSWORD_LENGTH))
+        # A pool's policy may require a character of each kind.
+        if all(set(kind) & set(password) for kind in KINDS):
+            return password

@@ -1,4 +1,4 @@
-"""Call a function for several items, in threads if the calls wait."""
+"""Call a function for several items in threads, for work that mostly waits, such as requests to S3."""
 
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +9,10 @@ Result = TypeVar("Result")
 
 
 def map_at_once(function: Callable[[Item], Result], items: Iterable[Item], at_once: int) -> list[Result]:
-    """Return the results in the order of the items. With `at_once` 1 no thread is started."""
+    """Return `function(item)` for all items, in their order, with up to `at_once` calls at the same time.
+
+    If `at_once` is 1, no thread is started.
+    """
     if at_once == 1:
         return list(map(function, items))
     with ThreadPoolExecutor(at_once) as pool:

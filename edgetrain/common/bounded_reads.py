@@ -1,14 +1,15 @@
-"""Read a file into memory without trusting that it ends: its name may be that of a pipe,
-or of a device such as `/dev/zero`.
+"""Read a file into memory without trusting that it ends.
+
+A path from a user may name a pipe, or a device such as `/dev/zero`, which would fill all memory.
 """
 
 import errno
 from pathlib import Path
 from typing import IO, Final
 
-#: Of a file of settings, such as a run's input or a site's invitation.
+#: The largest file of settings, such as a run's input or a site's invitation.
 MAX_SETTINGS_BYTES: Final = 16_000_000
-#: Of a pipe whose content is needed as a whole.
+#: The most that is read from a pipe whose content is needed as a whole.
 MAX_PIPE_BYTES: Final = 250_000_000
 PIECE_BYTES: Final = 2**20
 

@@ -1,4 +1,8 @@
-"""Count a model's results client by client, and rank the clients (docs/adr/0053)."""
+"""Compute a model's results for each client, and rank the clients from the weakest.
+
+A good mean can hide clients for which the model fails, so reports also list these
+(docs/adr/0053-judging-every-model.md).
+"""
 
 from collections.abc import Sequence
 from statistics import quantiles
@@ -20,25 +24,26 @@ UNFIT_METRICS: Final = frozenset({"r2", "r2_score", "pearson_correlation", "conc
 def average_by_client(
     owners: Sequence[str], sums: "Array", counts: "Array", errors: "Array | None" = None
 ) -> list[ClientResult]:
-    """Return each client's total of `sums` divided by its total of `counts`, unless that is 0.
+    """Return each client's mean of a metric, in the order of the clients' names.
 
-    All have an entry for each example.
-
-    Signed `errors` give the bias in the same way. An example whose owner is "" belongs to no client.
+    Args:
+        owners: The client of each example. An example whose owner is "" belongs to no client.
+        sums: For each example, the sum of the metric over its labels.
+        counts: For each example, the number of labels in that sum. A client whose total is 0 is left out.
+        errors: For each example, the sum of its signed errors. If given, their mean is the client's bias.
     """
     rows: dict[str, list[int]] = {}
     for row, owner in enumerate(owners):
         rows.setdefault(owner, []).append(row)
-    return [
-        ClientResult(
-            client=name,
-            examples=len(own),
-            value=float(sums[own].sum() / count),
-            bias=None if errors is None else float(errors[own].sum() / count),
-        )
-        for name, own in sorted(rows.items())
-        if name and (count := counts[own].sum())
-    ]
+    results = []
+    for client, client_rows in sorted(rows.items()):
+        count = counts[client_rows].sum()
+        if not client or not count:
+            continue
+        value = float(sums[client_rows].sum() / count)
+        bias = None if errors is None else float(errors[client_rows].sum() / count)
+        results.append(ClientResult(client=client, examples=len(client_rows), value=value, bias=bias))
+    return results
 
 
 def rank_clients(metric: str, results: Sequence[ClientResult]) -> ClientResults | None:
@@ -50,8 +55,8 @@ def rank_clients(metric: str, results: Sequence[ClientResult]) -> ClientResults 
         return None
     kind = metric_of(metric)
     sign = -1 if kind.is_error else 1
-    ranked = sorted(results, key=lambda one: (sign * one.value, -one.examples, one.client))
-    p10, p50, p90 = quantiles([one.value for one in results], n=10, method="inclusive")[::4]
+    ranked = sorted(results, key=lambda result: (sign * result.value, -result.examples, result.client))
+    p10, p50, p90 = quantiles([result.value for result in results], n=10, method="inclusive")[::4]
     return ClientResults(
         metric=metric,
         title=kind.title,
@@ -65,17 +70,17 @@ def rank_clients(metric: str, results: Sequence[ClientResult]) -> ClientResults 
 
 
 def rank_evaluations(evaluations: Sequence[ClientEvaluation]) -> ClientResults | None:
-    """Rank clients that were measured one by one, by a metric that all of them have;
-    by the loss only if there is no other.
-    """
-    own = sorted(evaluations[0].metrics if evaluations else (), key=lambda name: name == "loss")
-    for metric in (*PREFERRED_METRICS, *own):
-        if metric not in UNFIT_METRICS and all(metric in one.metrics for one in evaluations):
+    """Rank clients that were measured one by one, by a metric that all have. The loss is the last resort."""
+    measured = sorted(evaluations[0].metrics if evaluations else (), key=lambda name: name == "loss")
+    for metric in (*PREFERRED_METRICS, *measured):
+        if metric not in UNFIT_METRICS and all(metric in evaluation.metrics for evaluation in evaluations):
             return rank_clients(
                 metric,
                 [
-                    ClientResult(client=one.client, examples=one.examples, value=one.metrics[metric])
-                    for one in evaluations
+                    ClientResult(
+                        client=evaluation.client, examples=evaluation.examples, value=evaluation.metrics[metric]
+                    )
+                    for evaluation in evaluations
                 ],
             )
     return None

@@ -1,4 +1,7 @@
-"""Read the limits that a container or a systemd service sets for this process."""
+"""Read the limits that a container or a systemd service sets for this process, from Linux's control groups.
+
+The system reports the cores and the memory of the whole machine, so `cores.py` and `memory.py` also look here.
+"""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -10,17 +13,18 @@ GROUPS: Final = Path("/sys/fs/cgroup")
 
 
 def groups_of(controller: str, membership: Path = MEMBERSHIP, groups: Path = GROUPS) -> Iterator[Path]:
-    """Yield the folders of this process's control groups and of all above them,
-    in version 2 and for a `controller` of version 1.
+    """Yield the folders of this process's control groups, and of all groups above them, whose limits apply, too.
 
-    Not all exist: a container may see its own group as the root.
+    These are the groups of cgroup version 2, and those of version 1 for a `controller` such as `cpu`. Not all folders
+    exist: a container may see its own group as the root.
     """
     for line in _text(membership).splitlines():
+        # A line is `ID:CONTROLLERS:PATH`. In version 2, it names no controller.
         _, controllers, path = line.split(":", 2)
         if not controllers or controller in controllers.split(","):
             root = groups / controller if controllers else groups
-            own = Path(path.lstrip("/"))
-            yield from (root / group for group in (own, *own.parents))
+            own_group = Path(path.lstrip("/"))
+            yield from (root / group for group in (own_group, *own_group.parents))
 
 
 def numbers_in(*files: Path) -> list[int]:

@@ -43,12 +43,12 @@ def quota_cores(membership: Path = MEMBERSHIP, groups: Path = GROUPS) -> int | N
         numbers_in(group / "cpu.max") or numbers_in(group / "cpu.cfs_quota_us", group / "cpu.cfs_period_us")
         for group in groups_of("cpu", membership, groups)
     )
-    return min((_whole(quota / period) for quota, period in filter(None, quotas)), default=None)
+    return min((_round_cores(quota / period) for quota, period in filter(None, quotas)), default=None)
 
 
 def cores_of_function(memory_mb: int) -> int:
     """Return the cores of a Lambda function, whose processor time grows with its memory."""
-    return _whole(memory_mb / limits.LAMBDA_VCPU_MB)
+    return _round_cores(memory_mb / limits.LAMBDA_VCPU_MB)
 
 
 @contextmanager
@@ -76,6 +76,6 @@ def cores_in_words(*most: int | None) -> str:
     return f"{used} cores" if used > 1 else f"{used} core"
 
 
-def _whole(share: float) -> int:
+def _round_cores(share: float) -> int:
     """Round a share of cores. A thread for less than half a core would mostly make the others wait."""
     return max(1, math.floor(share + 0.5))

@@ -22,23 +22,26 @@ def decide_classes(
     wide = outputs.astype(np.float64)
     if are_logits:
         wide = np.exp(wide - wide.max(-1, keepdims=True))  # the softmax's divisor changes no order
+    # `argmax` takes the first of equal values, so the classes are sorted by their thresholds first.
     order = np.argsort(thresholds, kind="stable")
     return np.asarray(order[divide_by_thresholds(wide, thresholds)[..., order].argmax(-1)])
 
 
 def divide_by_thresholds(probabilities: Float64, thresholds: Sequence[float] | None) -> Float64:
-    """Return the numbers that the decision compares: each class's probability / threshold,
-    or the probabilities themselves.
-    """
+    """Return what the decision compares: each class's probability, divided by its threshold if there are any."""
     return probabilities if thresholds is None else probabilities / np.asarray(thresholds)
 
 
 def move_thresholds(
     thresholds: Sequence[float] | None, places: Sequence[int | None], width: int
 ) -> tuple[float, ...] | None:
-    """Return a model's thresholds for `width` classes, of which its own are at `places`.
+    """Carry a model's thresholds over to another list of classes.
 
-    It never gives the others, so theirs are moot.
+    Args:
+        thresholds: One for each of the model's own classes, or None.
+        places: For each of these classes, its position in the other list, or None if that list lacks it.
+        width: The length of the other list. Classes that the model lacks get its largest threshold; the value does not
+            matter, because the model never predicts them.
     """
     if thresholds is None:
         return None

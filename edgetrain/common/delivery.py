@@ -1,4 +1,9 @@
-"""How the files that a trainer names reach the process that runs it."""
+"""Hand a trainer the files that it names, wherever they are stored.
+
+A *trainer* is a task's own training code. It may name further files, such as pretrained weights, which its program
+identifies by their SHA-256. A simulation has them on disk, a device downloads them, and a site has them in its store.
+Each passes a `Delivery`, so that the code which runs the trainer need not know the difference.
+"""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -11,8 +16,11 @@ from edgetrain.errors import ProgramInvalid
 
 @dataclass(frozen=True)
 class Delivery:
-    """`pieces` returns the content with a SHA-256.
-    The trainer gets a copy below `folder`, by default in the temporary directory.
+    """A source of files, by their checksums.
+
+    Attributes:
+        pieces: Takes a SHA-256, and returns that file's content in pieces.
+        folder: Where the trainer's copies are written. By default that is the temporary directory.
     """
 
     pieces: Callable[[str], Iterable[bytes]]

@@ -1,4 +1,9 @@
-"""Track whether a command or a Python program is running, so that advice can name options or keywords."""
+"""Track whether Edgetrain was entered through a command or from a Python program.
+
+Messages are written for the command line, and advise options such as `--test-share`. For a Python program they are
+reworded to name keywords such as `test_share=` (`edgetrain.sdk.wording`). Commands call the Python API, too, so it has
+to know when to leave the words as they are.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,4 +1,8 @@
-"""Find examples with equal numbers, and judge whether they may be equal by chance (ADR 61)."""
+"""Find examples with equal numbers, and judge whether they may be equal by chance.
+
+A copy of a training example in the test set makes a model look better than it is. But in a table of a few categories,
+equal rows are normal, and are no copies. docs/adr/0061-examples-keep-their-sides.md has the rule.
+"""
 
 import hashlib
 import math
@@ -22,14 +26,17 @@ NUMBERS_AT_ONCE: Final = 1 << 17
 
 
 def hash_rows(x: Rows) -> Keys:
-    """Return a quick hash of each example's numbers as float32, whatever their type and shape."""
+    """Return a quick 64-bit hash of each example's numbers as float32, whatever their type and shape.
+
+    It is the dot product of the numbers' bits with fixed odd factors, modulo 2^64, and is not cryptographic.
+    """
     width = math.prod(x.shape[1:])
-    found = np.empty(len(x), np.uint64)
+    hashes = np.empty(len(x), np.uint64)
     step = max(1, NUMBERS_AT_ONCE // max(1, width))
     for begin in range(0, len(x), step):
         bits = np.ascontiguousarray(x[begin : begin + step], np.float32).view(np.uint32)
-        found[begin : begin + step] = (bits ^ (bits >> 16)).reshape(len(bits), width) @ _make_factors(width)
-    return found
+        hashes[begin : begin + step] = (bits ^ (bits >> 16)).reshape(len(bits), width) @ _make_factors(width)
+    return hashes
 
 
 @lru_cache(maxsize=4)
@@ -38,25 +45,28 @@ def _make_factors(width: int) -> Keys:
 
 
 def has_few_combinations(x: Array, examples: int) -> bool:
-    """Return whether inputs like these are often equal by chance among this many examples,
-    as in a table of a few categories.
+    """Return whether inputs like `x` are often equal by chance among this many examples.
+
+    That is so if the columns allow at most `MAX_COMBINATIONS` combinations of values for each example. A group of
+    one-hot columns counts as one category: it allows one value for each column, and one more if some row has none of
+    them set.
     """
     combinations = 1
-    taken = np.zeros(len(x), np.bool_)
-    categories = 0
+    is_set = np.zeros(len(x), np.bool_)  # the rows that have a 1 in the current group of one-hot columns
+    group_size = 0
     for column in x.reshape(len(x), -1).T:
         values = np.unique(column)
-        if len(values) == len(x) and (values % 1).any():  # measurements
+        if len(values) == len(x) and (values % 1).any():  # all differ, and some are fractions: measurements
             return False
-        if values[:3].tolist() != [0, 1]:
+        if values[:3].tolist() != [0, 1]:  # not a column of zeros and ones
             combinations *= len(values)
-        elif taken[column == 1].any():  # the one-hot columns of the next category begin
-            combinations = combinations * (categories + (not taken.all()))
-            taken = column == 1
-            categories = 1
+        elif is_set[column == 1].any():  # the one-hot columns of the next category begin
+            combinations = combinations * (group_size + (not is_set.all()))
+            is_set = column == 1
+            group_size = 1
         else:
-            taken = taken | (column == 1)
-            categories = categories + 1
+            is_set = is_set | (column == 1)
+            group_size = group_size + 1
         if combinations > MAX_COMBINATIONS * examples:
             return False
-    return combinations * (categories + (not taken.all())) <= MAX_COMBINATIONS * examples
+    return combinations * (group_size + (not is_set.all())) <= MAX_COMBINATIONS * examples

@@ -7,8 +7,11 @@ from edgetrain import limits
 
 @dataclass(frozen=True)
 class FunctionMemory:
-    """Megabytes of the function that trains clients, and of those that start a run,
-    evaluate its model and publish it.
+    """The memory of the functions that hold a whole model, in megabytes.
+
+    Attributes:
+        client_mb: That of the function that trains clients.
+        server_mb: That of the functions that start a run, evaluate its model and publish it.
     """
 
     client_mb: int = limits.LAMBDA_VCPU_MB

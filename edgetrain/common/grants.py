@@ -1,6 +1,7 @@
-"""Grants of a role as plain data: key patterns for each bucket, and rows of the state table.
+"""Describe what a role may do, as plain data: key patterns for each bucket, and rows of the state table.
 
-`edgetrain.deployment.constructs.access` converts them.
+Code outside `deployment/`, such as the API's routes, declares its needs with these classes, without importing the CDK.
+`edgetrain.deployment.constructs.access` converts them to IAM statements.
 """
 
 from dataclasses import dataclass, field

@@ -1,4 +1,8 @@
-"""Check this installation, and find the commands that repair it."""
+"""Check the versions of the installed libraries, and find the commands that repair this installation.
+
+Edgetrain uses private names of a few libraries, so another version may fail in obscure ways. `check_versions` compares
+them with the ranges in Edgetrain's own package metadata first.
+"""
 
 import json
 import operator
@@ -41,20 +45,20 @@ def check_versions(libraries: Iterable[str]) -> None:
     Raises:
         VersionNotSupported: one is outside the range that Edgetrain requires.
     """
-    if found := next(unsupported_versions(libraries), None):
-        raise VersionNotSupported(f"{found.fact}: {found.command}")
+    if unsupported := next(unsupported_versions(libraries), None):
+        raise VersionNotSupported(f"{unsupported.fact}: {unsupported.command}")
 
 
 def unsupported_versions(libraries: Iterable[str]) -> Iterator[Unsupported]:
     """Yield each installed library that is outside its range.
 
-    An image has locked versions, and no record of the ranges.
+    If Edgetrain has no package metadata, as in a container image with locked versions, nothing is checked.
     """
     try:
         requirements = metadata.requires(NAME) or ()
     except metadata.PackageNotFoundError:
         return
-    ranges = {found["name"]: found["range"].strip() for found in map(REQUIREMENT.match, requirements) if found}
+    ranges = {match["name"]: match["range"].strip() for match in map(REQUIREMENT.match, requirements) if match}
     for library in libraries:
         try:
             version = metadata.version(library)

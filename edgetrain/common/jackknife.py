@@ -1,4 +1,13 @@
-"""Confidence intervals over clients, whose examples are not independent of each other (ADR 61)."""
+"""Compute confidence intervals over clients, by the jackknife.
+
+One client's examples are not independent of each other, so an interval over examples would be too narrow. The jackknife
+computes the score n times, each time without one of the n clients. With these scores s_i, the standard error is
+
+    sqrt((n - 1) / n * sum_i (s_i - mean(s))^2)
+
+and the interval uses Student's t with n - 1 degrees of freedom. That fits any metric, and needs no random numbers
+(docs/adr/0061-examples-keep-their-sides.md).
+"""
 
 import math
 from collections.abc import Callable
@@ -16,12 +25,13 @@ FIRST_QUANTILES: Final = (12.7062, 4.3027, 3.1824, 2.7764)
 def compute_client_interval(
     score: Callable[[Array], float], clients: Array, most: float = math.inf, max_groups: int = 100
 ) -> tuple[float, float]:
-    """Return the 95 % interval of a score from 0 to `most`, by leaving out one client after the other.
+    """Return the lower and the upper end of a score's 95 % interval.
 
-    There are at least two.
-
-    `clients` has each row's client, and `score` gets a mask of rows.
-    More clients than `max_groups` are left out in groups.
+    Args:
+        score: Takes a mask of rows, and returns the score on these rows.
+        clients: The client of each row. There must be at least two different ones.
+        most: The largest possible score. The interval is cut off there, and at 0.
+        max_groups: With more clients than this, they are left out in groups, which bounds the calls of `score`.
     """
     whole = float(score(np.ones(len(clients), bool)))
     half = compute_margin(score, clients, max_groups)
@@ -29,7 +39,7 @@ def compute_client_interval(
 
 
 def compute_margin(score: Callable[[Array], float], clients: Array, max_groups: int = 100) -> float:
-    """Return half the width of that interval, for a score without bounds."""
+    """Return half the width of the 95 % interval, without bounds. See `compute_client_interval` for the arguments."""
     groups = np.unique(clients, return_inverse=True)[1] % max_groups
     freedom = int(groups.max())
     others = [score(groups != group) for group in range(freedom + 1)]

@@ -1,4 +1,8 @@
-"""Patterns of keys, by kind of object or row. The grants of all stacks share this table."""
+"""The patterns with which IAM grants name a kind of object, or a kind of row in the state table.
+
+All stacks build their grants (`edgetrain.common.grants`) from this table. A pattern has to match the keys that
+`edgetrain.keys` or `edgetrain.common.row_keys` builds. As in IAM, `*` matches any characters, including slashes.
+"""
 
 from typing import Final
 

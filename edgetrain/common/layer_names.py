@@ -1,4 +1,4 @@
-"""Names of the layers that a function may have in addition to the base layers."""
+"""Names of the Lambda layers that only some functions have. `edgetrain.deployment.constructs.layers` describes them."""
 
 from typing import Literal
 

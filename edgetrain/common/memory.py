@@ -12,9 +12,7 @@ PAGES: Final = Path("/proc/self/statm")
 
 
 def usable_memory(membership: Path = MEMBERSHIP, groups: Path = GROUPS) -> int:
-    """Return the bytes of this machine's memory, or the limit of the program's container or systemd service if
-    that is lower.
-    """
+    """Return the bytes that this program may use: the machine's memory, or its container's or service's lower limit."""
     sizes = [os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")]
     for group in groups_of("memory", membership, groups):
         sizes += numbers_in(group / "memory.max") + numbers_in(group / "memory.limit_in_bytes")

@@ -1,6 +1,8 @@
-"""Write a LiteRT file tensor by tensor and operator by operator, without TensorFlow.
+"""Write a LiteRT (`.tflite`) file tensor by tensor and operator by operator, without TensorFlow.
 
-The same calls give the same bytes.
+Create a `ModelWriter`, add constants with `stored` and operators with `apply`, starting from its `input`, and get the
+file from `model`. The file is a FlatBuffer; the classes of LiteRT's schema that end in `T` are its mutable objects. The
+same calls give the same bytes.
 """
 
 from collections.abc import Mapping, Sequence
@@ -50,9 +52,13 @@ class _Buffer(schema.BufferT):  # type: ignore[misc]
 
 
 class ModelWriter:
-    """A graph with one input and fixed shapes, whose input and results have the type `dtype`.
+    """A graph under construction, with one input and fixed shapes.
 
-    `versions` has those of the operators that need a later one than the first.
+    Args:
+        input_name: The name of the input tensor.
+        input_shape: Its shape.
+        dtype: The type of the input, and by default of each operator's result.
+        versions: The version of each operator that needs a later one than 1, by its code.
     """
 
     def __init__(
@@ -98,7 +104,15 @@ class ModelWriter:
     def apply(
         self, code: int, inputs: Sequence[Tensor], shape: Sequence[int], options: Any = None, dtype: str | None = None
     ) -> Tensor:
-        """Add an operator, and return its result, which by default has the graph's type."""
+        """Add an operator to the graph, and return its result.
+
+        Args:
+            code: The operator, such as `Operator.ADD`.
+            inputs: Its input tensors.
+            shape: The shape of its result, which is not inferred.
+            options: The schema's object with its options, such as `AddOptionsT`, if it has any.
+            dtype: The type of its result. Default: the graph's.
+        """
         if code not in self._codes:
             self._codes.append(code)
         result = self._tensor(shape, dtype or self._dtype)
@@ -124,6 +138,7 @@ class ModelWriter:
             outputs=[tensor.index for tensor in outputs.values()],
             operators=self._operators,
         )
+        # The schema's older field for the code has only one byte, and takes this placeholder for larger codes.
         greater = Operator.PLACEHOLDER_FOR_GREATER_OP_CODES
         codes = [
             schema.OperatorCodeT(

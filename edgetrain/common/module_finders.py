@@ -1,6 +1,7 @@
-"""Finders of the modules that belong to users' tasks.
+"""Let Python import the modules that belong to a user's task, such as a helper next to the task's file.
 
-Two tasks may have modules of the same name: those of the latest are used.
+Each loaded task can put a `TaskFinder` at the end of `sys.meta_path`. Two tasks in one process may have modules of the
+same name, so the finder of the latest task comes first, and displaces the other's modules.
 """
 
 import sys
@@ -13,7 +14,7 @@ from typing import Final
 
 
 class TaskFinder(MetaPathFinder):
-    """Is asked for the modules that Python does not find elsewhere."""
+    """The base class of finders that Python asks for the modules which it does not find elsewhere."""
 
     @abstractmethod
     def look_up(self, name: str, path: Sequence[str] | None, /) -> ModuleSpec | None:
@@ -28,7 +29,7 @@ class TaskFinder(MetaPathFinder):
         return spec
 
     def make_latest(self, modules: Iterable[str]) -> None:
-        """Come before other tasks' finders, and forget what any of them has imported under these names."""
+        """Put this finder before those of other tasks, and forget these modules if a task has imported them."""
         others = [finder for finder in sys.meta_path if isinstance(finder, TaskFinder) and finder is not self]
         sys.meta_path[:] = [*(finder for finder in sys.meta_path if not isinstance(finder, TaskFinder)), self, *others]
         if stale := _FOUND & {name.partition(".")[0] for name in modules}:
@@ -41,4 +42,5 @@ def is_of_a_task(module: str) -> bool:
     return module in _FOUND
 
 
+#: The names of all modules that any task's finder has found.
 _FOUND: Final[set[str]] = set()

@@ -1,4 +1,8 @@
-"""Describe an option once, for Python and for the command line: as `Annotated[TYPE, Option(...)]`."""
+"""Describe an option once, for Python and for the command line: as `Annotated[TYPE, Option(...)]`.
+
+`edgetrain.cli.option_tables` turns such annotations into a command's options. For Python, `suggest_keyword` helps a
+program that has passed an unknown keyword, such as one from Keras or Flower.
+"""
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
@@ -51,9 +55,15 @@ MIN_LIKENESS: Final = 0.75
 class Option:
     """An option's help, and how it is typed.
 
-    `panel` is its group in the help, and `default` what applies without it.
-    `flags` are its names on the command line, unless that is the Python name with hyphens.
-    `field` is its dotted place in a run's input, unless that is the Python name. A share may be typed as `20%`.
+    Attributes:
+        panel: The title of its group in the help.
+        help: Its description.
+        default: What applies without it, in words.
+        flags: Its names on the command line, unless that is the Python name with hyphens.
+        metavar: The placeholder for its value in the help.
+        field: Its dotted place in a run's input, unless that is the Python name.
+        least: The smallest value that the command line accepts.
+        is_share: Its value is a fraction, which may be typed as `20%`.
     """
 
     panel: str
@@ -78,7 +88,7 @@ def list_types(annotation: object) -> tuple[Any, ...]:
 
 def list_choices(annotation: object) -> tuple[str, ...]:
     """Return the words of the `Literal` among an option's types; none if it has no fixed choices."""
-    return tuple(choice for one in list_types(annotation) if get_origin(one) is Literal for choice in get_args(one))
+    return tuple(choice for kind in list_types(annotation) if get_origin(kind) is Literal for choice in get_args(kind))
 
 
 def flag(name: str) -> str:
@@ -88,7 +98,11 @@ def flag(name: str) -> str:
 
 def list_texts(given: Sequence[str] | str | None) -> tuple[str, ...]:
     """Return the values of an option that can be repeated."""
-    return () if given is None else tuple(map(str, given)) if isinstance(given, list | tuple) else (str(given),)
+    if given is None:
+        return ()
+    if isinstance(given, list | tuple):
+        return tuple(map(str, given))
+    return (str(given),)
 
 
 def suggest_keyword(name: str, known: Collection[str]) -> str | None:

@@ -1,4 +1,15 @@
-"""Show how far a slow build or a long reading is: on a terminal in one line, elsewhere in a line now and then."""
+"""Show how far a slow build, or a long reading of data, has come.
+
+On a terminal, one line is redrawn. Elsewhere, as in a log, a new line is written at growing intervals. Work that ends
+within `QUIET_SECONDS` shows nothing.
+
+The caller opens a display, and code deep below it reports to that display without being passed one:
+
+- for a build, `shown` opens it and `phase` reports;
+- for reading, `showing_progress` opens it and `track` reports.
+
+A build runs with standard error silenced (`edgetrain.common.quiet`), so the display writes to the real descriptor.
+"""
 
 import os
 import sys
@@ -108,10 +119,12 @@ class Display:
 
 
 class _Current(threading.local):
+    """The displays that are open in this thread. `display` is that of a build."""
+
     display: Display | None = None
-    #: That of executing a task's file, which the next build continues.
+    #: The display from executing a task's file, whose time the next build continues.
     before: Display | None = None
-    #: What `track` shows its progress in.
+    #: The display in which `track` shows its progress.
     reading: Display | None = None
 
 
@@ -129,11 +142,12 @@ def phase(name: str) -> None:
 def shown(
     note: Callable[[str], None] | None, task: str, *, is_continued: bool = False
 ) -> Iterator[Callable[[str], None]]:
-    """Show the phases that begin in the block.
+    """Show the phases of a build during the block, and yield the function with which the block prints other notes.
 
-    `note` may be called from another thread. Yields the function for other notes.
-
-    `is_continued`: the block executes a task's file, and its time counts for the build that follows.
+    Args:
+        note: Prints a line. It may be called from another thread. With None, nothing is shown.
+        task: The name of the task that is built.
+        is_continued: The block only executes a task's file, and its time counts for the build that follows.
     """
     if note is None or _CURRENT.display is not None:
         yield note or (lambda _: None)
@@ -174,7 +188,14 @@ def showing_progress(note: Callable[[str], None]) -> Iterator[None]:
 
 
 def track(work: str, items: Iterable[Item], total: int, count: Callable[[], int] | None = None) -> Iterator[Item]:
-    """Yield the items, and show which share of the `total` is done: by their number, or by `count`."""
+    """Yield the items, and show what share of the work is done, if `showing_progress` has opened a display.
+
+    Args:
+        work: What is being done, in words.
+        items: The items to yield.
+        total: The amount of the whole work: the number of items, or the last value of `count`.
+        count: Returns the amount that is done, such as bytes. By default, the items are counted.
+    """
     display = _CURRENT.reading
     try:
         for number, item in enumerate(items):

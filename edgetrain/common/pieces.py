@@ -1,6 +1,4 @@
-"""A file's content in several buffers, so that a large one can be hashed,
-stored and sent without being copied into one.
-"""
+"""Hold a file's content in several buffers, so that a large one is hashed, stored and sent without a joined copy."""
 
 import hashlib
 import io
@@ -42,15 +40,15 @@ class Pieces:
 
     def part(self, offset: int, size: int) -> bytes:
         """Return `size` bytes from `offset` on, or fewer at the end."""
-        found = []
-        place = bisect_right(self._starts, offset) - 1
-        while size > 0 and place < len(self._buffers):
-            begin = offset - self._starts[place]
-            found.append(self._buffers[place][begin : begin + size])
-            offset = offset + len(found[-1])
-            size = size - len(found[-1])
-            place = place + 1
-        return b"".join(found)
+        slices = []
+        index = bisect_right(self._starts, offset) - 1
+        while size > 0 and index < len(self._buffers):
+            begin = offset - self._starts[index]
+            slices.append(self._buffers[index][begin : begin + size])
+            offset = offset + len(slices[-1])
+            size = size - len(slices[-1])
+            index = index + 1
+        return b"".join(slices)
 
 
 Body: TypeAlias = bytes | Pieces
@@ -83,18 +81,19 @@ def sha256_of_file(path: Path) -> str:
 
 
 def verified(pieces: Iterable[bytes], size: int | None, sha256: str, error: Exception) -> Iterator[bytes]:
-    """Yield the pieces. Raise `error` if they have another size (if one is given) or SHA-256,
-    at the latest after the last one.
+    """Yield the pieces, and raise `error` if they do not have this SHA-256, or this size if one is given.
+
+    The checksum is known only after the last piece, so the caller must not trust any of them before the end.
     """
     digest = hashlib.sha256()
-    come = 0
+    received = 0
     for piece in pieces:
         digest.update(piece)
-        come += len(piece)
-        if size is not None and come > size:
+        received += len(piece)
+        if size is not None and received > size:
             break
         yield piece
-    if size not in (None, come) or digest.hexdigest() != sha256:
+    if size not in (None, received) or digest.hexdigest() != sha256:
         raise error
 
 

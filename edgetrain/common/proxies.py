@@ -1,5 +1,6 @@
-"""Send requests for the internet through the proxy that the environment names (`https_proxy`),
-and those for an embedded cloud directly.
+"""Choose the proxy for a request: the environment's (`https_proxy`) for the internet, and none for local hosts.
+
+A proxy could not reach an embedded cloud on this machine, or a camera in this network.
 """
 
 from functools import cache, partial
@@ -22,12 +23,11 @@ def proxy_for(url: str) -> str | None:
     """
     parts = urlsplit(url)
     host = parts.hostname or ""
-    near = (
-        not ip_address(host).is_global
-        if _is_address(host)
-        else "." not in host or host.endswith((".local", ".localhost"))
-    )
-    if near or proxy_bypass(host):
+    if _is_address(host):
+        is_local = not ip_address(host).is_global
+    else:
+        is_local = "." not in host or host.endswith((".local", ".localhost"))
+    if is_local or proxy_bypass(host):
         return None
     proxy = getproxies().get(parts.scheme)
     return f"http://{proxy}" if proxy and "://" not in proxy else proxy

@@ -1,5 +1,7 @@
-"""Silence TensorFlow, which writes many messages to standard error while it is imported and converts,
-some before switches take effect.
+"""Silence TensorFlow, which writes many messages to standard error while it is imported and while it converts.
+
+Some come before its own switches take effect, so `quiet` redirects the process's file descriptor 2 itself. That affects
+all threads. `outside` and `aloud` let our own progress through.
 """
 
 import os
@@ -21,13 +23,15 @@ _SWITCH: Final = threading.RLock()
 
 @contextmanager
 def quiet() -> Iterator[None]:
-    """Suppress what this process writes to standard error;
-    if the block raises, the end of the output is added to the error as a note.
+    """Suppress what this process writes to standard error during the block.
+
+    If the block raises an error, the end of the suppressed output is added to it as a note.
     """
     os.environ.setdefault("TF_CPP_MIN_LOG_LEVEL", "3")
     with tempfile.TemporaryFile() as held:
         with _SWITCH:
-            _OUTSIDE.append(before := _redirect(held.fileno()))
+            before = _redirect(held.fileno())
+            _OUTSIDE.append(before)
         try:
             yield
         except Exception as error:

@@ -1,4 +1,8 @@
-"""Where the SDK shows its notes and its progress: on standard error, in the command line's console, or nowhere."""
+"""Where the Python API shows its notes and its progress: on standard error, in a command's console, or nowhere.
+
+Long calls take an argument `progress`, which `choose_reporter` turns into a `Reporter`: True gives `Bars`, False gives
+`SILENT`, and commands pass their console.
+"""
 
 import sys
 from collections.abc import Callable, Iterator
@@ -74,14 +78,17 @@ SILENT: Final = Notes(lambda _: None)
 
 def note_verdict(reporter: Reporter, verdict: "Verdict | None", *, is_promoted: bool = False) -> None:
     """Show how good a model is, if it was measured."""
-    for sentence in () if verdict is None else verdict.sentences(is_promoted=is_promoted):
+    if verdict is None:
+        return
+    for sentence in verdict.sentences(is_promoted=is_promoted):
         reporter.note(sentence)
 
 
 class _Reworded:
-    """Passes notes to another reporter, in the words of the program's call that is running.
+    """Passes notes to another reporter, reworded for Python: with keywords in place of the command line's options.
 
-    A thread in the background is in no call, and gets the words of the one that has made the reporter.
+    The rewording belongs to the API's call that is running (`edgetrain.common.entrances`). A background thread is in no
+    call, so it uses that of the call which has created the reporter.
     """
 
     def __init__(self, reporter: Reporter) -> None:

@@ -1,4 +1,9 @@
-"""Build the keys of the state table's rows: partitions (`PK`) and sort keys (`SK`). No other module builds one."""
+"""Build the keys of the state table's rows. No other module builds one.
+
+The state table is one DynamoDB table for all kinds of row. A row has a partition key (`PK`) and a sort key (`SK`); a
+constant that is a pair is the whole key of a single row. A query returns a partition in the order of its sort keys as
+text. So numbers are padded with zeros, and are subtracted from a large one if the newest row should come first.
+"""
 
 from typing import Final
 
@@ -34,9 +39,7 @@ def dynamo_run_time(seconds: float, run_id: str) -> str:
 
 
 def dynamo_run_count(task: str | None) -> str:
-    """Return the sort key of the number of a task's runs in the index;
-    without a task, the beginning of all such keys.
-    """
+    """Return the sort key of the number of a task's runs in the index, or for None the prefix of all such keys."""
     return "COUNT#" if task is None else f"COUNT#{task}#"
 
 
@@ -142,8 +145,8 @@ DYNAMO_DEVICES: Final = "DEVICES"
 #: The devices in the order of their names, and how far those that earlier versions enrolled have been added.
 DYNAMO_DEVICE_NAMES: Final = "DEVICE-NAMES"
 DYNAMO_NAMES_PROGRESS: Final = ("DEVICE-NAMES-PROGRESS", "PROGRESS")
-#: The same for the names of the devices' fleets. Its progress covers both indexes;
-#: only earlier versions write the other.
+#: The same for the names of the devices' fleets. This row of progress covers both indexes, so that only earlier
+#: releases write `DYNAMO_NAMES_PROGRESS`.
 DYNAMO_FLEET_MEMBERS: Final = "FLEET-MEMBERS"
 DYNAMO_FLEETS_PROGRESS: Final = (DYNAMO_NAMES_PROGRESS[0], "FLEETS")
 DYNAMO_ENROLMENTS: Final = "ENROLMENTS"

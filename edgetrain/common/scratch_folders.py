@@ -1,7 +1,8 @@
-"""Hidden folders for files that are not complete yet.
+"""Hidden folders in which files are written until they are complete.
 
-A process locks its scratch folder. So one that is not locked was left by a killed process,
-and the next writer removes it.
+`whole_files.py` and `whole_folders.py` create one next to their target, so that a rename can put the result in place. A
+process holds a lock on its scratch folder, which the system releases when the process ends. So a folder that is not
+locked was left by a killed process, and the next writer removes it.
 """
 
 import fcntl
@@ -15,7 +16,7 @@ from typing import Final
 
 #: The names have nothing of the target's name, which may be as long as a name can be.
 PREFIX: Final = ".edgetrain-unfinished-"
-#: So many numbers are always checked for abandoned folders, because those of lower numbers may have ended normally.
+#: This many numbers are always checked: a folder may be abandoned although those with lower numbers are gone.
 MIN_CHECKED: Final = 4
 
 
@@ -66,9 +67,7 @@ def remove_abandoned(parent: Path) -> None:
 
 
 def create_locked(folder: Path) -> int | None:
-    """Create a folder that only this user can enter, and return the descriptor that locks it;
-    None if the name is taken.
-    """
+    """Create a folder that only this user can enter, and return the descriptor that locks it, or None if it exists."""
     try:
         folder.mkdir(mode=0o700)
     except FileExistsError:
@@ -104,7 +103,10 @@ def _open_folder(folder: Path) -> int:
 
 
 def _is_still_named(handle: int, folder: Path) -> bool:
-    """Return whether an open folder still has this path."""
+    """Return whether an open folder still has this path.
+
+    Between opening and locking it, another process may have removed it, and created a new one with the same name.
+    """
     try:
         return os.path.samestat(os.fstat(handle), folder.lstat())
     except FileNotFoundError:

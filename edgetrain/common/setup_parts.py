@@ -1,9 +1,13 @@
-"""What the templates bring into a deployment, and the types of the custom resources that do it."""
+"""The parts that a new deployment gets at once, such as the web app, and the custom resources that add them.
+
+The stacks declare the CloudFormation resources `Setup` and `Operator`, and `edgetrain.deployment.handlers` carries them
+out. Both use these names.
+"""
 
 from typing import Final, Literal
 
 Part = Literal["web", "digits", "objects", "coco"]
-#: In the order in which they are added -> their names in messages.
+#: The parts, in the order in which they are added, with their names in messages.
 PARTS: Final[dict[Part, str]] = {
     "web": "the web app",
     "digits": "the sample digits",

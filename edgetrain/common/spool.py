@@ -1,6 +1,7 @@
-"""Keep arrays for later in bounded memory.
+"""Keep arrays for later in bounded memory, so that data larger than the memory can be read.
 
-What does not fit waits in a temporary file that has no name, so a crash leaves nothing.
+A `Spool` keeps the first `MEMORY_BYTES` in memory, and writes further arrays to a temporary file. That file has no
+name, so a crash leaves nothing behind. `JoinedRows` makes many such pieces look like one long array.
 """
 
 import math
@@ -61,11 +62,11 @@ class Spool:
 
     def read(self, offset: int, size: int) -> bytearray:
         """Return bytes of the file."""
-        found = bytearray(size)
-        rest = memoryview(found)
+        data = bytearray(size)
+        rest = memoryview(data)
         while rest:  # the system reads at most 2 GB at once
             rest = rest[os.preadv(self._open().fileno(), [rest[: 2**30]], offset + size - len(rest)) :]
-        return found
+        return data
 
     def _open(self) -> IO[bytes]:
         if self._file is None:
@@ -98,7 +99,7 @@ class SpooledArray:
 
 
 class JoinedRows:
-    """The rows of several arrays, or some rising `rows` of them. They are read when they are asked for."""
+    """Several arrays that act as one, or a selection of its `rows` in rising order. Rows are read on access."""
 
     def __init__(self, pieces: Sequence[Array | SpooledArray], rows: Array | None = None) -> None:
         self._pieces = pieces
@@ -112,21 +113,22 @@ class JoinedRows:
 
     def __getitem__(self, rows: slice | Array) -> Array:
         wanted = self._rows[rows]
+        # Read each piece once, in rising order, and put its rows where the caller has asked for them.
         order = np.argsort(wanted, kind="stable")
-        found = np.empty((len(wanted), *self.shape[1:]), self.dtype)
+        result = np.empty((len(wanted), *self.shape[1:]), self.dtype)
         begin = 0
-        for at, own in locate_rows(self._starts, wanted[order]):
-            part = self._pieces[at][own]
-            found[order[begin : begin + len(part)]] = part
+        for piece, positions in locate_rows(self._starts, wanted[order]):
+            part = self._pieces[piece][positions]
+            result[order[begin : begin + len(part)]] = part
             begin += len(part)
-        return found
+        return result
 
     def __iter__(self) -> Iterator[Array]:
-        for at, own in locate_rows(self._starts, self._rows):
-            yield from self._pieces[at][own]
+        for piece, positions in locate_rows(self._starts, self._rows):
+            yield from self._pieces[piece][positions]
 
     def select(self, rows: Array) -> "Array | JoinedRows":
-        """Return some rows: as an array, unless they are many and rising."""
+        """Return some rows. Many rows in rising order stay where they are, and any others are read into an array."""
         size = len(rows) * math.prod(self.shape[1:]) * self.dtype.itemsize
         if size < MEMORY_BYTES // 8 or (np.diff(rows) < 0).any():
             return self[rows]
@@ -134,20 +136,25 @@ class JoinedRows:
 
 
 def locate_rows(starts: Array, rows: range | Array) -> list[tuple[int, slice | Array]]:
-    """Return the pieces of a long array that have some rising `rows`, each with the positions within it.
+    """Find rows of a long array in the pieces of which it consists.
 
-    `starts` has each piece's first row, followed by the total.
+    Args:
+        starts: The first row of each piece, followed by the total number of rows.
+        rows: The wanted rows, in rising order.
+
+    Returns:
+        For each piece that has some of them: its index, and their positions within it.
     """
     if isinstance(rows, range):
         bounds = np.clip(starts - rows.start, 0, len(rows))
     else:
         bounds = np.searchsorted(rows, starts)
-    found: list[tuple[int, slice | Array]] = []
-    for at in np.flatnonzero(np.diff(bounds)).tolist():
-        own = rows[bounds[at] : bounds[at + 1]]
-        start = int(starts[at])
-        if isinstance(own, range):
-            found.append((at, slice(own.start - start, own.stop - start)))
+    located: list[tuple[int, slice | Array]] = []
+    for piece in np.flatnonzero(np.diff(bounds)).tolist():
+        piece_rows = rows[bounds[piece] : bounds[piece + 1]]
+        start = int(starts[piece])
+        if isinstance(piece_rows, range):
+            located.append((piece, slice(piece_rows.start - start, piece_rows.stop - start)))
         else:
-            found.append((at, own - start))
-    return found
+            located.append((piece, piece_rows - start))
+    return located

@@ -1,6 +1,8 @@
 """Write a file completely or not at all, and keep what the path was: its permissions, a link, a pipe or a device.
 
-`whole_folders.py` does the same for several files in a folder.
+`stage_file` does the work: the content is written into a scratch folder next to the target, synced to the disk, and
+renamed over the target. A reader then sees the old file or the new one, also after a crash. `save_file` is the form for
+a user's path, with errors that name a remedy. `whole_folders.py` does the same for several files in a folder.
 """
 
 import errno
@@ -61,13 +63,16 @@ def replace_file(
 
 @contextmanager
 def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_cache: bool = False) -> Iterator[Path]:
-    """Yield a hidden path to write to.
+    """Yield a hidden path to write to. If the block ends without an error, its content replaces that of `path`.
 
-    If the block ends without an error, its content replaces that of `path` atomically.
+    The replacement is atomic wherever a rename is possible. A link is followed, and a pipe or a device gets the
+    complete content.
 
-    A link is followed, and a pipe or a device gets the complete content.
-    An existing file keeps its permissions, and a new one follows the umask, unless there is a `mode`.
-    `is_new` refuses an existing file. `is_cache` does not wait for the disk.
+    Args:
+        path: The file to write.
+        mode: Its permissions. By default an existing file keeps its own, and a new one follows the umask.
+        is_new: Refuse an existing file.
+        is_cache: Do not wait until the content is on the disk.
 
     Raises:
         FileExistsError: the file exists, and `is_new` is set.
@@ -83,6 +88,7 @@ def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_
     _check_target(path)
     target = path.resolve()
     if target.exists() and not os.access(target.parent, os.W_OK):
+        # The file may be written, but its folder allows neither a scratch folder nor a rename.
         with _stage_elsewhere(path) as staged:
             yield staged
             _overwrite(staged, target, mode)
@@ -150,9 +156,7 @@ def _name_other_file(error: OSError, path: Path) -> str:
 
 
 def is_stream(path: Path) -> bool:
-    """Return whether a path is written through and not replaced:
-    a pipe, a device, or an open descriptor such as `/dev/stdout`.
-    """
+    """Return whether a path is a pipe, a device or a descriptor such as `/dev/stdout`, which cannot be replaced."""
     if find_descriptor(path) is not None:
         return True
     try:
@@ -263,7 +267,7 @@ def _rename_over(staged: Path, target: Path, mode: int | None) -> None:
 def _rename_if_free(staged: Path, target: Path) -> None:
     """Give a file a name, or raise `FileExistsError` if another process has taken it."""
     try:
-        target.hardlink_to(staged)
+        target.hardlink_to(staged)  # unlike a rename, this never replaces a file
     except OSError as error:  # the name is taken, or the file system has no hard links
         if target.exists():
             raise make_os_error(errno.EEXIST, target) from error
@@ -317,9 +321,7 @@ def create_folder(folder: Path, *, scratch: Path | None = None) -> Iterator[Path
 
 
 def write_files(folder: Path, files: Mapping[str, bytes]) -> None:
-    """Write files by their relative paths into a folder that is staged or temporary,
-    and create the folders that they need.
-    """
+    """Write files by their relative paths into a staged or temporary folder, and create the folders that they need."""
     for name, body in files.items():
         path = folder / name
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -38,8 +38,11 @@ OLD: Final = "old"
 
 @dataclass(frozen=True)
 class FolderUpdate:
-    """The changes to a folder: the files in `staged` are added or replace others,
-    and the relative paths in `obsolete` are deleted.
+    """The changes to a folder.
+
+    Attributes:
+        staged: A hidden folder with the files that are added, or replace others.
+        obsolete: The relative paths of the files that are deleted.
     """
 
     staged: Path
@@ -50,11 +53,15 @@ class FolderUpdate:
 def update_folder(
     folder: Path, *, is_placeholder: bool = False, prepare: Callable[[FolderUpdate], None] = lambda _update: None
 ) -> Iterator[FolderUpdate]:
-    """Yield an update to fill, which is applied to `folder` if the block ends without an error. Its other files stay.
+    """Yield an update to fill, which is applied to `folder` if the block ends without an error.
 
-    Each file is treated as by `stage_file`. `is_placeholder`: the caller has created the empty folder,
-    so it may be replaced.
-    `prepare` may change or refuse the filled update of an existing folder, while no other update can change that.
+    The folder's other files stay. Each new file is treated as by `stage_file`.
+
+    Args:
+        folder: The folder to create or to change.
+        is_placeholder: The caller has created the folder empty, so it may be replaced as a whole.
+        prepare: Gets the filled update of an existing folder, and may change or refuse it. No other update can change
+            the folder meanwhile.
 
     Raises:
         UsageError: the folder cannot be written.
@@ -63,13 +70,15 @@ def update_folder(
         target = _resolve_folder(folder)
         if target.exists() and not is_placeholder:
             with _open_update(target) as scratch:
-                yield (update := _begin_update(scratch))
+                update = _begin_update(scratch)
+                yield update
                 prepare(update)
                 _sync_tree(update.staged)
                 _exchange(update, target, scratch)
             return
         with open_scratch(_find_existing(target.parent)) as scratch:
-            yield (update := _begin_update(scratch))
+            update = _begin_update(scratch)
+            yield update
             _sync_tree(update.staged)
             _rename_folder(update, target, prepare)
 
@@ -203,6 +212,7 @@ def _exchange(update: FolderUpdate, folder: Path, scratch: Path) -> None:
             shutil.copyfile(update.staged / name, linked_files.enter_context(stage_file(folder / name)))
         for name in renamed:
             _inherit_permissions(folder / name, update.staged / name)
+        # The journal is on the disk before the first file moves, so that every later state can be undone.
         with stage_file(scratch / JOURNAL) as journal:
             journal.write_text(json.dumps({name: _identify(update.staged / name) for name in renamed}))
         obsolete = {name for name in update.obsolete if _is_inside(name)} - elsewhere
@@ -248,9 +258,7 @@ def _inherit_permissions(old: Path, staged: Path) -> None:
 
 
 def _leads_elsewhere(folder: Path, name: str) -> bool:
-    """Return whether a rename cannot write a path in a folder: it passes a link or a mount point,
-    or is a pipe or a device.
-    """
+    """Return whether a rename cannot write this path: it passes a link or a mount point, or is a pipe or a device."""
     steps = (folder / step for step in (Path(name), *Path(name).parents) if step.name)
     return any(path.is_symlink() or path.is_mount() for path in steps) or is_stream(folder / name)
 

@@ -1,6 +1,9 @@
-"""All messages of the federation: immutable and typed. Unknown fields are refused.
+"""The *contracts*: every message between Edgetrain's parts, and every record that it stores.
 
-Keys come from `edgetrain.keys`. `import X as X` marks a name as public for type checkers.
+They are immutable pydantic models that refuse unknown fields (`base.py`). Their docstrings and descriptions are
+published in the JSON schemas. The keys under which records are stored come from `edgetrain.keys`.
+
+This file only collects the public names. `import X as X` marks a name as public for type checkers.
 """
 
 from edgetrain.contracts.base import NEW_INPUT as NEW_INPUT

@@ -1,4 +1,9 @@
-"""The record of how a model that is no detector answers its test examples (docs/runs.md#how-good-a-model-is)."""
+"""The *assessment*: how a classifier or a regression answers its test examples (docs/runs.md#how-good-a-model-is).
+
+It has the results by class, by number and by client, next to those of a constant answer, and the model's verdict is
+worded from it. A published version keeps a shortened copy in the *lineage* of its manifest, a free dictionary of facts
+about its origin. `quality.py` has the same for detectors.
+"""
 
 from collections.abc import Mapping
 from typing import Annotated, Any, Final, Literal, Self
@@ -56,8 +61,9 @@ class ClassCounts(Contract):
 
 
 class NumberErrors(Contract):
-    """The errors of one predicted number. The constant answer is the `mean` of the true values,
-    and its RMSE is their `deviation`.
+    """The errors of one predicted number.
+
+    The constant answer is the `mean` of the true values, and its RMSE is their `deviation`.
     """
 
     mean: float
@@ -122,7 +128,8 @@ class Timeline(PlottedAnswers):
 
 
 class AnswerResults(Contract):
-    """A model's results on test examples, beside those of the constant answer.
+    """A model's results on test examples, next to those of the constant answer.
+
     What sites or devices do not share is empty.
     """
 
@@ -171,7 +178,7 @@ class AnswerResults(Contract):
     )
 
     def shortened(self) -> Self:
-        """Return what a version's lineage has."""
+        """Return the copy for a version's lineage: with only the first rows of long tables, and no single examples."""
         first = {name: dict([*getattr(self, name).items()][:MAX_PUBLISHED_ROWS]) for name in ("classes", "numbers")}
         names = {name: getattr(self, name)[:MAX_PUBLISHED_ROWS] for name in ("never_given", "untrained")}
         return drop_examples(self.model_copy(update={**first, **names}))
@@ -214,9 +221,7 @@ class Assessment(AnswerResults):
 
     @property
     def rare_class(self) -> str | None:
-        """Return the class that has the first table of thresholds, or else the fewest test examples;
-        None if that is unknown.
-        """
+        """Return the class that has the first table of thresholds, or else the fewest test examples, or else None."""
         if self.trades:
             return self.trades[0].label
         sizes = {name: counts.examples for name, counts in self.classes.items()}
@@ -231,10 +236,12 @@ class Assessment(AnswerResults):
         return self.model_copy(update={"by_client": self.by_client or by_client})
 
     def to_lineage(self) -> dict[str, Any]:
-        """Return the entries of a version's lineage, except for its thresholds,
-        which versions without an assessment also have.
+        """Return the entries that store this assessment in a version's lineage.
+
+        The thresholds are not among them, because versions without an assessment also have those.
         """
         fields = self.shortened().model_dump(mode="json", exclude_defaults=True, exclude={"thresholds"})
+        # Earlier releases refuse unknown fields of an assessment, so the newer ones get entries of their own.
         later = {name: fields.pop(name) for name in ("trades", "miscalibration") if name in fields}
         further = {PROBABILITIES: later, HEAD_RESULTS: fields.pop("heads", None)}
         return {ASSESSMENT: fields} | {name: entry for name, entry in further.items() if entry}
@@ -248,7 +255,7 @@ class Assessment(AnswerResults):
     def shortened(self) -> Self:
         """See `AnswerResults`."""
         new_clients = None if self.new_clients is None else self.new_clients.shortened()
-        heads = {name: one.shortened() for name, one in self.heads.items()}
+        heads = {name: head.shortened() for name, head in self.heads.items()}
         return super().shortened().model_copy(update={"new_clients": new_clients, "heads": heads})
 
 

@@ -1,4 +1,9 @@
-"""The base of all messages."""
+"""The base class of all messages and stored records, and the types of fields that many of them share.
+
+A contract refuses unknown fields. So a device or a site with an earlier release cannot read a message that has a new
+field, and a stored file's checksum would change with one. New fields are therefore left out of the JSON while they have
+their defaults: that is the purpose of `optional`, and of `exclude_if` throughout this package.
+"""
 
 import inspect
 from typing import Annotated, Any, Final, Literal
@@ -20,12 +25,12 @@ LIVE_VERSION: Final = -1
 _VersionInJson = Annotated[int, Field(ge=1)] | Literal["live"]
 
 
-def _parse_version(given: Any) -> int:
-    if given == "live":
+def _parse_version(value: Any) -> int:
+    if value == "live":
         return LIVE_VERSION
-    if type(given) is not int or given < 1:
+    if type(value) is not int or value < 1:
         raise ValueError("expected a version's number, which is 1 or more, or live")
-    return given
+    return value
 
 
 VersionOrLive = Annotated[
@@ -36,13 +41,15 @@ VersionOrLive = Annotated[
 
 
 def optional(description: str | None = None, **bounds: Any) -> Any:
-    """Return a field that JSON has only if it is set."""
+    """Return a field that defaults to None, and is then left out of the JSON. `bounds` go to pydantic's `Field`."""
     return Field(default=None, exclude_if=lambda value: value is None, description=description, **bounds)
 
 
 class _SignatureOnDemand:
     """Builds a contract when `help` or `inspect` asks for its signature.
-    Pydantic then replaces this attribute with the signature.
+
+    A contract that has not been used yet has no signature of its own (`defer_build`). Building it makes pydantic
+    replace this attribute with the real one.
     """
 
     def __get__(self, instance: object, owner: type[BaseModel]) -> inspect.Signature:

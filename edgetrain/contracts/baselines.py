@@ -1,4 +1,8 @@
-"""The baselines of a simulation (docs/python.md#what-federating-is-worth). No stored record has these figures."""
+"""The baselines of a simulation, which show what federating is worth (docs/python.md#what-federating-is-worth).
+
+The run's model is compared with one trained on all data in one place (`pooled`), with each client training `alone`, and
+on clients that took no part (`new_client`). No stored record has these figures.
+"""
 
 from typing import Final, Literal
 
@@ -37,7 +41,8 @@ class Baseline(Document):
 
 
 class PersonalBaseline(Baseline):
-    """The models of the local step.
+    """The personal models of a run with `personal`.
+
     Each test example is answered by the model that its client would choose without it.
     """
 

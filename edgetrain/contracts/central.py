@@ -1,5 +1,9 @@
-"""Messages of central training: the user's input, the messages between the steps of `CentralTraining`,
-and the output of a job.
+"""The messages and records of central training, in which one SageMaker job trains on all data.
+
+The state machine `CentralTraining` takes a `TrainingInput`. StartTraining writes the `TrainingRecord`, and returns the
+job's request. The job's archive has a `TrainedModel`. ScoreModel compares it with the live version (`ScoredModel`),
+RegisterModel publishes it, and PromoteModel or RejectModel ends with the `TrainingOutcome`. Between the steps, mostly
+the training's id travels.
 """
 
 from typing import Annotated, Any, Final, Literal
@@ -77,6 +81,7 @@ class TrainedModel(Contract):
 
 class TrainingInput(Contract):
     """The input of a central training. Only `task` is required.
+
     A task may have its own defaults (`TrainingDefaults`).
     """
 
@@ -140,7 +145,7 @@ class TrainingInput(Contract):
 
 
 class StartTrainingRequest(Contract):
-    """`input` is the execution's own, unchecked."""
+    """The request of StartTraining. `input` is the execution's own, unchecked."""
 
     execution_arn: str
     execution_name: str
@@ -177,8 +182,9 @@ class TrainingRecord(Contract):
 
 
 class StartedTraining(Contract):
-    """StartTraining's reply. `job` is the request of SageMaker's CreateTrainingJob,
-    or None if there are no new data to train on.
+    """StartTraining's reply.
+
+    `job` is the request of SageMaker's CreateTrainingJob, or null if there are no new data to train on.
     """
 
     training_id: Identifier
@@ -258,7 +264,7 @@ class Promotion(Contract):
 
 
 class RejectModelRequest(Contract):
-    """`why` is the explanation of ScoreModel or PromoteModel."""
+    """The request of RejectModel. `why` is the explanation of ScoreModel or PromoteModel."""
 
     training_id: Identifier
     version: int
@@ -279,6 +285,7 @@ class FailTrainingRequest(Contract):
 
 class TrainingOutcome(Contract):
     """`outcome.json`: the result of a training.
+
     `why` explains it, and `error` is the error's name if the training failed.
     """
 

@@ -1,4 +1,4 @@
-"""The record of changes through the API and the console."""
+"""The audit record of the API: who has asked for which change, and with what result (`edgetrain users changes`)."""
 
 from typing import Final, Literal
 

@@ -1,4 +1,9 @@
-"""The part of a strategy that clients run, and the pointers to the state that they keep for it (docs/strategies.md)."""
+"""The part of a strategy that clients run, and the pointers to the state that they keep for it (docs/strategies.md).
+
+Some strategies, such as SCAFFOLD, change how a client trains. They may exchange *auxiliary tensors* along with the
+weights, and keep state at each client between rounds. A client cannot know by itself whether its update has counted. So
+it stores its state under the update's checksum, and is told in its next round which update that was (`CountedUpdate`).
+"""
 
 from typing import Annotated, Final, Literal
 
@@ -45,6 +50,7 @@ class CountedUpdate(Contract):
 
 class CountedUpdates(Contract):
     """`counted.json`: the last counted update of each client that has trained so far.
+
     Devices have theirs in the state table.
     """
 

@@ -1,7 +1,8 @@
-"""The form of a task's columns in its `task.json`.
+"""The JSON form in which a task's `task.json` describes the columns of its table.
 
-How the training data were written is kept apart, under `notations`:
-earlier devices and sites refuse further fields of a column.
+A column's *notation* is how the training data wrote its values: the decimal and thousands marks, the time zone, and the
+order of day and month. Earlier devices and sites refuse further fields of a column, so the notations are stored in a
+list of their own, parallel to `columns`.
 """
 
 from collections.abc import Mapping, Sequence
@@ -13,10 +14,13 @@ IGNORED: Final = "ignored"
 
 
 def columns_document(entries: Sequence[Mapping[str, Any]], missing: Sequence[str]) -> dict[str, Any]:
-    """Return the stored form of columns with these fields."""
+    """Return the stored form of columns, from each column's fields and the texts that mean a `missing` value."""
     notations = [{name: value for name, value in entry.items() if _is_notation(name, value)} for entry in entries]
     columns = [{name: value for name, value in entry.items() if not _is_notation(name, value)} for entry in entries]
-    return {"columns": columns, "missing": [*missing], **({NOTATIONS: notations} if any(notations) else {})}
+    document: dict[str, Any] = {"columns": columns, "missing": [*missing]}
+    if any(notations):
+        document[NOTATIONS] = notations
+    return document
 
 
 def column_entries(document: Mapping[str, Any]) -> list[dict[str, Any]]:

@@ -1,4 +1,9 @@
-"""The records of an import: its clients' examples, its test set and their encoding."""
+"""The records of an import: its clients' examples, its test set and their encoding.
+
+Each import writes a data set to DataBucket, whose `index.json` (`DataIndex`) lists its files with their checksums.
+`DatasetPointer` names a task's current data set. A run records the id of the one with which it starts, so a later
+import does not affect it.
+"""
 
 from collections.abc import Sequence
 from typing import Annotated, Any, Final, Self
@@ -58,8 +63,9 @@ class PictureData(Contract):
 
 
 class Encoding(Contract):
-    """The format of stored examples. A program that trains on them must have the same labels, in this order,
-    and the same shapes.
+    """The format of stored examples.
+
+    A program that trains on them must have the same labels, in this order, and the same shapes.
 
     `version` is that of the readers (`edgetrain.sdk.data.encoding`). `kind` is set if several labels or numbers are
     learned, and `weighted` if training examples have weights. `columns` is the checksum of a task's encoding of table
@@ -123,7 +129,7 @@ class DataIndex(Contract):
     def file_keys(self) -> set[str]:
         """Return the keys of the files that it names, which may be those of an earlier data set."""
         common = (self.test, self.validation, *(file for _, file in self.pictures or ()))
-        return {one.key for one in (*self.clients, *self.client_tests)} | {file.key for file in common if file}
+        return {client.key for client in (*self.clients, *self.client_tests)} | {file.key for file in common if file}
 
     #: The client of each row of `test`.
     #: Empty if the test set belongs to no client, and in data sets of earlier versions.

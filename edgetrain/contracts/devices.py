@@ -1,4 +1,12 @@
-"""Devices: their enrolment, the versions that they run, and their reports."""
+"""The messages and rows of devices: their enrolment, the versions that they run, and their reports.
+
+A device joins with a code (`EnrolmentRequest`), registers its public key, and learns that of the *publisher*, the
+deployment's signer. A *roll-out* moves a task's devices from one version to another. Its order is signed, and names
+both versions; the API only chooses between them for each device (`DeviceModel`). Devices report how they do
+(`DeviceReport`), from which their health follows. docs/adr/0018-devices.md has the reasons.
+
+`tickets.py` has the messages for training on devices.
+"""
 
 from typing import Annotated, Literal, Self, get_args
 
@@ -45,8 +53,9 @@ class InvitedSite(Contract):
 
 
 class EnrolmentRow(Contract):
-    """The state table's row of a code with which one device may enrol, under the code's SHA-256.
-    `device` has used it.
+    """The state table's row of an enrolment code.
+
+    It is stored under the code's SHA-256. `device` is set once the code is used up.
     """
 
     name: Identifier
@@ -73,14 +82,17 @@ class DeviceRow(Contract):
     enrolled_at: str
     revoked_at: str | None = None
     is_site: bool = Field(default=False, exclude_if=lambda is_site: not is_site)
-    #: Since then an operator has kept it from training and from sending images.
+    #: When an operator suspended the device, which keeps it from training and from sending images.
     suspended_at: str | None = optional()
     #: Its first name, if it was renamed.
     enrolled_as: Identifier | None = optional()
 
     @property
     def fleet(self) -> str | None:
-        """Return the fleet with whose code it has enrolled, if any: the inverse of `EnrolmentRow.name_device`."""
+        """Return the name of the fleet with whose code the device has enrolled, or None.
+
+        The row has no field for it: this is the inverse of `EnrolmentRow.name_device`.
+        """
         fleet, _, digits = (self.enrolled_as or self.name).rpartition("-")
         is_member = digits == self.device[: limits.FLEET_NAME_DIGITS] and len(digits) == limits.FLEET_NAME_DIGITS
         return fleet if fleet and is_member and not self.is_site else None
@@ -169,6 +181,7 @@ class Rollout(Contract):
     chosen: int = Field(ge=0, description="Number of selected devices when `percent` was set, or at the last failure.")
     halts_at: int = Field(ge=1, description="Number of failed devices that halts the roll-out.")
     changed_at: str
+    # The next fields list those of the order's two versions that need something which a device may lack (`Lack`).
     #: The order's versions that are not detectors, which earlier devices cannot run.
     not_detectors: tuple[Version, ...] | None = optional()
     #: Those that need ONNX Runtime.
@@ -185,7 +198,7 @@ class Rollout(Contract):
     shaped_models: tuple[Version, ...] | None = optional()
     #: Those whose kind of input not every device reads, each with its name.
     input_kinds: tuple[tuple[Version, str], ...] | None = optional()
-    #: The sequence of its first order, if that was renewed since.
+    #: The `sequence` of the roll-out's first order, if the order has been renewed since.
     first_sequence: int | None = optional()
     #: See `number`. In rows of earlier releases, that is the order's sequence.
     ordinal: int | None = optional()
@@ -201,7 +214,7 @@ class Rollout(Contract):
 
     @property
     def ordered(self) -> RolloutOrder:
-        """Return the order itself."""
+        """Return the content of the signed order. The signature is not checked."""
         return RolloutOrder.model_validate_json(self.order.body)
 
     @property
@@ -231,7 +244,7 @@ class Rollout(Contract):
         return self.ordered.version if self.state == "HALTED" else self.rolled_back
 
     def has_order(self, sequence: int) -> bool:
-        """Return whether an order belongs to this roll-out."""
+        """Return whether the order with this sequence is the roll-out's first one, or one of its renewals."""
         return self.first_order.sequence <= sequence <= self.ordered.sequence
 
 
@@ -248,8 +261,9 @@ class DeviceModel(Contract):
 
 
 class VersionFailure(Contract):
-    """A version that a device rejected: its self-test or its predictions failed,
-    or it refused what its predecessor answers.
+    """A version that a device has rejected.
+
+    Its self-test or its predictions failed, or it refused input that the previous version answers.
     """
 
     version: Version
@@ -283,9 +297,7 @@ class DeviceHealth(Contract):
     drift_summary: str | None = None
 
     def of_device(self, device: DeviceRow) -> Self:
-        """Return this health, unless the device is revoked: it then gets no version,
-        and its last report is not judged.
-        """
+        """Return this health, or only `revoked` for a revoked device, which gets no version and is not judged."""
         if device.revoked_at is None:
             return self
         return self.model_copy(update=dict(DeviceHealth(health="revoked")))

@@ -1,4 +1,9 @@
-"""The records of a whole run: `run.json`, which it writes at its start, and its row in the state table."""
+"""The records of a whole run.
+
+`RunRecord` is `run.json`. StartRun writes it once, with everything that the later steps must agree on: the input with
+its defaults, and the ids of the data and the program. `RunRow` is the run's row in the state table, which changes as
+the run proceeds. The records of single rounds are in `rounds.py`.
+"""
 
 from collections.abc import Iterable
 from typing import Literal
@@ -49,7 +54,8 @@ class RunPromotion(Contract):
 
 class RowResult(Contract):
     """The main metric of a round, as every caller of the API may see it.
-    `value` is None if the round has no metrics.
+
+    `value` is null if the round has no metrics.
     """
 
     round: RoundNumber
@@ -165,7 +171,11 @@ class RunRecord(Contract):
         return self.input.sites_report or self.devices_report
 
     def fill_defaults(self, given: RunInput) -> RunInput:
-        """Return the input with its unset fields filled in as they were when this run started."""
+        """Return an input with its unset fields filled in as they were when this run started.
+
+        The result can be compared with the run's own input, even if the data, the task's defaults or the live version
+        have changed since.
+        """
         if given.base_version == LIVE_VERSION and self.input.base_version is not None:
             given = given.model_copy(update={"base_version": self.input.base_version})
         if self.dataset_id == AT_SITES and self.input.devices and not (self.input.sites or given.names_clients):
@@ -184,8 +194,9 @@ class RunRecord(Contract):
 
     @property
     def exposes_values(self) -> bool:
-        """Return whether the models of its rounds can list single examples' values,
-        as trees did before they had a `min_group`.
+        """Return whether the models of the run's rounds can contain the values of single examples.
+
+        That is so for trees that were grown without a `min_group`, as earlier releases did.
         """
         return self.method == Trees.name and self.min_group is None and not self.input.is_evaluation
 
@@ -202,15 +213,13 @@ class RunRecord(Contract):
     def means_among(self, metrics: Iterable[str]) -> tuple[str, ...]:
         """Return those of `metrics` that are means of the clients' values.
 
-        Records of earlier versions do not list them.
-        There, every metric that the clients of a trainer reported is such a mean.
+        Records of earlier releases do not list them. In such a run, they are all metrics that the clients of a trainer
+        have reported.
         """
         if self.client_means is None:
             return tuple(metrics) if self.trainer is not None and self.is_reported else ()
         return tuple(name for name in metrics if name in self.client_means)
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
-        """Return how many updates a round with `drawn` clients needs:
-        the input's quorum, or more if secure aggregation requires it.
-        """
+        """Return how many updates a round needs: `RunInput.quorum_of`, or more if secure aggregation requires it."""
         return max(self.input.quorum_of(drawn, refusals), 0 if self.masks is None else self.masks.fewest)

@@ -1,7 +1,13 @@
-"""The input of a run: its format, and its defaults.
+"""The input of a run: its format, its defaults, and the numbers that follow from it, such as the quorum.
 
-Stored runs are read with these classes, so no rule for new runs may apply here without `NEW_INPUT`. The rules are in
-`edgetrain.server.validation`.
+A round has up to two kinds of client. *Functions* are Lambda functions that train on imported data. *Devices* train on
+their own data; browsers and sites are counted among them.
+
+Defaults come in two steps. Validation fills in those that depend on other fields, and `fitted_to` those that depend on
+the task and its data. Both leave alone what the user has set, which pydantic records in `model_fields_set`.
+
+Stored runs are read with these classes, too. So a rule for new runs may apply here only in the context `NEW_INPUT`;
+most rules are in `edgetrain.server.validation`.
 """
 
 from collections.abc import Iterable
@@ -72,10 +78,7 @@ class ClientOverrides(OptimizerSettings):
         return self
 
     def over(self, defaults: ClientSettings) -> ClientSettings:
-        """Merge the user's settings into the task's.
-
-        They override these, including task settings that would contradict them.
-        """
+        """Return the task's client settings with these overrides, which also displace settings that contradict them."""
         return defaults.changed({field: getattr(self, field) for field in self._given()})
 
     def _given(self) -> set[str]:
@@ -83,8 +86,9 @@ class ClientOverrides(OptimizerSettings):
 
 
 class Target(Contract):
-    """Stop the run when `metric` reaches `value`: an accuracy has to rise to it,
-    the loss or an error has to fall to it.
+    """Stop the run when `metric` reaches `value`.
+
+    An accuracy has to rise to it, and the loss or an error has to fall to it.
     """
 
     metric: str = Field(min_length=1, description="`loss`, or one of the task's metrics.")
@@ -110,6 +114,7 @@ class Target(Contract):
         return value
 
     def reached_by(self, metrics: dict[str, float]) -> bool:
+        """Return whether a round's metrics reach the target. If they lack its metric, they do not."""
         measured = metrics.get(self.metric)
         return measured is not None and metric_of(self.metric).is_reached(measured, self.value)
 
@@ -263,9 +268,8 @@ class RunInput(Contract):
     @model_validator(mode="after")
     def _with_dependent_defaults(self) -> Self:
         """Fill in the fields that were not given, and whose defaults depend on other fields."""
-        if (
-            self.sites
-        ):  # they take the places of devices, with all their examples, and with the time of a Lambda function
+        if self.sites:
+            # Sites take the places of devices, but count with all their examples, and get a Lambda function's time.
             of_sites = {
                 "cohort": CohortSizes(device=len(self.sites)),
                 "max_device_examples": limits.DEFAULT_MAX_EXAMPLES,
@@ -301,7 +305,7 @@ class RunInput(Contract):
         return self.cohort is not None or self.cohorts is not None
 
     def with_devices(self, devices: int) -> Self:
-        """Return the input in which so many devices train, with the defaults that follow from that."""
+        """Return the input in which only devices train, this many in a round, with the defaults that follow from it."""
         given = {name: getattr(self, name) for name in self.model_fields_set}
         return self.model_validate(given | {"cohort": CohortSizes(device=devices)})
 
@@ -312,13 +316,17 @@ class RunInput(Contract):
 
     @property
     def counts_clients_alike(self) -> bool:
-        """Return whether SCAFFOLD has to give all clients one weight, because it does not know the examples of some."""
+        """Return whether the run uses SCAFFOLD, which weights all clients equally if some sizes are unknown."""
         is_unknown = self.strategy.population is not None or self.quorum < len(self.sites)
         return self.strategy.name == "scaffold" and is_unknown
 
     def fitted_to(self, clients: int | None, defaults: RunDefaults | None = None) -> Self:
-        """Return the input with at most this many clients in a round and the task's own defaults,
-        in the fields that were not given.
+        """Return the input with the defaults that depend on the task and its data. Fields that were given stay.
+
+        Args:
+            clients: The number of clients in the data, which caps the default of `clients_per_round`. None if it is
+                unknown.
+            defaults: The task's own defaults for runs, if it has any.
         """
         given = self.model_fields_set
         fitted = dict[str, Any]()
@@ -329,20 +337,20 @@ class RunInput(Contract):
         if defaults is not None and defaults.fedsgd is not None:
             return self._fill_fedsgd(clients, defaults.fedsgd).model_copy(update=fitted)
         if clients is not None and self.cohort is None and "clients_per_round" not in given:
-            usual = defaults.clients_per_round if defaults is not None and self.cohorts is None else None
-            fitted["clients_per_round"] = min(usual or self.clients_per_round, clients)
-            if usual and "round_timeout_seconds" not in given:
+            task_cohort = defaults.clients_per_round if defaults is not None and self.cohorts is None else None
+            fitted["clients_per_round"] = min(task_cohort or self.clients_per_round, clients)
+            if task_cohort and "round_timeout_seconds" not in given:
                 fitted["round_timeout_seconds"] = self.model_copy(update=fitted).default_deadline
         if defaults is not None and "rounds" not in given and self.cohorts is None:
             fitted["rounds"] = defaults.rounds
         if defaults is not None and defaults.momentum is not None and "name" not in self.strategy.model_fields_set:
             fitted["strategy"] = self.strategy.model_copy(update={"name": "fedavgm", "momentum": defaults.momentum})
         if defaults is not None and defaults.strategy is not None and "name" not in self.strategy.model_fields_set:
-            own = self.strategy.model_dump(exclude_unset=True) | {"weighting": self.strategy.weighting}
-            fitted["strategy"] = StrategySettings.model_validate({**own, "name": defaults.strategy})
-        private = self.example_privacy
-        if defaults and defaults.sampling_rate and private and "sampling_rate" not in private.model_fields_set:
-            fitted["example_privacy"] = private.model_copy(update={"sampling_rate": defaults.sampling_rate})
+            strategy_fields = self.strategy.model_dump(exclude_unset=True) | {"weighting": self.strategy.weighting}
+            fitted["strategy"] = StrategySettings.model_validate({**strategy_fields, "name": defaults.strategy})
+        privacy = self.example_privacy
+        if defaults and defaults.sampling_rate and privacy and "sampling_rate" not in privacy.model_fields_set:
+            fitted["example_privacy"] = privacy.model_copy(update={"sampling_rate": defaults.sampling_rate})
         return self.model_copy(update=fitted)
 
     def _fill_fedsgd(self, clients: int | None, fedsgd: FedSgd) -> Self:
@@ -367,8 +375,9 @@ class RunInput(Contract):
         return self._fill(clients, dp_sgd, fitted)
 
     def _fill(self, clients: int | None, defaults: FedSgd | DpSgd, replaced: dict[str, Any]) -> Self:
-        """Return the input with the rounds and clients of the `defaults`, unless it has its own,
-        and with the `replaced` fields.
+        """Return the input with the `replaced` fields, and with the default rounds and clients unless it has its own.
+
+        It is validated again, so that the dependent defaults follow the new values.
         """
         fitted: dict[str, Any] = {}
         if self.cohorts is None:
@@ -377,6 +386,7 @@ class RunInput(Contract):
             usual = defaults.clients_per_round if self.cohorts is None else self.clients_per_round
             fitted["clients_per_round"] = min(usual, clients or limits.MAX_COHORT)
         fitted |= {name: getattr(self, name) for name in self.model_fields_set} | replaced
+        # `live` is held as -1, which would not validate. Dumping the field turns it into the word again.
         return self.model_validate(fitted | self.model_dump(include={"base_version"}, exclude_unset=True))
 
     def defaults_for(self, spec: TaskSpec, index: DataIndex) -> RunDefaults | None:
@@ -384,8 +394,10 @@ class RunInput(Contract):
 
         They lack `dp_sgd`, which `check_run` chooses.
         """
-        own = spec.run_defaults and spec.run_defaults.model_copy(update={"dp_sgd": None})
-        if spec.learner is not None and not self.is_evaluation:  # all clients, with all examples that have room
+        task_defaults = None if spec.run_defaults is None else spec.run_defaults.model_copy(update={"dp_sgd": None})
+        if spec.learner is not None and not self.is_evaluation:
+            # All clients take part. A learner's sums hold only `max_examples`, so the devices share the room that the
+            # imported clients leave.
             room = spec.learner.max_examples - sum(client.num_examples for client in index.clients if self.functions)
             of_learner = RunDefaults(
                 rounds=spec.learner.rounds,
@@ -396,23 +408,26 @@ class RunInput(Contract):
                     max(limits.DEFAULT_DEVICE_EXAMPLES, room // (self.devices or 1)),
                 ),
             )
-            return of_learner.model_copy(update={name: value for name, value in own or () if value is not None})
-        if own is None or self.is_evaluation:
+            return of_learner.model_copy(
+                update={name: value for name, value in task_defaults or () if value is not None}
+            )
+        if task_defaults is None or self.is_evaluation:
             return None
-        per_round = self.fitted_to(len(index.clients), own).clients_per_round
+        per_round = self.fitted_to(len(index.clients), task_defaults).clients_per_round
         sizes = [client.num_examples for client in index.clients]
         # In a private run all clients count the same, and their sizes must not show in its settings.
-        defaults = own.for_cohorts(sizes if sizes and self.privacy is None and not self.sites else [1], per_round)
+        defaults = task_defaults.for_cohorts(
+            sizes if sizes and self.privacy is None and not self.sites else [1], per_round
+        )
         # Derived here, because earlier devices and sites could not read a task.json with this field.
         if defaults.sampling_rate is None and spec.client.batch_size >= limits.WHOLE_BATCH:
             return defaults.model_copy(update={"sampling_rate": 1.0})
         return defaults
 
     def count_most_examples(self, clients: Iterable[ClientData]) -> int:
-        """Return the most examples of a round in which functions train these clients."""
-        return sum(one.num_examples for one in clients) + self.devices * min(
-            self.max_device_examples, self.max_examples
-        )
+        """Return the most examples that a round can have: those of these imported clients, and all devices' caps."""
+        per_device = min(self.max_device_examples, self.max_examples)
+        return sum(client.num_examples for client in clients) + self.devices * per_device
 
     @property
     def default_deadline(self) -> int:
@@ -453,7 +468,7 @@ class RunInput(Contract):
 
     @property
     def fewest_seats(self) -> int:
-        """Return how many devices a round of devices alone has to ask for its goal and its quorums."""
+        """Return how many tickets a round with only devices needs, so that its goal and its quorums can be reached."""
         return max(self.min_devices or 1, self.device_goal or 1, self.min_clients or 1)
 
     @property
@@ -463,9 +478,10 @@ class RunInput(Contract):
 
     @property
     def quorum(self) -> int:
-        """Return the minimum number of accepted updates in a round:
-        `min_clients`, or 80 % of the functions' clients, rounded up, and all but one of three or four clients.
-        Missing devices do not count against a round, but masks need two updates. Sites are all needed.
+        """Return the minimum number of accepted updates in a round.
+
+        That is `min_clients` if it is set, and otherwise all sites, or most of the functions' clients (`_most_of`).
+        Missing devices do not count against a round, but with secure aggregation it needs two updates.
         """
         least = min(MIN_MASKED, self.clients_per_round) if self.secure_aggregation and self.devices else 1
         return self.min_clients or len(self.sites) or max(least, _most_of(self.functions))
@@ -473,14 +489,19 @@ class RunInput(Contract):
     @property
     def fewest_masked(self) -> int:
         """Return the minimum number of clients whose sum the mask keeper reveals."""
-        return self.quorum if self.privacy is None or self.sites else self.min_clients or MIN_MASKED
+        if self.privacy is None or self.sites:
+            return self.quorum
+        return self.min_clients or MIN_MASKED
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
-        """Return the minimum number of accepted updates in a round for which this many of the functions'
-        clients were drawn.
+        """Return the minimum number of accepted updates in one particular round.
 
-        In a private run this number is random, and may be 0. Clients whose data caused one of the `refusals`,
-        which are names of errors, count as not drawn: otherwise the end of the run would show them.
+        It differs from `quorum` only in a private run without sites, whose rounds draw a random number of clients.
+
+        Args:
+            drawn: How many of the functions' clients were drawn for the round. It may be 0.
+            refusals: The names of the errors with which updates were refused. A client whose data caused the refusal
+                counts as not drawn, because a failure of the run would otherwise reveal something about these data.
         """
         if self.privacy is None or self.sites:
             return self.quorum

@@ -1,4 +1,13 @@
-"""A task's training program: its `task.json`, and the pointer to its current build."""
+"""Describe a task's training program: its `task.json` (`TaskSpec`), and the pointer to its current build.
+
+A *program* is what clients run to train. It is usually a Keras model that was compiled for LiteRT and for the engine in
+C. A task may instead have a *trainer*, which is its own Python code, or a *learner*, which computes the model from sums
+over the examples, as boosted trees do.
+
+Two rules shape the JSON. It is part of the program's id, so a field that has its default is not written. And earlier
+devices and sites refuse unknown fields, so some newer ones are *stowed* in the free dictionary `preprocessing`.
+`TaskSpec` packs and unpacks them, and its users see ordinary fields.
+"""
 
 from typing import Annotated, Any, Final, Literal, Self
 
@@ -25,14 +34,14 @@ Kind = Literal["classification", "multilabel", "regression", "detection"]
 LossName = Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")]
 
 
-def _known(metric: str) -> str:
+def _check_metric_name(metric: str) -> str:
     if metric == "loss" or find_metric(metric) is None:
         raise ValueError("expected the name of a metric (edgetrain.contracts.metrics)")
     return metric
 
 
 #: Metrics of a model in addition to its loss (`edgetrain.contracts.metrics`).
-MetricName = Annotated[str, AfterValidator(_known)]
+MetricName = Annotated[str, AfterValidator(_check_metric_name)]
 
 #: Name of the weights of examples, in stored data and as a program's argument.
 SAMPLE_WEIGHT: Final = "sample_weight"
@@ -179,27 +188,31 @@ class TaskSpec(Contract):
 
     @model_validator(mode="before")
     @classmethod
-    def _with_its_kind(cls, given: Any) -> Any:
-        if isinstance(given, dict) and given.get("loss") == "centres":
-            return {"kind": "detection", **given}
-        return given
+    def _with_its_kind(cls, document: Any) -> Any:
+        """Restore the `kind` of a detector with the loss `centres`, which `_as_earlier_versions` leaves out."""
+        if isinstance(document, dict) and document.get("loss") == "centres":
+            return {"kind": "detection", **document}
+        return document
 
     @model_validator(mode="before")
     @classmethod
-    def _with_its_plan(cls, given: Any) -> Any:
-        return with_plan_unpacked(given) if isinstance(given, dict) else given
+    def _with_its_plan(cls, document: Any) -> Any:
+        return with_plan_unpacked(document) if isinstance(document, dict) else document
 
     @model_validator(mode="before")
     @classmethod
-    def _unpack_stowed_fields(cls, given: Any) -> Any:
-        match given:
-            case {"preprocessing": {**known}}:
-                fields = {name: known.pop(STOWED + name) for name in STOWED_FIELDS if STOWED + name in known}
-                if isinstance(defaults := given.get("run_defaults"), dict):
-                    stowed = [name for name in STOWED_RUN_DEFAULTS if STOWED + name in known]
-                    fields["run_defaults"] = defaults | {name: known.pop(STOWED + name) for name in stowed}
-                return {**given, **fields, "preprocessing": known}
-        return given
+    def _unpack_stowed_fields(cls, document: Any) -> Any:
+        """Move the stowed fields out of `preprocessing`, to their own places."""
+        match document:
+            case {"preprocessing": {**preprocessing}}:
+                fields = {
+                    name: preprocessing.pop(STOWED + name) for name in STOWED_FIELDS if STOWED + name in preprocessing
+                }
+                if isinstance(defaults := document.get("run_defaults"), dict):
+                    stowed = [name for name in STOWED_RUN_DEFAULTS if STOWED + name in preprocessing]
+                    fields["run_defaults"] = defaults | {name: preprocessing.pop(STOWED + name) for name in stowed}
+                return {**document, **fields, "preprocessing": preprocessing}
+        return document
 
     @model_validator(mode="after")
     def _describes_its_examples(self) -> Self:
@@ -217,8 +230,9 @@ class TaskSpec(Contract):
 
     @model_serializer(mode="wrap")
     def _as_earlier_versions(self, write: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit fields with their defaults that earlier versions did not write,
-        so that the same program keeps its id.
+        """Write the spec as earlier releases did, so that a program keeps its id and earlier clients can read it.
+
+        Fields that follow from others are left out, and newer ones are stowed in `preprocessing`.
         """
         written: dict[str, Any] = write(self)
         if self.kind == "classification" or self.loss == "centres":
@@ -233,8 +247,9 @@ class TaskSpec(Contract):
 
     @property
     def has_table_defaults(self) -> bool:
-        """Return whether the task is like a generated network for tables,
-        whose `client` settings train well without a server.
+        """Return whether the task is like a generated network for tables.
+
+        The `client` settings of such a task also train well without a server.
         """
         is_network = TABLE_COLUMNS in self.preprocessing and self.trainer is None and self.learner is None
         return is_network and self.run_defaults is not None and self.run_defaults.strategy is None
@@ -256,9 +271,7 @@ class TaskSpec(Contract):
 
     @property
     def has_dp_sgd(self) -> bool:
-        """Return whether the task has defaults for runs that protect single examples:
-        its own, or those for `Linear`.
-        """
+        """Return whether the task has defaults for runs that protect single examples: its own, or those of `Linear`."""
         return self.is_solved or (self.run_defaults is not None and self.run_defaults.dp_sgd is not None)
 
     @property
@@ -303,23 +316,31 @@ class TaskSpec(Contract):
         return keys.PROGRAM_FILE if self.trainer is None else keys.TRAINER_FILE
 
     def select_trainer_settings(self, client: ClientSettings) -> dict[str, Any] | None:
-        """Return the client settings that have an effect on the task's trainer, its own first;
-        None if it has no trainer.
+        """Select the settings that have an effect on the task's trainer or learner, for a run's record.
 
-        None has an effect on a learner: the result is its name and its own settings.
+        Args:
+            client: The run's client settings.
+
+        Returns:
+            For a trainer, its tunable settings, followed by the client settings that it uses. For a learner, which uses
+                no client setting, its name and its own settings. None if the task has neither.
         """
         if self.learner is not None:
             return {"learner": self.learner.name, **self.learner.settings}
         if self.trainer is None:
             return None
         used = {*settings_read(self.trainer.takes), "strategy", "example_privacy"}
-        used |= {"optimizer"} if self.trainer.uses_sgd else set()
-        used |= {"steps"} if client.example_privacy is not None else set()
+        if self.trainer.uses_sgd:
+            used.add("optimizer")
+        if client.example_privacy is not None:
+            used.add("steps")
         if client.full_batch or client.steps is not None:
-            used -= {"epochs", *(["batch_size"] if client.full_batch else [])} - {*self.trainer.takes}
-        own = {"tunable": dict(client.tunable)} if client.tunable else {}
+            # These replace the epochs, unless the trainer takes such a setting as an argument of its own.
+            replaced = {"epochs", "batch_size"} if client.full_batch else {"epochs"}
+            used -= replaced - {*self.trainer.takes}
+        tunable = {"tunable": dict(client.tunable)} if client.tunable else {}
         values = client.model_dump(mode="json", exclude_none=True)
-        return own | {name: value for name, value in values.items() if name in used}
+        return tunable | {name: value for name, value in values.items() if name in used}
 
     @property
     def has_learning_rate(self) -> bool:
@@ -328,9 +349,7 @@ class TaskSpec(Contract):
 
     @property
     def rate_advice(self) -> str:
-        """Return the end of a message about numbers that have grown too large;
-        empty for a task without a learning rate.
-        """
+        """Return the advice that ends a message about too large numbers, or "" if the task has no learning rate."""
         return RATE_ADVICE if self.has_learning_rate else ""
 
     @property
@@ -366,14 +385,12 @@ class TaskSpec(Contract):
 
     @property
     def model_bytes(self) -> int:
-        """Return the size of a model's or an update's numbers, without the header,
-        which has at most a few kilobytes.
-        """
+        """Return the size of a model's or an update's numbers as float32, without the file's small header."""
         return 4 * self.parameters
 
     @property
     def seen(self) -> TensorSpec:
-        """Return the tensor that a training step gets for an example."""
+        """Return what a training step gets for an example: the output of the frozen layers, or else the input."""
         return self.features or self.x
 
     @property
@@ -401,9 +418,7 @@ class TaskSpec(Contract):
 
     @property
     def steps(self) -> tuple[int, ...]:
-        """Return the shape of an example's steps or pixels if each has its own class or its own
-        numbers, otherwise ().
-        """
+        """Return the shape of an example's steps or pixels if each has its own label, and otherwise ()."""
         return find_steps(self.kind, self.y[0].shape) if self.y else ()
 
     @property
@@ -417,37 +432,33 @@ class TaskSpec(Contract):
         return tuple(tensor for tensor in self.weights if tensor.name not in self.statistics)
 
     def with_thresholds(self, thresholds: Thresholds | None) -> Self:
-        """Return the spec with other thresholds,
-        such as those from `edgetrain.common.text.class_settings.parse_thresholds`.
-        """
+        """Return the spec with other thresholds. `edgetrain.common.text.class_settings` parses a user's."""
         return self.model_copy(update={"thresholds": thresholds})
 
     def as_trained(self, settings: ClientSettings) -> Self:
-        """Return the spec for a run with these settings:
-        without its learner, if the run trains that layer by DP-SGD.
-        """
+        """Return the spec as a run with these settings trains it: without its learner, if DP-SGD trains that layer."""
         return self.model_copy(update={"learner": None}) if self.is_solved and settings.scaling is not None else self
 
     def exchanged(self, settings: ClientSettings) -> Self:
-        """Return the spec of the global models and updates of a run with these settings:
-        auxiliary tensors are summed as statistics are.
+        """Return the spec whose `weights` are the tensors that a run with these settings exchanges with its clients.
 
-        With a learner, it describes only the updates.
+        A strategy or an optimiser may add *auxiliary tensors* to global models and updates, such as SCAFFOLD's control
+        variates. They are appended to the weights, and listed among the `statistics`, because a round combines them in
+        the same way. With a learner, the result describes only the updates, which are one vector of sums.
         """
         if self.is_solved and settings.scaling is not None:
             return self.as_trained(settings).exchanged(settings)
         if self.learner is not None:
             sums = TensorSpec(name=SUMS, shape=(self.learner.sums,), dtype="int64")
             return self.model_copy(update={"weights": (sums,), "statistics": ()})
-        further = tuple(
-            TensorSpec(name=group + AUXILIARY + tensor.name, shape=tensor.shape)
-            for group, shape in sorted(settings.auxiliary_groups.items())
-            for tensor in (self.learned if shape == "weights" else [TensorSpec(name=ONLY, shape=shape)])
-        )
-        if not further:
+        auxiliary: list[TensorSpec] = []
+        for group, shape in sorted(settings.auxiliary_groups.items()):
+            members = self.learned if shape == "weights" else (TensorSpec(name=ONLY, shape=shape),)
+            auxiliary += [TensorSpec(name=group + AUXILIARY + tensor.name, shape=tensor.shape) for tensor in members]
+        if not auxiliary:
             return self
-        statistics = (*self.statistics, *(tensor.name for tensor in further))
-        return self.model_copy(update={"weights": self.weights + further, "statistics": statistics})
+        statistics = (*self.statistics, *(tensor.name for tensor in auxiliary))
+        return self.model_copy(update={"weights": (*self.weights, *auxiliary), "statistics": statistics})
 
 
 class FrozenCost(Contract):

@@ -1,4 +1,14 @@
-"""Clients other than functions: their check-in, the ticket for training in one round, and the update."""
+"""The messages and rows with which devices and browsers take part in a round.
+
+The server cannot call these clients, so they ask for work (docs/adr/0019-clients-that-ask.md):
+
+1. A client checks in with its `Availability`, and has a `CheckIn` row from then on.
+2. While a round is open (`OpenRound`), it may get a `Ticket`: the terms of the round, and the URLs of its files.
+3. It trains, and sends a `Heartbeat` now and then, so that it keeps its *seat* in the round.
+4. It sends an `UpdateOffer`, uploads the update, and repeats the offer. Its `TicketRow` then has the receipt.
+
+A *tally* is a device's counts and sums about a model's answers on its own test examples.
+"""
 
 from typing import Annotated, Any, Literal, Self
 
@@ -58,14 +68,15 @@ class CheckIn(Contract):
     kind: ClientKind
     availability: Availability
     seen_at: float
-    #: The version of Edgetrain that it named then.
+    #: The version of Edgetrain that it reported at that time.
     software: str | None = optional()
-    #: When its examples last changed, if it tells that.
+    #: When its examples last changed, if it reports that.
     data_changed_at: float | None = optional()
     counted: int = Field(default=0, ge=0)
     refused: int = Field(default=0, ge=0)
     #: The last round that changed these two values, so that each round does so only once.
     settled: str = ""
+    #: When the client was suspended.
     set_aside_at: str | None = None
     #: Class name and message of the last refusal.
     reason: str | None = None
@@ -91,21 +102,26 @@ class CheckIn(Contract):
         return {run_id: taken.count for run_id, taken in self.private_rounds.items()}
 
     def may_join(self, run_id: str, round_number: int, most: int | None) -> bool:
-        """Return whether the client has a ticket for this round already,
-        or has fewer than the `most` rounds of this run.
+        """Return whether a private run may give the client a ticket for this round.
+
+        `most` is the run's limit on the rounds of one client. A round for which it was already charged is always
+        allowed.
         """
         taken = self.private_rounds.get(run_id)
         return most is None or taken is None or taken.last == round_number or taken.count < most
 
     def with_update(self, run_id: str, at: str, *, is_counted: bool, kept_runs: int) -> Self:
-        """Return the row with one more update among its `recent_runs`."""
+        """Return the row with one more counted or refused update in this run.
+
+        The run becomes the newest of `recent_runs`, of which only `kept_runs` stay.
+        """
         share = self.recent_runs.get(run_id) or RunShare(at=at)
         share = RunShare(counted=share.counted + is_counted, refused=share.refused + (not is_counted), at=at)
-        earlier = [(other, one) for other, one in self.recent_runs.items() if other != run_id]
+        earlier = [(other, other_share) for other, other_share in self.recent_runs.items() if other != run_id]
         return self.model_copy(update={"recent_runs": dict([*earlier, (run_id, share)][-kept_runs:])})
 
     def charged(self, run_id: str, round_number: int) -> Self:
-        """Return the row with this round of a private run, which counts once."""
+        """Return the row with this round of a private run added. Repeating the call for a round changes nothing."""
         taken = self.private_rounds.get(run_id)
         if taken is not None and taken.last >= round_number:
             return self
@@ -289,8 +305,7 @@ class JoinableTasks(Contract):
     tasks: tuple[JoinableTask, ...]
 
 
-# --- rows of a round in the state table
-# -----------------------------------------------------------------------------------
+# --- rows of a round in the state table ------------------------------------------------------------------------------
 
 
 class StoredFile(Contract):
@@ -303,14 +318,16 @@ class StoredFile(Contract):
 
 class OpenRound(RoundTerms):
     """The state table's row of a round that devices may join.
-    It has everything that a ticket contains, so it needs no other row.
 
-    The item also has counters: the tickets `given`, at most `seats` more than those that have `freed` theirs,
-    and the updates `received`, at most `goal`.
+    It has everything that a ticket contains, so no other row is needed to give one out.
+
+    The item also has three counters. `given` counts the tickets and `freed` those that have given up their seats, and
+    their difference is at most `seats`. `received` counts the updates, and is at most `goal`.
     """
 
     #: The secret from which ticket ids are derived (`edgetrain.federated.invitations`).
     secret: str
+    #: The token of Step Functions with which the waiting execution is continued.
     task_token: str
     goal: int = Field(ge=1)
     seats: int = Field(ge=1)
@@ -346,9 +363,10 @@ class OpenRound(RoundTerms):
 
 
 def place_of(round_number: int, *, is_evaluation: bool) -> float:
-    """Return a round's number.
+    """Return a number that orders a run's openings for devices: the round's number, or a half more for its evaluation.
 
-    The evaluation of its model comes between it and the round with which the run may be resumed.
+    The evaluation of a round's model comes after that round, and before the next one, with which the run may be
+    resumed.
     """
     return round_number + 0.5 if is_evaluation else round_number
 

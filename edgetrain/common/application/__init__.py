@@ -1,3 +1,1 @@
-"""Find the CDK application's files and the sources of each artifact, copy them,
-and install the application's npm packages.
-"""
+"""Find the CDK application's files and each artifact's sources, copy them, and install its npm packages."""

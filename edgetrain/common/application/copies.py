@@ -1,4 +1,9 @@
-"""Copy the CDK application: into the user's cache for building, or into a folder for editing."""
+"""Copy the CDK application: into the user's cache for building, or into a folder for editing.
+
+An installed package carries the application's files, but a build needs them in a writable folder. Each copy lists its
+files' checksums in `SUMS`. That is how `edgetrain app DIR` tells an unchanged copy, which it may update, from one with
+a user's changes, which it must not overwrite.
+"""
 
 import hashlib
 import json
@@ -24,7 +29,7 @@ CONTEXT_FILE: Final = "cdk.context.json"
 #: Lists a copy's files with their SHA-256, in the format of `sha256sum --check`.
 SUMS: Final = ".application.sha256"
 #: Folders that building, deploying and running create in a copy.
-MADE: Final = frozenset({"node_modules", "build", "cdk.out", "dist", ".edgetrain", "__pycache__"})
+GENERATED_FOLDERS: Final = frozenset({"node_modules", "build", "cdk.out", "dist", ".edgetrain", "__pycache__"})
 #: Files that appear in a folder when somebody looks at it.
 OF_FILE_MANAGERS: Final = frozenset({".DS_Store", "Thumbs.db", "desktop.ini"})
 #: Number of copies in the cache: the versions used last.
@@ -40,13 +45,13 @@ def cached_application() -> Path:
         UsageError: the cache cannot be written.
     """
     files = read_application()
-    sums = _sums(files)
+    sums = _format_checksums(files)
     try:
-        folder = writable_folder("application") / _sum(sums.encode())[:16]
+        folder = writable_folder("application") / _sha256(sums.encode())[:16]
         if not folder.is_dir():
             with create_folder(folder) as unfinished:
                 _write(files, sums, unfinished)
-        os.utime(folder)
+        os.utime(folder)  # marks it as used, for `_prune`
     except OSError as error:
         raise UsageError(
             f"the application cannot be unpacked to {cache_folder('application')} ({error.strerror or error}): "
@@ -57,6 +62,7 @@ def cached_application() -> Path:
 
 
 def _prune(current: Path) -> None:
+    """Delete the cached copies that were used longest ago, so that `KEPT` stay, including the current one."""
     others = [path for path in current.parent.iterdir() if path != current and not path.name.startswith(".")]
     for old in sorted(others, key=lambda path: path.stat().st_mtime, reverse=True)[KEPT - 1 :]:
         shutil.rmtree(old, ignore_errors=True)
@@ -69,12 +75,12 @@ def write_application(folder: Path) -> None:
         UsageError: `folder` contains other files, or cannot be written.
     """
     files = read_application()
-    files[SETTINGS] = _run_by_this_python(files[SETTINGS])
+    files[SETTINGS] = _use_this_python(files[SETTINGS])
     recover_folder(folder)
     with explain_write_errors(folder):
-        obsolete = _untouched(folder) - files.keys()
+        obsolete = _list_unchanged_files(folder) - files.keys()
         with update_folder(folder) as update:
-            _write(files, _sums(files), update.staged)
+            _write(files, _format_checksums(files), update.staged)
             update.obsolete.extend(obsolete)
         for name in obsolete:
             _remove_sourceless_parents(folder, name)
@@ -88,10 +94,10 @@ def _remove_sourceless_parents(folder: Path, name: str) -> None:
             shutil.rmtree(path)
 
 
-def _run_by_this_python(settings: bytes) -> bytes:
-    """Set this Python in the settings of the CDK's command line.
+def _use_this_python(settings: bytes) -> bytes:
+    """Return `cdk.json` with this Python as the one that runs `app.py`.
 
-    It has the packages that the application imports; others may not.
+    It has the packages that the application imports, which another Python on the PATH may lack.
     """
     changed = {**json.loads(settings), "app": f"{shlex.quote(sys.executable)} app.py"}
     return (json.dumps(changed, indent=2) + "\n").encode()
@@ -102,7 +108,7 @@ def _write(files: Mapping[str, bytes], sums: str, folder: Path) -> None:
     write_files(folder, {SUMS: sums.encode(), **files})
 
 
-def _untouched(folder: Path) -> frozenset[str]:
+def _list_unchanged_files(folder: Path) -> frozenset[str]:
     """Return the files of the copy in `folder`; an empty set if the folder is empty or missing.
 
     Raises:
@@ -114,17 +120,19 @@ def _untouched(folder: Path) -> frozenset[str]:
     if not written:
         raise UsageError(f"{folder} is not empty: choose a new or empty folder")
     changed = [
-        name for name, path in _found(folder) if not path.is_file() or written.get(name) != _sum(path.read_bytes())
+        name
+        for name, path in _list_copied_files(folder)
+        if not path.is_file() or written.get(name) != _sha256(path.read_bytes())
     ]
     if changed:
         raise UsageError(f"{folder} contains a modified application ({listed(changed)}): choose a new or empty folder")
     return frozenset(written)
 
 
-def _found(folder: Path) -> Iterator[tuple[str, Path]]:
+def _list_copied_files(folder: Path) -> Iterator[tuple[str, Path]]:
     """Yield the name and path of all files in a copy except build results."""
     for parent, folders, files in os.walk(folder):
-        folders[:] = sorted(set(folders) - MADE)
+        folders[:] = sorted(set(folders) - GENERATED_FOLDERS)
         for file in sorted(files):
             path = Path(parent, file)
             name = path.relative_to(folder).as_posix()
@@ -132,8 +140,8 @@ def _found(folder: Path) -> Iterator[tuple[str, Path]]:
                 yield name, path
 
 
-def _sums(files: Mapping[str, bytes]) -> str:
-    return "".join(f"{_sum(body)}  {name}\n" for name, body in files.items())
+def _format_checksums(files: Mapping[str, bytes]) -> str:
+    return "".join(f"{_sha256(body)}  {name}\n" for name, body in files.items())
 
 
 def _read_sums(folder: Path) -> Mapping[str, str]:
@@ -145,5 +153,5 @@ def _read_sums(folder: Path) -> Mapping[str, str]:
     return {name: digest for digest, _, name in (line.partition("  ") for line in lines)}
 
 
-def _sum(body: bytes) -> str:
+def _sha256(body: bytes) -> str:
     return hashlib.sha256(body).hexdigest()

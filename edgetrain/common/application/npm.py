@@ -27,7 +27,7 @@ def npm_package(name: str) -> Path:
     package = project / "node_modules" / name
     if not package.is_dir():
         with locked(project / LOCK):
-            if not package.is_dir():
+            if not package.is_dir():  # another process may have installed it while this one waited for the lock
                 sys.stderr.write("edgetrain: installing the application's npm packages (the first time)\n")
                 run_npm(project, "ci", "--omit=dev")
     return package
