@@ -1,4 +1,8 @@
-"""JSON documents that commands print. Their schemas are in docs/reference/ (`make generate`)."""
+"""The results of the Python API, which the commands also print with `--json`.
+
+This file has those about data, tasks, central trainings and the cloud; the other topics have a `documents.py` in their
+folders. Their schemas in docs/reference/ are generated from these classes (`make generate`).
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -232,6 +236,11 @@ class TrainingDocument(Document):
 
     def save(self, folder: str | Path, format: str | None = None, **options: Any) -> Path:  # noqa: A002 (as in `Result.save`)
         """Do what `Training.save` does, if this is the result of `Training.wait`.
+
+        Args:
+            folder: It is created if it is missing.
+            format: `keras`, `onnx` or `int8`, as in `Result.save`.
+            **options: `columns` and `images`, as in `Training.save`.
 
         Raises:
             UsageError: It is only the record of a training.

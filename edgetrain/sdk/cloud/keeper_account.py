@@ -1,6 +1,6 @@
 """Deploy the mask keeper to an additional account of an embedded cloud.
 
-The *mask keeper* is the function that secure aggregation relies on to remove the masks from a sum of updates. It can be
+The *mask keeper* decrypts the seeds of the clients' masks in secure aggregation, and returns only their sum. It can be
 deployed in another account than the operator's, and this module does that on one machine.
 """
 

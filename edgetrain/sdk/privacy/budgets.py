@@ -116,8 +116,9 @@ def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
 
 
 def _without_privacy(federation: Federation, budget: PrivacyBudget) -> Iterator[PlainUse]:
-    """Yield the programs, runs, evaluations, comparisons and central trainings that have used the task's data
-    without privacy.
+    """Yield each use of the task's data without privacy.
+
+    It may be a program, a run, an evaluation, a comparison or a central training.
     """
     for program in budget.exposing_programs:
         yield PlainUse(kind="task", id=program)

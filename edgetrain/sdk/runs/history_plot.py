@@ -28,9 +28,13 @@ class _Shown(Figure):
 def history_figure(
     history: Mapping[str, npt.NDArray[np.float64]], metrics: Sequence[str], title: str, means: Sequence[str] = ()
 ) -> Figure:
-    """Return a figure with the score among the `metrics` that the history has, and with the losses.
+    """Return a figure with two panels: the task's main score by round, and the losses.
 
-    Some may be `means` over clients.
+    Args:
+        history: The arrays of `Result.history`.
+        metrics: The task's metrics. The main one among those that were measured is drawn.
+        title: The figure's title.
+        means: The metrics that are only means over clients, which their axis then says.
     """
     measured = [name for name in metrics if name in history]
     panels = {name: {"test set": history[name]} for name in measured if name == main_metric(measured)}

@@ -105,7 +105,9 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
 
 
 def _name_positions(first: int, count: int) -> str:
-    return f"{first} to {first + count - 1}" if count > 1 else str(first) if count else "none"
+    if count > 1:
+        return f"{first} to {first + count - 1}"
+    return str(first) if count else "none"
 
 
 def _describe_numbers(column: Facts) -> str:
@@ -185,8 +187,9 @@ def _list(texts: Sequence[Any]) -> str:
 
 
 def _quote(text: str) -> str:
-    """Return a user's text as a string of JSON in backticks,
-    with escapes for what would end these or a table's cell.
+    """Return a user's text as a JSON string in backticks.
+
+    Backticks and vertical bars in it are escaped, because they would end the quotation or a table's cell.
     """
     escaped = json.dumps(text, ensure_ascii=False).replace("`", "\\u0060").replace("|", "\\u007c")
     return f"`{escaped}`"

@@ -1,4 +1,8 @@
-"""The Python code in `USAGE.md`. It needs only NumPy and a runtime, and tests hold it equal to `predict`."""
+"""The Python code in `USAGE.md`, in pieces from which `page.py` chooses those that a model needs.
+
+The code runs without Edgetrain: it needs only NumPy, a runtime and `usage.json`. So it repeats how inputs are encoded
+and answers are decided, and tests check that it gives the answers of `predict`.
+"""
 
 from typing import Final
 
