@@ -1,4 +1,4 @@
-"""The routes that change devices, fleets and sites: `edgetrain.server.api.fleet.change_fleet`.
+"""Routes that change devices, fleets and sites: `edgetrain.server.api.fleet.change_fleet`.
 
 POST /devices/{device}/..., /fleets/{fleet}/... and /sites/{site}/... share this function, because they need the same
 grants.

@@ -1,4 +1,4 @@
-"""The routes that describe what is served: `edgetrain.server.api.models` and `.predictions`.
+"""Routes that describe what is served: `edgetrain.server.api.models` and `.predictions`.
 
 They are GET /labels/{task}, GET /predictions and GET /predictions/{task}.
 """

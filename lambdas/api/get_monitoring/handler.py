@@ -1,4 +1,4 @@
-"""The routes that report how models do in use: `edgetrain.server.api.monitoring.get_monitoring`.
+"""Routes that report how models do in use: `edgetrain.server.api.monitoring.get_monitoring`.
 
 They are GET /monitoring and GET /models/{task}/{version}/monitoring.
 """

@@ -1,4 +1,4 @@
-"""The routes that plan runs, set schedules and compare versions.
+"""Routes that plan runs, set schedules and compare versions.
 
 POST /plans and GET /plans/options are `edgetrain.server.api.runs.plan_run` and `plan_options`. This handler has two
 sets of stores: `STORES` are those that the steps of a run use, and `FLEET` are those of the other routes.

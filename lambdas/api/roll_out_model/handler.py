@@ -1,4 +1,4 @@
-"""The routes that decide which version devices get: `edgetrain.server.api.models.roll_out_model`.
+"""Routes that decide which version devices get: `edgetrain.server.api.models.roll_out_model`.
 
 They are POST /models/{task}/rollout, POST /models/{task}/rollback, and the route that sets a schedule's stages.
 `ROLLOUTS` is None in a deployment whose API may not sign roll-outs.

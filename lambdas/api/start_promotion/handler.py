@@ -1,4 +1,4 @@
-"""The routes that start and follow a promotion: `edgetrain.server.api.models.start_promotion`.
+"""Routes that start and follow a promotion: `edgetrain.server.api.models.start_promotion`.
 
 They are POST /models/{task}/promotions and GET /models/{task}/promotions/{id}.
 """
