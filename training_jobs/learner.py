@@ -115,7 +115,7 @@ class Learner:
 
         built = seeded(build_mirrored, hyperparameters.seed)
         task = self.task = built.task
-        self.model = built.ready
+        self.model = built.adapted
         self._loss = self.model.loss
         #: The variables of pretrained layers that learn.
         self.tuned = unfreeze(self.model) if hyperparameters.tune_backbone else []

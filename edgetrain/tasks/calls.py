@@ -1,4 +1,8 @@
-"""Call the methods that a task defines, and check their results. Errors name the line in the user's file."""
+"""Call the methods that a task defines (`models`, a model's builder, and `load`), and check what they return.
+
+These methods are usually a user's code. So an exception in one becomes a `TaskInvalid` that names the line in the
+user's file.
+"""
 
 import sys
 from collections.abc import Callable, Iterator, Mapping
@@ -23,6 +27,7 @@ from edgetrain.tasks.files.model_file import ShortTask, of_class
 SETTINGS: Final[Mapping[str, type[Contract]]] = {
     kind.__name__: kind for kind in (ClientSettings, Linear, Trees, TensorSpec)
 }
+#: The beginning of the module name of every task that is built into Edgetrain.
 OURS: Final = "edgetrain."
 
 
@@ -66,22 +71,24 @@ def build_model(task: Task, name: str) -> Any:
         LayerNotSupported: its inputs or outputs cannot be trained.
         TaskInvalid: its builder fails, returns something else, or the model does not fit the task's examples.
     """
-    return built_model(task, name).ready
+    return built_model(task, name).adapted
 
 
 @dataclass(frozen=True)
 class BuiltModel:
-    """A model as its builder has `given` it, the same layers `ready` for training,
-    and the task with what the model was compiled with.
+    """A task's Keras model in two forms, which share their layers.
+
+    `from_builder` is the model as its builder returned it, and `adapted` has a single input and returns logits. `task`
+    includes the settings that the model was compiled with.
     """
 
     task: Task
-    given: Any
-    ready: Any
+    from_builder: Any
+    adapted: Any
 
 
 def built_model(task: Task, name: str) -> BuiltModel:
-    """Build a model as `build_model` does."""
+    """Build a model as `build_model` does, and also return its form before the adaptation."""
     refuse_trainer(task)
     build = models_of(task)[name]
     with _naming_the_line(task, f"model {name!r}"):
@@ -103,10 +110,10 @@ def built_model(task: Task, name: str) -> BuiltModel:
         ending = find_activation_to_remove(whole, task.kind)
         if model.compiled and not isinstance(task, ShortTask):
             task = with_compiled(task, model, ending)
-        ready = remove_final_activation(whole, task.kind)
-    ready.loss = loss_for(task, ready, ending)
-    ready.own_metrics = metrics_for(task, ending)
-    return BuiltModel(task, model, ready)
+        adapted = remove_final_activation(whole, task.kind)
+    adapted.loss = loss_for(task, adapted, ending)
+    adapted.own_metrics = metrics_for(task, ending)
+    return BuiltModel(task, model, adapted)
 
 
 def load_examples(task: Task) -> Examples:
@@ -127,14 +134,12 @@ def load_examples(task: Task) -> Examples:
         test_x = np.asarray(loaded.test_x)
         y = convert_task_labels(task, f"task {task.name}", loaded.y, x)
         test_y = convert_task_labels(task, f"task {task.name}, test set", loaded.test_y, test_x)
-    return Examples(
-        *checked_examples(task, f"task {task.name}", x, y),
-        *checked_examples(task, f"task {task.name}, test set", test_x, test_y),
-        None
-        if loaded.sample_weight is None
-        else checked_weights(task, f"task {task.name}", loaded.sample_weight, len(y)),
-        loaded.is_drawn,
-    )
+    training_set = checked_examples(task, f"task {task.name}", x, y)
+    test_set = checked_examples(task, f"task {task.name}, test set", test_x, test_y)
+    sample_weight = None
+    if loaded.sample_weight is not None:
+        sample_weight = checked_weights(task, f"task {task.name}", loaded.sample_weight, len(y))
+    return Examples(*training_set, *test_set, sample_weight, loaded.is_drawn)
 
 
 def reason_of(error: BaseException) -> str:
@@ -147,8 +152,9 @@ def reason_of(error: BaseException) -> str:
 
 @contextmanager
 def _naming_the_line(task: Task, what: str) -> Iterator[None]:
-    """Convert an error in a user's task into a sentence with its line;
-    errors of Edgetrain's own tasks pass unchanged.
+    """Turn an exception in a user's task into a `TaskInvalid` that names its line and `what` was called.
+
+    Exceptions in Edgetrain's own tasks pass unchanged.
     """
     try:
         yield
@@ -169,6 +175,7 @@ def _file_of(task: Task) -> str:
 
 
 def _is_model(value: Any) -> bool:
+    """Return whether a value is a Keras model, without importing Keras."""
     return hasattr(value, "count_params")
 
 

@@ -21,8 +21,8 @@ def class_weight_of(task: Task) -> ClassWeight | None:
     Raises:
         TaskInvalid: the task has no classes, or a class or a weight is invalid.
     """
-    given = task.class_weight
-    if given is None:
+    stated = task.class_weight
+    if stated is None:
         return None
     if task.output_heads:
         raise TaskInvalid(
@@ -33,9 +33,9 @@ def class_weight_of(task: Task) -> ClassWeight | None:
         raise TaskInvalid(
             f"class_weight is set, and the task's kind is {task.kind}: expected classes, or a sample_weight in the data"
         )
-    if isinstance(given, str) and given == "balanced":
+    if isinstance(stated, str) and stated == "balanced":
         return "balanced"
-    weights = number_classes("class_weight", given, task.labels, EXPECTED)
+    weights = number_classes("class_weight", stated, task.labels, EXPECTED)
     for weight in weights.values():
         if not isinstance(weight, Real | np.floating) or not 0 <= float(weight) < math.inf:
             raise TaskInvalid(f"class_weight has the weight {weight!r}: expected a number from 0")

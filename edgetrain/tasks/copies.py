@@ -38,8 +38,10 @@ def copy_of(model: Any, example: tuple[int, ...]) -> Any:
 
 
 def build_unshared(build: Callable[[], Any], example: tuple[int, ...]) -> Any:
-    """Return the model of a user's function, without the layers,
-    metrics or optimizer that the function takes from outside.
+    """Call a user's function that builds a model, and return a model that shares nothing with the user's objects.
+
+    The function may take layers, metrics or an optimizer from outside, which training would change. Building twice
+    shows whether it does so with layers.
     """
     model = build()
     if {*map(id, layers_within(model))} & {*map(id, layers_within(build()))}:
@@ -75,18 +77,18 @@ def _copy_metric(metric: Any) -> Any:
     """
     if type(metric) is keras.metrics.MeanMetricWrapper:
         return type(metric)(wrapped_function(metric), metric.name, metric.dtype, **wrapped_arguments(metric))
-    twin = object.__new__(type(metric))
-    keras.Metric.__init__(twin, metric.dtype, metric.name)
-    _copy_attributes(metric, twin, skipped=set(vars(twin)))
-    twin.reset_state()
-    return twin
+    duplicate = object.__new__(type(metric))
+    keras.Metric.__init__(duplicate, metric.dtype, metric.name)
+    _copy_attributes(metric, duplicate, skipped=set(vars(duplicate)))
+    duplicate.reset_state()
+    return duplicate
 
 
 def _copy_object(original: Any) -> Any:
     """Return an object with the same attributes. `copy.copy` would save and load some of Keras's."""
-    twin = object.__new__(type(original))
-    vars(twin).update(vars(original))
-    return twin
+    duplicate = object.__new__(type(original))
+    vars(duplicate).update(vars(original))
+    return duplicate
 
 
 def with_weights(model: Any, source: Any) -> Any:
@@ -130,12 +132,14 @@ def _copied(layer: Any) -> Any:
         config = layer.get_config()
     except NotImplementedError:  # as for a subclass of `Model` that takes arguments
         return _copy_without_config(layer)
-    live = {name: getattr(layer, name, None) for name, value in config.items() if isinstance(value, str | dict)}
+    # A config has only the name or the description of a function or a regularizer, from which Keras cannot restore a
+    # user's own. So these are taken from the layer itself.
+    attributes = {name: getattr(layer, name, None) for name, value in config.items() if isinstance(value, str | dict)}
     return type(layer).from_config(
         config
         | {
             name: _copy_setting(value)
-            for name, value in live.items()
+            for name, value in attributes.items()
             if callable(value) and not isinstance(value, keras.Layer)
         }
     )
@@ -144,20 +148,20 @@ def _copied(layer: Any) -> Any:
 def _copy_without_config(layer: Any) -> Any:
     """Return a new layer of the same class with copies of its own attributes. Its `__init__` and `build` do not run."""
     kind: Any = type(layer)
-    twin = kind.__new__(kind)
+    duplicate = kind.__new__(kind)
     base = keras.Model if isinstance(layer, keras.Model) else keras.Layer
-    base.__init__(twin, name=layer.name, dtype=layer.dtype_policy, autocast=layer.autocast)
-    _copy_attributes(layer, twin, skipped={*vars(twin), *_list_training_attributes()})
-    copy_automatic_config(layer, twin)
-    twin.activity_regularizer = _copy_setting(layer.activity_regularizer)
-    twin.supports_masking = layer.supports_masking
-    twin.input_spec = layer.input_spec
-    twin.built = layer.built
-    return twin
+    base.__init__(duplicate, name=layer.name, dtype=layer.dtype_policy, autocast=layer.autocast)
+    _copy_attributes(layer, duplicate, skipped={*vars(duplicate), *_list_training_attributes()})
+    copy_automatic_config(layer, duplicate)
+    duplicate.activity_regularizer = _copy_setting(layer.activity_regularizer)
+    duplicate.supports_masking = layer.supports_masking
+    duplicate.input_spec = layer.input_spec
+    duplicate.built = layer.built
+    return duplicate
 
 
-def _copy_attributes(original: Any, twin: Any, skipped: set[str]) -> None:
-    """Give `twin` copies of the attributes of `original`. What several attributes hold is copied once."""
+def _copy_attributes(original: Any, duplicate: Any, skipped: set[str]) -> None:
+    """Give `duplicate` copies of the attributes of `original`. What several attributes hold is copied once."""
     twins: dict[int, Any] = {}
 
     def copy_value(value: Any) -> Any:
@@ -173,7 +177,7 @@ def _copy_attributes(original: Any, twin: Any, skipped: set[str]) -> None:
 
     for name, value in vars(original).items():
         if name not in skipped and not name.startswith("_self_"):  # TensorFlow's own records
-            setattr(twin, name, copy_value(value))
+            setattr(duplicate, name, copy_value(value))
 
 
 def _copy_part(part: Any) -> Any:

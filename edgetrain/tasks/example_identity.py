@@ -1,4 +1,9 @@
-"""Identify examples by their content, and draw the number that decides whether each is held out (ADR 61)."""
+"""Identify examples by their content, and draw the number that decides whether each is held out (ADR 61).
+
+The number is a hash of the example, so an example stays on its side, training or test, when the data grow or are
+reordered, and its copies land on the same side. The exception is a *common* input, which many different examples share,
+as in a table of a few categories. Such examples are numbered, and each draws separately.
+"""
 
 import hashlib
 from collections import Counter
@@ -93,8 +98,9 @@ class RowIdentifier:
 
 
 def hold_out_rows(x: Array, y: Array, share: float, seed: int) -> Mask:
-    """Return which examples of a whole data set are held out:
-    about the share, and of two or more neither none nor all.
+    """Return which examples of a whole data set are held out as its test set.
+
+    These are about the fraction `share`. Of two or more examples, each side gets at least one.
     """
     draws = RowIdentifier().identify(x, y, len(x)).draw(x, seed)
     if not len(x) or draws.min() == draws.max():

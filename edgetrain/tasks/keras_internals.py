@@ -1,4 +1,8 @@
-"""The only module that uses private names of Keras. Importing it imports TensorFlow."""
+"""The only module that uses private names of Keras.
+
+Each function wraps one such use, so that a new version of Keras can break only this file. Importing it imports
+TensorFlow.
+"""
 
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
@@ -55,7 +59,7 @@ def declared_inputs(model: Any) -> Any:
 
 
 def declared_outputs(model: Any) -> Any:
-    """Return the same for its outputs."""
+    """Return the tensor, list or dict of outputs with which a functional model was made; None for other models."""
     return getattr(model, "_outputs_struct", None)
 
 
@@ -70,8 +74,9 @@ def run_graph(model: Any, inputs: Sequence[Tensor], replacement: Callable[[Any],
 
 
 def replaced_rnn(replacement: Callable[..., Any]) -> AbstractContextManager[Any]:
-    """Make recurrent layers call `replacement` with Keras's function `rnn` and its arguments,
-    in place of that function.
+    """Return a context in which recurrent layers call `replacement` in place of Keras's function `rnn`.
+
+    It gets that function first, and then the function's arguments.
     """
     return patch.object(backend, "rnn", partial(replacement, RNN))
 
@@ -109,9 +114,7 @@ def set_only_trainable(layer: Any, trainable: bool) -> None:
 
 
 def copy_automatic_config(layer: Any, twin: Any) -> None:
-    """Give a layer's copy the arguments that Keras has recorded for a class without `get_config`,
-    or the fact that it has none.
-    """
+    """Give a layer's copy the arguments that Keras has recorded for a class without `get_config`, if there are any."""
     vars(twin)["_auto_config"] = getattr(layer, "_auto_config", None)
 
 
@@ -126,14 +129,12 @@ def loss_object(model: Any) -> Any:
 
 
 def set_loss_object(model: Any, loss: Any) -> None:
-    """Replace that object."""
+    """Replace the object with which a compiled model computes all its losses."""
     vars(model)["_compile_loss"] = loss
 
 
 def undo_compile(model: Any) -> None:
-    """Remove the optimiser, the loss object and the metrics that `compile` gave a model,
-    so that its files have none.
-    """
+    """Remove the optimiser, loss object and metrics that `compile` gave a model, so that its files have none."""
     model.compiled = False
     model.optimizer = model.train_function = model._compile_loss = model._compile_metrics = model._loss_tracker = None
 

@@ -1,4 +1,9 @@
-"""The kinds of tasks, and the defaults that follow: a task's loss, its metrics and the shape of its labels."""
+"""The kinds of tasks, and the defaults that follow: a task's loss, its metrics and the shape of its labels.
+
+The kinds are classification, multilabel, regression and detection. A task may state its `kind`, its `loss`, both or
+neither, and what it leaves out is derived from the rest. `Task` declares these attributes with `following`, which
+computes a value from the class unless a subclass has set one.
+"""
 
 import inspect
 from collections.abc import Callable
@@ -52,10 +57,10 @@ class _Following(Generic[Found]):
     """A class attribute whose default depends on other attributes, unless a subclass sets it."""
 
     def __init__(self, compute: Callable[[type], Found]) -> None:
-        self._found = compute
+        self._compute = compute
 
     def __get__(self, task: object, kind: type) -> Found:
-        return self._found(kind)
+        return self._compute(kind)
 
 
 def following(compute: Callable[[type], Found]) -> Found:
@@ -77,17 +82,18 @@ def loss_named(loss: Any) -> str | None:
 
 
 def metric_named(metric: Any) -> str | None:
-    """Return the name under which a metric is shown, or None if it is unknown:
-    `MeanAbsoluteError` becomes `mean_absolute_error`.
+    """Return the name under which a metric is shown, or None if it is unknown.
+
+    For example, `MeanAbsoluteError` becomes `mean_absolute_error`.
     """
     names = {_plain(name): name for name in (*METRICS, *SHORT_METRICS)}
     return names.get(_plain(metric)) if isinstance(metric, str) else None
 
 
 def complaint_about(task: Any) -> str | None:
-    """Return what is wrong with a task's settings for learning, or None.
+    """Return a sentence about what is wrong with a task's kind, loss, client settings or metrics, or None.
 
-    Metrics are renamed to the names under which they are shown.
+    If nothing is wrong, this also changes the task's `metrics` to the names under which they are shown.
     """
     if task.kind not in get_args(Kind):
         return f"kind is {task.kind!r}: expected one of {', '.join(get_args(Kind))}"
@@ -147,8 +153,8 @@ def kind_of(task: type) -> Kind:
     if isinstance(loss, _Following):
         return "classification"
     kind = LOSSES.get(_name_of_object(loss) or loss_named(loss) or "", "classification")
-    two = len(getattr(task, "labels", ())) == 2
-    return "classification" if kind == "multilabel" and two else kind
+    has_two_labels = len(getattr(task, "labels", ())) == 2
+    return "classification" if kind == "multilabel" and has_two_labels else kind
 
 
 def loss_of(task: type) -> str:

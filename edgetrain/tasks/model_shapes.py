@@ -38,9 +38,7 @@ def functional(model: Any, example: tuple[int, ...] | None) -> Any:
 
 
 def _fix_open_dimensions(model: Any, example: tuple[int, ...] | None) -> Any:
-    """Return a functional model, or if its input has dimensions that are `None`,
-    one that calls it on examples of this shape.
-    """
+    """Return the model itself, or if its input has open dimensions, one that calls it with the shape `example`."""
     inputs = get_named_inputs(model)
     shapes = {name: tuple(tensor.shape[1:]) for name, tensor in inputs.items()}
     name = next((name for name, shape in shapes.items() if None in shape), None)
@@ -52,16 +50,16 @@ def _fix_open_dimensions(model: Any, example: tuple[int, ...] | None) -> Any:
             "expected that size in place of None"
         )
     if len(example) != len(shapes[name]) or any(
-        own not in (None, given) for own, given in zip(shapes[name], example, strict=True)
+        declared not in (None, actual) for declared, actual in zip(shapes[name], example, strict=True)
     ):
         raise TaskInvalid(
             f"the model's input has the shape {shapes[name]}, and an example {example}: expected the same"
         )
     fixed = keras.Input(example)
-    known = keras.Model(fixed, model(split_into_inputs(model, fixed)))
-    if len(known.outputs) > 1:
-        known.output_names = model.output_names  # `compile` knows the outputs by these
-    return known
+    wrapped = keras.Model(fixed, model(split_into_inputs(model, fixed)))
+    if len(wrapped.outputs) > 1:
+        wrapped.output_names = model.output_names  # `compile` knows the outputs by these
+    return wrapped
 
 
 def shapes_of(model: Any) -> ModelShapes:
@@ -71,7 +69,7 @@ def shapes_of(model: Any) -> ModelShapes:
         TaskInvalid: its inputs or outputs have unknown shapes.
     """
     inputs = get_named_inputs(model)
-    example = _example([tuple(tensor.shape[1:]) for tensor in inputs.values()])
+    example = _join_input_shapes([tuple(tensor.shape[1:]) for tensor in inputs.values()])
     answers = [tuple(output.shape[1:]) for output in model.outputs]
     if not example or () in answers or None in (*example, *chain(*answers)):
         made = " and ".join(map(str, answers))
@@ -79,7 +77,7 @@ def shapes_of(model: Any) -> ModelShapes:
     names = name_numbers(name_outputs(model), answers) if len(answers) > 1 else ()
     answer = (len(names),) if names else answers[0]
     named = tuple(inputs) if len(inputs) > 1 else ()
-    return ModelShapes(example, answer, find_final_activation(model), named, names, *_numbers_of(model))
+    return ModelShapes(example, answer, find_final_activation(model), named, names, *_count_parameters(model))
 
 
 def name_outputs(model: Any) -> tuple[str, ...]:
@@ -102,7 +100,7 @@ def name_numbers(outputs: Sequence[str], answers: Sequence[tuple[int, ...]]) -> 
     return tuple(name if size == 1 else f"{name}_{place}" for name, size in sizes.items() for place in range(size))
 
 
-def _example(inputs: Sequence[tuple[int, ...]]) -> tuple[int, ...]:
+def _join_input_shapes(inputs: Sequence[tuple[int, ...]]) -> tuple[int, ...]:
     """Return an example's shape: its last axis is the concatenation of all inputs."""
     if len(inputs) == 1:
         return inputs[0]
@@ -114,8 +112,11 @@ def _example(inputs: Sequence[tuple[int, ...]]) -> tuple[int, ...]:
     return (*inputs[0][:-1], sum(shape[-1] for shape in inputs))
 
 
-def _numbers_of(model: Any) -> tuple[int, int]:
-    """Count the values in trained layers, including statistics, and those in frozen ones or under LoRA's adapters."""
+def _count_parameters(model: Any) -> tuple[int, int]:
+    """Return how many values a model has in trained layers, including statistics, and how many are frozen.
+
+    The weights under LoRA's adapters count as frozen.
+    """
     fixed = {
         id(variable)
         for layer in layers_within(model)

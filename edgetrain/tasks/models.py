@@ -1,4 +1,8 @@
-"""Convert a task's Keras model for training: a single input with the task's shape, and logits as output.
+"""Adapt a task's Keras model for training: give it a single input with the task's shape, and logits as output.
+
+A program takes one array per batch, and its losses start from logits. Users' models often have several inputs or
+outputs, or end in a softmax or a sigmoid. The adapted model shares its layers with the user's, so a final activation
+that is removed from a layer has to be restored afterwards.
 
 Importing this module imports TensorFlow.
 """
@@ -80,6 +84,8 @@ def remove_final_activation(model: Any, kind: Kind) -> Any:
     last, _ = source_of(model.outputs[0])
     if isinstance(last, layers.Softmax | layers.Activation):
         return Model(model.inputs[0], last.input, name=model.name)
+    # The activation may be inside a nested layer. So try each one from the end, and keep it removed only if fewer
+    # outputs then end in probabilities.
     for layer in reversed(layers_within(model)):
         activation = getattr(layer, "activation", None)
         if activation in (activations.softmax, activations.sigmoid):
@@ -150,8 +156,7 @@ def append_activation(model: Any, activation: str | None) -> Any:
 
 
 def find_activation_to_remove(model: Any, kind: Kind) -> str | None:
-    """Return `softmax` or `sigmoid` if the model ends in one although the loss of this kind of task takes logits,
-    otherwise None.
+    """Return `softmax` or `sigmoid` if the model ends in one and this kind of task needs logits, otherwise None.
 
     Raises:
         LayerNotSupported: only some of several joined outputs end in one.
@@ -196,9 +201,7 @@ def find_last_operators(model: Any) -> list[str]:
 
 
 def _trace_last_operators(function: Callable[..., Any], arguments: Sequence[Any]) -> list[str]:
-    """Trace a function on tensors shaped like `arguments`,
-    and return the last operator that changes values in each output.
-    """
+    """Return the last operator that changes values in each output of a function of tensors like `arguments`."""
     inputs = [
         TensorSpec(name=f"x{at}", shape=(1, *(extent or 1 for extent in tensor.shape[1:])))
         for at, tensor in enumerate(arguments)

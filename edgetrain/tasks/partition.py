@@ -1,4 +1,7 @@
-"""Divide a data set among clients."""
+"""Divide a data set among clients, to simulate a federation on data that have no owners of their own.
+
+`iid` gives all clients alike data. `dirichlet` and `shards` give each client a different mix of labels.
+"""
 
 from dataclasses import dataclass
 from typing import Any
@@ -25,8 +28,9 @@ class Split:
 
 
 def groups_of(labels: npt.NDArray[Any]) -> npt.NDArray[np.integer]:
-    """Return the group of each example, from labels [n, ...]: its class, its set of labels,
-    or the range of its first number.
+    """Return a group for each example, which the splits use in place of a class. `labels` has the shape [n, ...].
+
+    The group is the example's class, its set of labels, or the range in which its first number lies.
     """
     if labels.dtype.kind == "f":
         first = labels.reshape(len(labels), -1)[:, 0]
@@ -37,8 +41,7 @@ def groups_of(labels: npt.NDArray[Any]) -> npt.NDArray[np.integer]:
 
 
 def dirichlet(labels: npt.NDArray[np.integer], clients: int, alpha: float, seed: int) -> list[npt.NDArray[np.int64]]:
-    """Return the indices of each client's examples:
-    for each label, the clients' fractions are drawn from Dirichlet(alpha).
+    """Return the indices of each client's examples, with each label's fractions drawn from Dirichlet(alpha).
 
     Hsu, Qi, Brown: "Measuring the Effects of Non-Identical Data Distribution for Federated Visual Classification"
     (2019). With a small alpha each client has few labels. Clients with fewer than two examples get some from the
@@ -74,8 +77,7 @@ def iid(examples: int, clients: int, seed: int) -> list[npt.NDArray[np.int64]]:
 
 
 def shards(labels: npt.NDArray[np.integer], clients: int, each: int, seed: int) -> list[npt.NDArray[np.int64]]:
-    """Return the indices of each client's examples: they are sorted by label and cut into shards,
-    and a client gets `each` at random.
+    """Return the indices of each client's examples: `each` random shards of the examples sorted by label.
 
     McMahan et al.: "Communication-Efficient Learning of Deep Networks from Decentralized Data" (2017), section 3.
 

@@ -30,15 +30,15 @@ BACKGROUND_LOGIT: Final = 12.0
 
 
 def log_mel(samples: int, *, bands: int = 80, step: int = 160, highest_hz: float = RATE / 2) -> Any:
-    """Return a frozen network from sound [samples] to Whisper's log-mel spectrogram [samples // step, bands],
-    from -0.75 to 1.25.
+    """Return a frozen network from sound [samples] to Whisper's log-mel spectrogram [samples // step, bands].
 
-    It is relative to the example's peak, so a microphone's gain does not matter.
+    Its values are from -0.75 to 1.25, relative to the example's peak, so a microphone's gain does not matter.
     Frequencies above `highest_hz` are left out.
     """
     frequencies = np.fft.rfftfreq(FRAME, 1 / RATE)
     frequencies = frequencies[frequencies <= highest_hz]
     angles = 2 * np.pi * np.outer(np.arange(FRAME), frequencies) / RATE
+    # The Fourier transform is written as a convolution, whose kernels are windowed cosines and sines.
     waves = np.hanning(FRAME + 1)[:-1, None] * np.hstack([np.cos(angles), np.sin(angles)])
     fourier = layers.Conv1D(waves.shape[1], FRAME, step, use_bias=False, name="fourier")
     mel = layers.Dense(bands, use_bias=False, name="mel")
@@ -51,6 +51,7 @@ def log_mel(samples: int, *, bands: int = 80, step: int = 160, highest_hz: float
         sound, ops.maximum(levels - ops.max(levels, (1, 2), keepdims=True), -DECADES) / 4 + 1.25, name="log_mel"
     )
     fourier.set_weights([waves[:, None]])
+    # The bands are repeated, to add up the squares of the cosine and the sine parts.
     mel.set_weights([np.tile(_design_mel_bands(frequencies.astype(np.float64), bands), (2, 1))])
     model.trainable = False
     return model
@@ -79,8 +80,9 @@ def build_kernel_network(samples: int, highest_hz: float) -> Any:
 
 
 def _design_mel_bands(frequencies: Float64, bands: int) -> Float64:
-    """Return [frequencies, bands]: triangles of equal area on Slaney's scale,
-    which is linear up to 15 mel at 1,000 Hz.
+    """Return the matrix [frequencies, bands] of triangular filters with equal areas.
+
+    They are evenly spaced on Slaney's mel scale, which is linear up to 15 mel at 1,000 Hz.
     """
     growth = log(6.4) / 27
     mels = np.linspace(0, 15 + log(RATE / 2 / 1000) / growth, bands + 2)
@@ -91,11 +93,10 @@ def _design_mel_bands(frequencies: Float64, bands: int) -> Float64:
 
 @saving.register_keras_serializable("edgetrain")
 class MuteSilence(layers.Layer):  # type: ignore[misc]
-    """Sets features to zero if their sound is inaudible, or is steady and quieter than `below_db`,
-    relative to full scale.
+    """Sets features to zero if their sound is inaudible, or is steady and quieter than `below_db`.
 
-    The first and last `edge` samples do not count: a sound that is only there is a fragment,
-    which a neighbouring window has whole.
+    That level is relative to full scale. The first and last `edge` samples do not count: a sound that is only there is
+    a fragment, which a neighbouring window has whole.
     """
 
     def __init__(self, below_db: float = DEFAULT_SILENCE_DB, edge: int = 0, **options: Any) -> None:
@@ -116,8 +117,9 @@ class MuteSilence(layers.Layer):  # type: ignore[misc]
 
 @saving.register_keras_serializable("edgetrain")
 class AnswerSilence(layers.Layer):  # type: ignore[misc]
-    """Replaces the logits of examples that `MuteSilence` has muted: they name the background among the `labels`,
-    or are all equal.
+    """Replaces the logits of examples that `MuteSilence` has muted.
+
+    The new logits choose the background class among the `labels`. Without such a class they are all equal.
     """
 
     def __init__(self, labels: Sequence[str], **options: Any) -> None:

@@ -97,9 +97,7 @@ def is_taping() -> bool:
 
 
 def as_converter_writes(program: bytes) -> bytes:
-    """Finish a result of `convert_saved_model` as `TFLiteConverter` does:
-    share equal constants, and record the file's origin.
-    """
+    """Finish a result of `convert_saved_model` as `TFLiteConverter` does: share equal constants, and add metadata."""
     model = flatbuffer_utils.convert_bytearray_to_object(deduplicate_readonly_buffers(program))
     origin = schema.EnvironmentT(
         tf.__version__, apiVersion=2, modelType=schema.ModelType.TF_SAVED_MODEL, modelHash=get_model_hash(model)
@@ -110,8 +108,9 @@ def as_converter_writes(program: bytes) -> bytes:
 
 
 def outside_accesses() -> list[tuple[Any, str, Callable[..., bool]]]:
-    """Return the functions through which TensorFlow uses files or the clock in C:
-    owner, name, and a test of the arguments of a call.
+    """Return the functions through which TensorFlow uses files or the clock in C, for `files.recording` to watch.
+
+    Each entry has the function's module or class, its name, and a test of whether a call's arguments mean such a use.
     """
     of_files = [(_pywrap_file_io, name) for name in vars(_pywrap_file_io) if name[0].isupper()]
     of_files += [(py_checkpoint_reader, "CheckpointReader"), (interpreter.Interpreter, "__init__")]

@@ -25,8 +25,6 @@ def unfreeze(model: Any) -> list[Any]:
 
 
 def round_to_half(variables: Collection[Any]) -> None:
-    """Round variables to float16, in which a LiteRT file then stores them
-    (`edgetrain.tasks.compiler.half_precision`).
-    """
+    """Round variables to float16, so that a LiteRT file can store them in that type (`compiler.half_precision`)."""
     for variable in variables:
         variable.assign(variable.numpy().astype(np.float16).astype(np.float32))

@@ -1,4 +1,8 @@
-"""Describe the heads of a compiled model with several outputs, name their classes, and complete their metrics."""
+"""Describe the heads of a compiled model with several outputs, name their classes, and complete their metrics.
+
+A *head* is one output of such a model. A program joins all outputs into one row of numbers, and `task.json` records
+which part of the row belongs to which head, and how to read it (ADR 29).
+"""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -22,11 +26,13 @@ DEFAULT_METRICS: Final[Mapping[HeadKind, str]] = {
 
 
 def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_probabilities: bool) -> Head:
-    """Return the head of the output at this position.
+    """Return the description of one output as a head.
 
-    `learned` is the kind of task that its loss is for; None for a user's loss.
-
-    `wants_probabilities`: its loss reads the output as probabilities.
+    Args:
+        outputs: All outputs of the model.
+        at: The position of this one.
+        learned: The kind of task that its loss is for, or None for a user's own loss.
+        wants_probabilities: Whether its loss reads the output as probabilities.
     """
     name = outputs.head_names[at]
     shape = outputs.shapes[at]
@@ -53,18 +59,20 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
 
 
 def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> dict[str, Any]:
-    """Return the `output_heads` and the `labels` of a task that states `labels`.
+    """Return the attributes `output_heads` and `labels` of a task with heads that states `labels`.
 
-    These are either a name for each of the `numbers` in the row of all outputs,
-    or the labels of some heads by their names or positions.
+    Args:
+        heads: The model's heads, with default names for their classes.
+        labels: What the task states: a name for each number in the row of all outputs, or a dict with the labels of
+            some heads, by their names or positions.
+        numbers: The default name of each number in that row.
 
     Raises:
         TaskInvalid: a dict names no head, or has too many or too few labels for one.
     """
     names = [head.name for head in heads]
-    if isinstance(labels, list | tuple) and sorted(map(str, labels)) == sorted(
-        names
-    ):  # such as a table's label columns
+    # The labels may just be the heads' names, as a table's label columns are.
+    if isinstance(labels, list | tuple) and sorted(map(str, labels)) == sorted(names):
         return {"labels": name_numbers(names, [head.shape for head in heads])}
     if not isinstance(labels, Mapping):
         if not isinstance(labels, list | tuple) or len(labels) != len(numbers) or tuple(labels) == tuple(numbers):
@@ -81,10 +89,10 @@ def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> 
     named = []
     row = [*numbers]
     for at, (head, place) in enumerate(locate_heads(heads)):
-        own = labels.get(head.name, labels.get(at))
-        named.append(head if own is None else _rename(head, own))
-        if own is not None and len(own) == head.size:
-            row[place] = [f"{head.name}_{label}" for label in own]
+        head_labels = labels.get(head.name, labels.get(at))
+        named.append(head if head_labels is None else _rename(head, head_labels))
+        if head_labels is not None and len(head_labels) == head.size:
+            row[place] = [f"{head.name}_{label}" for label in head_labels]
     return {"output_heads": tuple(named), "labels": tuple(row)}
 
 
@@ -107,7 +115,7 @@ def complete_head_metrics(
     A head without metrics gets a usual one, and heads that are alike also the usual ones for all together.
     """
     metrics = {TOTAL_LOSS: task.loss, **compiled}
-    measured = {one.output for one in compiled.values() if one is not None}
+    measured = {metric.output for metric in compiled.values() if metric is not None}
     for at, head in enumerate(outputs.heads):
         if head.has_loss and at not in measured:
             plain = DEFAULT_METRICS[head.kind]
@@ -116,9 +124,13 @@ def complete_head_metrics(
         metrics |= dict.fromkeys(METRICS_OF_KIND[task.kind])
     heads = []
     for at, head in enumerate(task.output_heads):
-        own = {name: one.name for name, one in metrics.items() if isinstance(one, HeadMetric) and one.output == at}
-        heads.append(head.model_copy(update={"metrics": own}))
-    functions = {name: one for name, one in metrics.items() if isinstance(one, WeightedSum)}
+        head_metrics = {
+            name: metric.name
+            for name, metric in metrics.items()
+            if isinstance(metric, HeadMetric) and metric.output == at
+        }
+        heads.append(head.model_copy(update={"metrics": head_metrics}))
+    functions = {name: metric for name, metric in metrics.items() if isinstance(metric, WeightedSum)}
     return {"metrics": tuple(metrics), "output_heads": tuple(heads), **functions}
 
 

@@ -1,4 +1,8 @@
-"""Translate the losses and the `loss_weights` of a compiled model into a task's loss."""
+"""Translate the losses and the `loss_weights` of a compiled model into a task's loss.
+
+If one of the losses that a task can name does the same, the task gets that name, and its program may use a fast form.
+Otherwise Keras's own functions become a `WeightedSum`, which is traced into the program.
+"""
 
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -34,7 +38,13 @@ class CompiledLoss:
 
 
 def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind | None) -> CompiledLoss | None:
-    """Return the loss of a compiled model, or None if it has none. `kind` is the task's, if it states one.
+    """Return the loss of a compiled model, or None if it has none.
+
+    Args:
+        model: The Keras model.
+        outputs: Its outputs. The result has them with their kind, heads and format of labels filled in.
+        ending: Its final `softmax` or `sigmoid`, if it has one.
+        kind: The task's kind, if the task states one.
 
     Raises:
         TaskInvalid: the loss is not a mean over examples, or the kind of task is unknown.
@@ -42,14 +52,14 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
     given, weights = compiled_with(model)
     entries = zip(outputs.for_each(given, "loss"), outputs.for_each(weights, "loss_weights"), strict=True)
     losses = {
-        at: (_checked(loss), 1.0 if weight is None else float(weight))
+        at: (_resolve_loss(loss), 1.0 if weight is None else float(weight))
         for at, (loss, weight) in enumerate(entries)
         if loss is not None
     }
     if not losses:
         return None
     names = [_keras_name(loss) for loss, _ in losses.values()]
-    outputs = replace(outputs, kind=kind or _kind(names, outputs, ending))
+    outputs = replace(outputs, kind=kind or _infer_kind(names, outputs, ending))
     first, weight = next(iter(losses.values()))
     name = loss_named(names[0])
     if (ignored := _config(first).get("ignore_class")) in range(outputs.shapes[0][-1]):
@@ -58,7 +68,8 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
             "or a class_weight of 0"
         )
     if outputs.kind == "classification":
-        outputs = replace(outputs, is_sparse="sparse" in names[0].lower() if name else _takes_numbers(first, outputs))
+        is_sparse = "sparse" in names[0].lower() if name else _takes_class_numbers(first, outputs)
+        outputs = replace(outputs, is_sparse=is_sparse)
     elif len(outputs.names) > 1:
         heads = [
             _describe_head(outputs, at, losses[at][0] if at in losses else None) for at in range(len(outputs.names))
@@ -83,13 +94,11 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
 
 
 def has_loss_for_classes(model: Any) -> bool:
-    """Return whether a model with one output is compiled with one of Keras's losses for classes or labels,
-    such as a cross-entropy.
-    """
+    """Return whether a model has one output, and is compiled with one of Keras's losses for classes or labels."""
     given = keras.tree.flatten(compiled_with(model)[0])
     if len(given) != 1 or given[0] is None or len(getattr(model, "outputs", None) or ()) > 1:
         return False
-    return LOSSES.get(loss_named(_keras_name(_checked(given[0]))) or "") in ("classification", "multilabel")
+    return LOSSES.get(loss_named(_keras_name(_resolve_loss(given[0]))) or "") in ("classification", "multilabel")
 
 
 def apply_to_probabilities(name: str) -> Any:
@@ -118,11 +127,11 @@ def _describe_head(outputs: Outputs, at: int, loss: Any) -> Head:
     if not head.is_one_hot:
         return head
     alone = Outputs((head.name,), (head.shape,), head.kind)
-    is_sparse = "sparse" in _keras_name(loss).lower() if name else _takes_numbers(loss, alone)
+    is_sparse = "sparse" in _keras_name(loss).lower() if name else _takes_class_numbers(loss, alone)
     return head.model_copy(update={"is_sparse": is_sparse})
 
 
-def _checked(given: Any) -> Any:
+def _resolve_loss(given: Any) -> Any:
     """Return a loss as a function or an object."""
     try:
         loss = keras.losses.get(given)
@@ -149,12 +158,12 @@ def _config(loss: Any) -> dict[str, Any]:
 
 def _has_defaults(loss: Any) -> bool:
     """Return whether one of Keras's losses equals that of its name, apart from `from_logits`."""
-    own = _config(loss)
-    usual = _config(type(loss)()) if own else {}
-    return all(own[key] == usual[key] for key in own.keys() - {"name", "reduction", "from_logits"})
+    config = _config(loss)
+    defaults = _config(type(loss)()) if config else {}
+    return all(config[key] == defaults[key] for key in config.keys() - {"name", "reduction", "from_logits"})
 
 
-def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
+def _infer_kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
     """Return the kind of task by the losses' names, or else by the model's last activation.
 
     Several outputs are a row of numbers.
@@ -173,11 +182,16 @@ def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
         )
     if kind == "multilabel" and size > 2 and len(outputs.shapes[0]) > 1 and ending == "sigmoid":
         return "regression"  # such as the colours of each pixel
-    return "classification" if kind == "multilabel" and size <= 2 else kind  # no, yes
+    if kind == "multilabel" and size <= 2:  # a binary loss on one or two outputs means two classes
+        return "classification"
+    return kind
 
 
-def _takes_numbers(loss: Any, outputs: Outputs) -> bool:
-    """Return whether a user's loss takes classes as numbers, because it cannot use a column for each class."""
+def _takes_class_numbers(loss: Any, outputs: Outputs) -> bool:
+    """Return whether a user's loss takes classes as numbers, and not as a column for each class.
+
+    The loss is tried with such columns. If it fails or returns a strange shape, it is taken to want numbers.
+    """
     shape = (TRIED, *outputs.shapes[0])
     ones = tf.constant(np.ones(shape, np.float32))
     try:

@@ -39,16 +39,20 @@ BY_SHAPE: Final = {"accuracy": "accuracy", "acc": "accuracy", "crossentropy": "c
 
 
 def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[str, WeightedSum | HeadMetric | None]:
-    """Return the names of a compiled model's metrics, with the functions of those that Edgetrain does not have.
+    """Return the metrics of a compiled model by their names in the task.
+
+    The value is None for a metric that Edgetrain has, a `HeadMetric` for such a metric of one head, and otherwise a
+    `WeightedSum` that the program computes. `ending` is the model's final softmax or sigmoid.
 
     Raises:
         TaskInvalid: one is neither Edgetrain's nor a mean over examples.
     """
-    found: dict[str, WeightedSum | HeadMetric | None] = {}
+    metrics: dict[str, WeightedSum | HeadMetric | None] = {}
+    # Soft labels are probabilities between 0 and 1, which a task learns as a regression (ADR 29).
     is_soft = outputs.kind == "regression" and ending is not None and has_loss_for_classes(model)
-    for output, given in _given(model, outputs):
+    for output, given in _list_metrics(model, outputs):
         if outputs.heads:
-            found |= _translate_for_head(given, outputs, output)
+            metrics |= _translate_for_head(given, outputs, output)
             continue
         if isinstance(given, str) and given in BY_SHAPE:
             is_binary = (
@@ -57,21 +61,21 @@ def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[s
             is_plain = len(outputs.names) == 1 and outputs.kind != "regression"
             full = f"{'binary' if is_binary else 'categorical'}_{BY_SHAPE[given]}"
             if is_plain:
-                found[given if BY_SHAPE[given] == "accuracy" else full] = None
+                metrics[given if BY_SHAPE[given] == "accuracy" else full] = None
                 continue
             metric = keras.metrics.get(full)
         else:
-            metric = _resolved(given)
-        name = _equal_metric(metric, outputs, ending) if len(outputs.names) == 1 else None
+            metric = _resolve_metric(given)
+        name = _find_equal_metric(metric, outputs, ending) if len(outputs.names) == 1 else None
         if name is not None:
-            found[given if isinstance(given, str) and SHORT_METRICS.get(given) == name else name] = None
+            metrics[given if isinstance(given, str) and SHORT_METRICS.get(given) == name else name] = None
         else:
-            name = _own_name(metric, outputs.names[output] if len(outputs.names) > 1 else "")
+            name = _name_metric(metric, outputs.names[output] if len(outputs.names) > 1 else "")
             function = _function_of(metric)
             if is_soft and "accuracy" in getattr(wrapped_function(metric), "__name__", ""):
                 function = partial(_compare_with_likeliest, function, ending)
-            found[name] = WeightedSum(name, outputs, [Term(output, function)])
-    return found
+            metrics[name] = WeightedSum(name, outputs, [Term(output, function)])
+    return metrics
 
 
 def _translate_for_head(given: Any, outputs: Outputs, at: int) -> dict[str, WeightedSum | HeadMetric]:
@@ -84,16 +88,16 @@ def _translate_for_head(given: Any, outputs: Outputs, at: int) -> dict[str, Weig
         sparse = "sparse_" if head.is_sparse and plain is None else ""
         metric = keras.metrics.get(f"{sparse}{form}_{BY_SHAPE[given]}")
     else:
-        metric = _resolved(given)
+        metric = _resolve_metric(given)
         is_mean = isinstance(metric, keras.metrics.MeanMetricWrapper)
-        plain = None if is_mean else _equal_metric(metric, alone, outputs.endings[at])
-    name = _own_name(metric, head.name)
+        plain = None if is_mean else _find_equal_metric(metric, alone, outputs.endings[at])
+    name = _name_metric(metric, head.name)
     if plain is not None:
         return {name: HeadMetric(at, plain)}
     return {name: WeightedSum(name, outputs, [Term(at, _function_of(metric))])}
 
 
-def _given(model: Any, outputs: Outputs) -> Iterator[tuple[int, Any]]:
+def _list_metrics(model: Any, outputs: Outputs) -> Iterator[tuple[int, Any]]:
     """Yield each metric with the position of its output.
 
     Test examples have no weights, so weighted metrics are plain ones.
@@ -104,7 +108,7 @@ def _given(model: Any, outputs: Outputs) -> Iterator[tuple[int, Any]]:
             yield from ((output, metric) for metric in tree.flatten(metrics) if metric is not None)
 
 
-def _resolved(given: Any) -> Any:
+def _resolve_metric(given: Any) -> Any:
     try:
         metric = keras.metrics.get(given)
     except ValueError as error:
@@ -114,7 +118,7 @@ def _resolved(given: Any) -> Any:
     return keras.metrics.MeanMetricWrapper(metric, name=getattr(metric, "__name__", "metric"))
 
 
-def _equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str | None:
+def _find_equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str | None:
     """Return the name of Edgetrain's metric that has the same values, or None."""
     named = wrapped_function(metric) if type(metric) is keras.metrics.MeanMetricWrapper else type(metric)
     name = _keras_named(getattr(named, "__name__", ""))
@@ -134,28 +138,22 @@ def _equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str | No
     answers = logits if outputs.kind == "regression" else keras.activations.get(activation)(logits)
     try:
         fresh.update_state(outputs.truths(labels)[0], answers)
-    except (
-        ValueError,
-        tf.errors.InvalidArgumentError,
-    ):  # Keras cannot apply it to such labels, such as a recall to class numbers
+    except (ValueError, tf.errors.InvalidArgumentError):
+        # Keras cannot apply the metric to these labels, for example a recall to class numbers.
         return name if _has_defaults(metric) else None
     wanted = float(np.mean(fresh.result()))
     candidates = [one for one in (name, f"micro_{name}", f"pr_{name}") if one in METRICS]
     values = measured(outputs.kind, candidates, labels, logits)
-    return next(
-        (
-            one
-            for one in candidates
-            if abs(values[one] - wanted) <= TOLERANCES.get(one, TOLERANCE) * max(1, abs(wanted))
-        ),
-        None,
-    )
+    for candidate in candidates:
+        if abs(values[candidate] - wanted) <= TOLERANCES.get(candidate, TOLERANCE) * max(1, abs(wanted)):
+            return candidate
+    return None
 
 
 def _keras_named(name: str) -> str | None:
     """Return the name of Edgetrain's metric that is meant to be Keras's of this name, or None."""
-    ours = metric_named(name)
-    return None if ours in OVERLAPS else ours
+    metric = metric_named(name)
+    return None if metric in OVERLAPS else metric
 
 
 def _has_defaults(metric: Any) -> bool:
@@ -175,10 +173,17 @@ def _sample(outputs: Outputs) -> tuple[Any, Any]:
         return np.abs(logits + noise[1]), np.abs(logits)
     if outputs.kind == "multilabel":
         return (logits + noise[1] > spread).astype(np.int32), logits
-    return (logits + noise[1]).argmax(1) if size > 1 else (logits + noise[1] > 0).astype(np.int32)[:, 0], logits
+    if size > 1:
+        return (logits + noise[1]).argmax(1), logits
+    return (logits + noise[1] > 0).astype(np.int32)[:, 0], logits
 
 
 def _function_of(metric: Any) -> Any:
+    """Return a function of labels and outputs that computes a Keras metric for each example.
+
+    Raises:
+        TaskInvalid: the metric has its own thresholds, or is not a mean over examples.
+    """
     if (thresholds := getattr(metric, "init_thresholds", None)) not in (None, 0, 1 / 2):
         raise TaskInvalid(
             f"the model is compiled with {type(metric).__name__}(thresholds={thresholds}), and all metrics count the "
@@ -195,7 +200,7 @@ def _function_of(metric: Any) -> Any:
     arguments = wrapped_arguments(metric)
     name = metric_named(getattr(function, "__name__", "")) if function.__module__.startswith("keras.") else None
     if name is not None and name.endswith("categorical_accuracy"):
-        return partial(_is_among_the_first, arguments.get("k", TOP if "top_k" in name else 1))
+        return partial(_top_k_accuracy, arguments.get("k", TOP if "top_k" in name else 1))
     return lambda truth, answers: function(truth, answers, **arguments)
 
 
@@ -206,18 +211,22 @@ def _compare_with_likeliest(accuracy: Any, ending: str | None, truth: Any, answe
     return accuracy(one_hot(tf.cast(tf.argmax(truth, -1, tf.int32), tf.float32), truth.shape[-1]), answers)
 
 
-def _is_among_the_first(count: int, truth: Any, answers: Any) -> Any:
+def _top_k_accuracy(count: int, truth: Any, answers: Any) -> Any:
     """Return Keras's top-k accuracy of each example, with operators that LiteRT has."""
     flags = truth if truth.shape == answers.shape else one_hot(truth, answers.shape[-1])
     higher = tf.cast(answers > tf.reduce_sum(flags * answers, -1, keepdims=True), tf.float32)
     return tf.cast(tf.reduce_sum(higher, -1) < count, tf.float32)
 
 
-def _own_name(metric: Any, output: str) -> str:
+def _name_metric(metric: Any, output: str) -> str:
     """Return a name whose ending shows in which direction the metric gets better (`edgetrain.contracts.metrics`)."""
     name = re.sub(r"\W+", "_", f"{output}_{metric.name}").strip("_").lower()
     if find_metric(name) is not None and metric_named(name) is None:
         return name
     known = find_metric(_keras_named(type(metric).__name__) or _keras_named(metric.name) or "")
     is_error = known.is_error if known else is_minimised(metric)
-    return f"{name}_{'error' if is_error else 'share' if known and known.is_share else 'score'}"
+    if is_error:
+        return f"{name}_error"
+    if known and known.is_share:
+        return f"{name}_share"
+    return f"{name}_score"

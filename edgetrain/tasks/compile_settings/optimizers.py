@@ -29,14 +29,14 @@ INSTEAD: Final = {
     "clipvalue": "global_clipnorm",
     "gradient_accumulation_steps": "a larger batch_size",
 }
-#: The digits that a float32, in which Keras keeps the learning rate, has of the number that was typed.
+#: Keras keeps the learning rate as float32. Rounding it to this many digits gives back the number that was typed.
 DIGITS: Final = 6
 
 
 def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
-    """Return the fields of `ClientSettings` that make a client's steps equal to the optimiser's.
+    """Return the fields of `ClientSettings` with which a client takes the same steps as a Keras optimiser.
 
-    The task itself has `stated` some.
+    `stated` names the fields that the task sets itself. A schedule is accepted only if the learning rate is among them.
 
     Raises:
         TaskInvalid: clients lack the optimiser, or one of its settings.
@@ -53,13 +53,13 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
             "expected one weight_decay for all weights"
         )
     config = optimizer.get_config()
-    usual = type(optimizer)().get_config()
+    defaults = type(optimizer)().get_config()
     settings: dict[str, Any] = {"optimizer": name}
     for key, value in config.items():
-        if key not in (*FIELDS, *IDLE) and value != usual[key]:
+        if key not in (*FIELDS, *IDLE) and value != defaults[key]:
             raise TaskInvalid(
                 f"{compiled} and {key}={value!r}, which clients do not have: "
-                f"expected {INSTEAD.get(key, f'{key}={usual[key]!r}')}"
+                f"expected {INSTEAD.get(key, f'{key}={defaults[key]!r}')}"
             )
         if key in FIELDS and value is not None and value != OPTIMIZERS[name].get(FIELDS[key]):
             settings[FIELDS[key]] = value

@@ -1,4 +1,9 @@
-"""Apply Keras's losses and metrics, which take labels and outputs in Keras's formats, to those of a program."""
+"""Apply Keras's losses and metrics to the labels and outputs of a program, whose formats differ from Keras's.
+
+A program has one array of labels and one of outputs, in which several outputs of a model are joined into one row.
+Keras's functions expect each output separately, and classes either as numbers or one-hot. `Outputs` converts to that,
+and `WeightedSum` calls the functions.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -110,7 +115,7 @@ class Term:
 
 
 class WeightedSum:
-    """A task's loss or metric that is made of Keras's."""
+    """A task's loss or metric that is a weighted sum of Keras's functions, each applied to one output."""
 
     def __init__(self, name: str, outputs: Outputs, terms: Sequence[Term]) -> None:
         self.__name__ = name
@@ -132,7 +137,8 @@ class WeightedSum:
                 # Otherwise they clip, and lose their gradient.
                 parts[at] = activations.get(ending)(recover_logits(parts[at], ending))
         values = [
-            term.weight * _of_each(term.function, truths[term.output], parts[term.output]) for term in self._terms
+            term.weight * _call_per_example(term.function, truths[term.output], parts[term.output])
+            for term in self._terms
         ]
         if len(parts) > 1:
             values = [tf.reduce_mean(tf.reshape(value, [value.shape[0], -1]), 1) for value in values]
@@ -155,7 +161,7 @@ def _number_classes(flags: Tensor) -> Tensor:
     return tf.reduce_sum(flags * tf.constant([float(number) for number in range(flags.shape[-1])]), -1)
 
 
-def _of_each(function: Function, truth: Tensor, answers: Tensor) -> Tensor:
+def _call_per_example(function: Function, truth: Tensor, answers: Tensor) -> Tensor:
     """Call a function for a batch. One that returns the batch's mean is called for each example."""
     values = tf.cast(function(truth, answers), tf.float32)
     if values.shape.rank:

@@ -46,7 +46,7 @@ def compiled_attributes(
         attributes |= complete_head_metrics(task, outputs, compiled_metrics(model, outputs, ending))
         used.append("metrics")
     elif "metrics" not in stated and (metrics := compiled_metrics(model, replace(outputs, kind=task.kind), ending)):
-        attributes |= {"metrics": tuple(metrics), **{name: own for name, own in metrics.items() if own is not None}}
+        attributes |= {"metrics": tuple(metrics), **{name: call for name, call in metrics.items() if call is not None}}
         used.append("metrics")
     optimizer = getattr(model, "optimizer", None)
     if optimizer is not None and ("optimizer" not in stated or NAMES.get(type(optimizer)) == task.client.optimizer):
@@ -55,8 +55,10 @@ def compiled_attributes(
             ClientSettings(**settings)
         except ValidationError as error:
             raise TaskInvalid(f"the model's optimizer: {sentence_of(error, ClientSettings)}") from error
-        own = {name: getattr(task.client, name) for name in ClientSettings.model_fields.keys() & set(stated)}
-        attributes["client"] = task.client.changed(settings | own)
+        stated_settings = {
+            name: getattr(task.client, name) for name in ClientSettings.model_fields.keys() & set(stated)
+        }
+        attributes["client"] = task.client.changed(settings | stated_settings)
         used += settings
     return attributes | {"origins": {**task.origins, **dict.fromkeys(used, COMPILE)}}
 
@@ -68,14 +70,16 @@ def loss_attributes(compiled: CompiledLoss) -> dict[str, Any]:
 
 
 def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
-    """Return a task that is a class with the settings of one of its models. Its kind and its metrics stay.
+    """Return a task that was written as a class, with the settings that one of its models was compiled with.
+
+    The task keeps its kind and its own metrics. `ending` is the model's final softmax or sigmoid.
 
     Raises:
         TaskInvalid: a setting is not supported, or the loss is for another kind of task.
     """
-    kind = type(task)
+    task_class = type(task)
     outputs = outputs_of(functional(model, task.x.shape), task.kind)
-    stated = {*task.client.model_fields_set, *(name for name in ("loss", "metrics") if is_stated(kind, name))}
+    stated = {*task.client.model_fields_set, *(name for name in ("loss", "metrics") if is_stated(task_class, name))}
     compiled = None if "loss" in stated else compiled_loss(model, outputs, ending, task.kind)
     if compiled is not None:
         if isinstance(compiled.loss, str) and (LOSSES[compiled.loss] == "regression") != (task.kind == "regression"):

@@ -1,4 +1,17 @@
-"""Build a task's training program, or take it from the user's cache folder."""
+"""Build a task's training program, or take it from the user's cache folder.
+
+A training program is what clients run in place of TensorFlow: a LiteRT file with its initial weights and `task.json`
+(ADR 2). For a Keras model, a build has four stages:
+
+1. `preparing` builds the model and derives its `task.json`.
+2. `exporting` converts the model into the LiteRT file.
+3. `checking` compares that file with Keras.
+4. `templates` prepares the frozen model, into which trained weights are copied when a version is published.
+
+There are two short cuts (ADR 29). If nothing has changed that a task's file depends on, `recalled_program` finds its
+program without importing TensorFlow. Otherwise the model is built, and its fingerprint may still find a cached program,
+which saves the conversion. This is why modules that need TensorFlow are imported inside functions here.
+"""
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack
@@ -59,6 +72,11 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
 
     This reseeds Keras's, NumPy's and Python's global generators, so that the initial weights are the same every time.
 
+    Args:
+        task: The task, which may also have a trainer or trees in place of a Keras model.
+        model: The name of one of its models.
+        progress: Is called with each message about the build.
+
     Raises:
         UsageError: the task has no model of this name.
         TaskInvalid: the task does not define a Keras model for its examples,
@@ -67,19 +85,16 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
         LayerNotSupported: the model has a layer that no program can train; the message names it.
         ProgramInvalid: the result does not train as Keras does.
     """
-    return _program(task, chosen_model(task, model), progress, None)
+    return _build(task, chosen_model(task, model), progress, None)
 
 
-def _program(task: Task, name: str, progress: Progress | None, cache: Path | None) -> BuiltProgram:
-    """Build the task's Keras model.
-
-    Return its program from `cache`, if that still equals the model, or else a new one.
-    """
+def _build(task: Task, name: str, progress: Progress | None, cache: Path | None) -> BuiltProgram:
+    """Build the task's model, and return its program: from `cache` if that has one for an equal model, or else new."""
     if isinstance(task, TrainerTask):
-        return _of_trainer(task, progress or _say_nothing)
+        return _build_trainer(task, progress or _say_nothing)
     if isinstance(task.learner, Trees):
         return build_trees_program(task, task.learner)
-    asked = task.with_model(name)
+    requested_task = task.with_model(name)
     task = real_task(task).with_model(name)
     with shown(progress, task.name) as report, ExitStack() as stack:
         if cache is None and known_file(task) is None:  # executing a file has done so already
@@ -91,27 +106,32 @@ def _program(task: Task, name: str, progress: Progress | None, cache: Path | Non
                 from edgetrain.tasks.compiler.examples import ids_of
                 from edgetrain.tasks.compiler.fingerprints import fingerprint
 
-                traced = None if is_built_in(task) else fingerprint(model.model, model.spec)
-            key = entry_key(task, name, traced)
+                model_fingerprint = None if is_built_in(task) else fingerprint(model.model, model.spec)
+            key = entry_key(task, name, model_fingerprint)
             built = None if cache is None else read_entry(cache / task.name / key, task.name, name)
             if built is not None:
                 phase(CHECKING)
                 spec = model.spec.model_copy(update={"plan": built.spec.plan})
                 check_program(built.files[keys.PROGRAM_FILE], spec, model.reference)
-        for remark in (*model.remarks, *(built.remarks if built else ())):
+        for remark in model.remarks:
             report(remark)
-        built = replace(built or _converted(model, report), key=key, ids=ids_of(model.model))
-        _remember(asked, name, model, (key, built.ids, model.remarks), report)
-        stack.close()  # the layers are as their builder has made them again
+        if built is None:
+            built = _converted(model, report)
+        else:
+            for remark in built.remarks:
+                report(remark)
+        built = replace(built, key=key, ids=ids_of(model.model))
+        _remember(requested_task, name, model, (key, built.ids, model.remarks), report)
+        stack.close()  # the architecture describes the layers as their builder made them
         return built if built.architecture is not None else _add_architecture(built, model)
 
 
 def _add_architecture(built: BuiltProgram, model: "Prepared") -> BuiltProgram:
-    """Return a build with its Keras model as data."""
+    """Return the build with a description of its Keras model, from which exports work without the task's file."""
     with quiet():
         from edgetrain.tasks.export.architectures import encode_architecture
 
-        return replace(built, architecture=encode_architecture(model.given, built.spec))
+        return replace(built, architecture=encode_architecture(model.from_builder, built.spec))
 
 
 def _prepared(task: Task, name: str) -> "AbstractContextManager[Prepared]":
@@ -121,36 +141,50 @@ def _prepared(task: Task, name: str) -> "AbstractContextManager[Prepared]":
     return cast("AbstractContextManager[Prepared]", preparing.prepared(task, name))
 
 
-def _topic(task: Task, name: str, what: str) -> str | None:
-    """Return the topic under which this is remembered for one of a file's models,
-    or None if the task has changes that are not plain.
+def _topic(task: Task, name: str, subject: str) -> str | None:
+    """Return the name under which a model's `PROGRAM` or `DESCRIPTION` is remembered for a task's file.
+
+    It covers the model's name, the task's sources, and the attributes that were changed after the file was loaded.
+    Return None if the task has no known file, or if these attributes cannot be written as JSON.
     """
-    changes = None if known_file(task) is None else text_of(sorted(changes_of(task).items()))
-    return changes and f"{what} {name} {task_sha256(task)} {changes}"
+    if known_file(task) is None:
+        return None
+    changes = text_of(sorted(changes_of(task).items()))
+    if changes is None:
+        return None
+    return f"{subject} {name} {task_sha256(task)} {changes}"
 
 
 def _remember(task: Task, name: str, model: "Prepared", program: object, report: Progress) -> None:
-    """Remember a model's description, and how to find its `program` if it has one, for processes without TensorFlow."""
+    """Store what later processes need to know about a model of a task's file, so that they need no TensorFlow.
+
+    `program` is the build's cache key, ids and remarks, or None if the model was only described.
+    """
     file = known_file(task)
-    for what, value in ((DESCRIPTION, file and (attributes_of(model.task), model.spec)), (PROGRAM, program)):
-        if file is not None and value is not None and (topic := _topic(task, name, what)) is not None:
+    if file is None:
+        return
+    description = (attributes_of(model.task), model.spec)
+    for subject, value in ((DESCRIPTION, description), (PROGRAM, program)):
+        if value is not None and (topic := _topic(task, name, subject)) is not None:
             remember(file, topic, value)
-    if file is not None and program is not None:
+    if program is not None:
         note_obstacle(file, report)
 
 
-def _recall(task: Task, name: str, what: str) -> Any:
+def _recall(task: Task, name: str, subject: str) -> Any:
+    """Return the `PROGRAM` or `DESCRIPTION` that `_remember` has stored for a model, or None if it no longer holds."""
     task = task.with_model(name)
     file = known_file(task)
-    topic = _topic(task, name, what)
+    topic = _topic(task, name, subject)
     return None if file is None or topic is None else recall(file, topic)
 
 
 def recalled_program(
     task: Task, model: str | None = None, *, cache: Path | None = None, progress: Progress | None = None
 ) -> BuiltProgram | None:
-    """Return the program of a task's file from the cache, and repeat the remarks of its build,
-    if nothing that it depended on has changed.
+    """Return the cached program of a task's file without building its model, or None if anything may have changed.
+
+    The remarks of the original build are passed to `progress` again. The arguments are those of `load_or_build`.
 
     Raises:
         UsageError: the task has no model of this name.
@@ -166,7 +200,8 @@ def recalled_program(
     return replace(built, key=key, ids=ids)
 
 
-def _of_trainer(task: TrainerTask, report: Progress) -> BuiltProgram:
+def _build_trainer(task: TrainerTask, report: Progress) -> BuiltProgram:
+    """Return the program of a task with its own training code, and report what clients will get."""
     code = task.code
     report(f"Clients get the code in {code.listing}. Its hash is {code.sha256}.")
     for note in (*task.remarks, *remarks_on_files(task.folder, code.files, code.main, code.named)):
@@ -183,6 +218,7 @@ def _of_trainer(task: TrainerTask, report: Progress) -> BuiltProgram:
 
 
 def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
+    """Convert a prepared model into a new program, check it against Keras, and add the template for freezing it."""
     from edgetrain.tasks.compiler import exporting, variables
 
     def report(remark: str) -> None:
@@ -196,16 +232,16 @@ def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
     progress(Detail(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)"))
     phase(CONVERTING)
     with quiet():
-        slow = None if spec.plan else exporting.unplanned_because(learner, spec)
+        why_no_plan = None if spec.plan else exporting.unplanned_because(learner, spec)
     if not spec.weights:
         report("all layers of this model are frozen: training will not change it")
-    elif slow is not None and not (halves and len(spec.weights) <= LINEAR_WEIGHTS):
-        report(f"{IN_LITERT}: {slow}")
+    elif why_no_plan is not None and not (halves and len(spec.weights) <= LINEAR_WEIGHTS):
+        report(f"{IN_LITERT}: {why_no_plan}")
     with quiet():
         program = exporting.export_program(learner, spec, front=halves and halves.front)
     progress(Detail("checking the program against Keras"))
     phase(CHECKING)
-    spec, frozen = _frozen(model.model, _checked(program, model, report), report)
+    spec, frozen = _frozen(model.model, _check_or_drop_plan(program, model, report), report)
     files = {
         keys.PROGRAM_FILE: program,
         keys.WEIGHTS_FILE: weights.encode(variables.program_weights(model.model)),
@@ -224,8 +260,11 @@ def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
     )
 
 
-def _checked(program: bytes, model: "Prepared", report: Progress) -> TaskSpec:
-    """Compare a program with Keras, and return its `task.json`: without the plan, if only the engine in C differs."""
+def _check_or_drop_plan(program: bytes, model: "Prepared", report: Progress) -> TaskSpec:
+    """Compare a program with Keras, and return its `task.json`.
+
+    If only the engine in C gives other results, the plan for that engine is dropped, and the model trains in LiteRT.
+    """
     from edgetrain.tasks.compiler.checking import check_program
 
     try:
@@ -243,36 +282,41 @@ def _checked(program: bytes, model: "Prepared", report: Progress) -> TaskSpec:
 
 
 def licence_files(model: Any) -> dict[str, bytes]:
-    """Return a version's file with the notices of the pretrained networks in a Keras model, by its name,
-    if there are any.
-    """
+    """Return a version's `LICENSE` by its file name, or nothing if the Keras model contains no pretrained network."""
     files = collect_notices(model)
     return {keys.LICENSE_FILE: files.get(keys.NOTICES_FILE) or files[keys.LICENSE_FILE]} if files else {}
 
 
 def collect_notices(model: Any) -> dict[str, bytes]:
-    """Return a program's files with notices.
+    """Return the files with the notices of a model's pretrained networks, by their names in a program.
 
-    A copy or a part of a backbone adds only `NOTICES`, so that programs keep their ids.
+    `LICENSE` has the notices that are attached to layers, and counts for the program's id. A copy or a part of a
+    backbone adds only `NOTICES`, which does not count, so that stored programs keep their ids.
     """
     from edgetrain.tasks.keras_internals import layers_within
 
-    own = dict.fromkeys(
+    attached = dict.fromkeys(
         layer.licence for layer in layers_within(model) if isinstance(getattr(layer, "licence", None), bytes)
     )
-    every = own | dict.fromkeys(BACKBONES[name].read_notice() for name in find_backbones(model))
-    files = {keys.LICENSE_FILE: b"\n".join(own)} if own else {}
-    return files if every == own else {**files, keys.NOTICES_FILE: b"\n".join(every)}
+    all_notices = attached | dict.fromkeys(BACKBONES[name].read_notice() for name in find_backbones(model))
+    files = {keys.LICENSE_FILE: b"\n".join(attached)} if attached else {}
+    return files if all_notices == attached else {**files, keys.NOTICES_FILE: b"\n".join(all_notices)}
 
 
 def load_or_build(
     task: Task, model: str | None = None, *, cache: Path | None = None, progress: Progress | None = None
 ) -> BuiltProgram:
-    """Return the program from the cache, or build it as `build_program` does.
+    """Return the program from the cache, or build it as `build_program` does and store it there.
 
     For Edgetrain's own tasks, TensorFlow is imported only to build. A user's Keras model may depend on any file or
-    variable. It is built unless `recalled_program` knows that none has changed, and then only its conversion is saved.
-    `cache` is a folder, by default the user's. A damaged entry is built again.
+    variable. So it is built again unless `recalled_program` knows that none has changed, and the cache then saves only
+    its conversion. A damaged entry is built again.
+
+    Args:
+        task: The task.
+        model: The name of one of its models, by default the first.
+        cache: The cache's folder, by default the user's.
+        progress: Is called with each message about the build.
 
     Raises:
         UsageError, TaskInvalid, ExtraMissing, LayerNotSupported, ProgramInvalid: see `build_program`.
@@ -280,7 +324,7 @@ def load_or_build(
     name = chosen_model(task, model)
     cache = cache or default_cache()
     if not is_built_in(task):
-        built = recalled_program(task, name, cache=cache, progress=progress) or _program(task, name, progress, cache)
+        built = recalled_program(task, name, cache=cache, progress=progress) or _build(task, name, progress, cache)
     elif (known := read_entry(cache / task.name / entry_key(task, name), task.name, name)) is not None:
         return known
     else:
@@ -309,8 +353,11 @@ def built_before(task: Task, model: str | None = None) -> BuiltProgram | None:
 
 
 def described(task: Task, model: str | None = None, progress: Progress | None = None) -> tuple[Task, TaskSpec | None]:
-    """Return the task with what its model was compiled with,
-    and the `task.json` of its program if that is known without a conversion.
+    """Describe a task's model without converting it.
+
+    Returns:
+        The task with the settings that its model was compiled with, and its program's `task.json`. For a built-in task,
+            or without Keras, the latter is None unless the program is in the cache.
 
     Raises:
         TaskInvalid, LayerNotSupported: see `build_program`.
@@ -370,8 +417,10 @@ def chosen_model(task: Task, model: str | None) -> str:
 
 
 def _frozen(model: Any, spec: TaskSpec, report: Progress) -> tuple[TaskSpec, dict[str, bytes]]:
-    """Return `spec` with the weights' positions in a frozen model, and that model's files;
-    unchanged if it cannot be frozen.
+    """Make the template for freezing a model, and return the program's `task.json` and additional files.
+
+    The `task.json` gets the position of each weight in the template. If the model cannot be frozen, that is reported,
+    and `spec` is returned unchanged with no files.
     """
     from edgetrain.tasks.compiler.templates import template_of
 
@@ -393,6 +442,7 @@ def _json(document: Contract) -> bytes:
 
 
 def _import_preparing() -> Any:
+    """Import the module `preparing`, and with it TensorFlow. Raise `ExtraMissing` if a package is not installed."""
     check_versions(OF_TASKS)
     try:
         from edgetrain.tasks.compiler import preparing

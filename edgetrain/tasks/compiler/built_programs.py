@@ -1,4 +1,9 @@
-"""The result of building a task's program, and the cache folder for such results."""
+"""The result of building a task's program, and the cache in which such results are kept.
+
+A program has two hashes. Its id (`program_id_of`) is a hash of its files; sites approve a program by its hash, so an
+unchanged task has to keep its id. Its key (`entry_key`) is a hash of what went into the build, and names its entry in
+the cache. An entry is a folder with the program's files and `build.json`.
+"""
 
 import hashlib
 import inspect
@@ -41,13 +46,16 @@ SETTINGS: Final = (
     "weighted",
     "average_boxes",
 )
+#: The file of a cache entry with the program's id, remarks and backbones.
 RECORD: Final = "build.json"
 
 
 @dataclass(frozen=True)
 class Ids:
-    """The `places` in an example, counted through all its axes,
-    whose numbers choose one of the `rows` of an embedding `layer`.
+    """The numbers in an example that an embedding layer uses as ids.
+
+    `layer` is the layer's name for messages, and `rows` the size of its table. `places` are positions in the flattened
+    example.
     """
 
     layer: str
@@ -57,12 +65,11 @@ class Ids:
 
 @dataclass(frozen=True)
 class BuiltProgram:
-    """A training program with its initial weights and `task.json`; the keys of `files` are names from `edgetrain.keys`.
+    """A training program with its initial weights and `task.json`.
 
-    Unless the model cannot be frozen, there is also the template for freezing it with trained weights,
-    and for a detector `detector.json`.
-    A model with a pretrained backbone has its `LICENSE`. `key` is its name in the cache.
-    `ids` are known for the tasks of users.
+    `files` has their bytes by the names in `edgetrain.keys`. It also has the template for freezing the model with
+    trained weights, unless the model cannot be frozen; for a detector `detector.json`; and for a pretrained backbone
+    its `LICENSE`. `key` is the program's name in the cache. `ids` are known only for the tasks of users.
     """
 
     task: str
@@ -83,28 +90,30 @@ class BuiltProgram:
     architecture: bytes | None = field(default=None, compare=False, repr=False)
 
     def for_data(self, index: DataIndex | None) -> "BuiltProgram":
-        """Return the program with the names of the data's columns in its `task.json`,
-        so that devices and predictions can read tables.
+        """Return the program with the data's column names in its `task.json`.
+
+        Devices and predictions need them to read tables.
         """
-        return self._with(add_column_names(self.spec, index))
+        return self._with_preprocessing(add_column_names(self.spec, index))
 
     def for_task(self, task: Task, index: DataIndex | None = None) -> "BuiltProgram":
-        """Return the program with what sites need to read tables without `columns`:
-        the labels' column, and the inputs' names.
+        """Return the program with what sites need to read tables for a task that declares no `columns`.
 
-        It also says whether examples that look like images were arrays.
+        That is the name of the label column and the names of the inputs. Its `task.json` also records whether examples
+        that look like images were imported as arrays.
         """
-        known = self.spec.preprocessing | make_from_arrays_entry(self.spec, index)
-        if TABLE_COLUMNS not in known:
+        preprocessing = self.spec.preprocessing | make_from_arrays_entry(self.spec, index)
+        if TABLE_COLUMNS not in preprocessing:
             if task.kind == "classification" and task.label_column != Task.label_column:
-                known[LABEL_COLUMN] = task.label_column
-            known |= make_input_names_entry(task)
-        return self._with(known)
+                preprocessing[LABEL_COLUMN] = task.label_column
+            preprocessing |= make_input_names_entry(task)
+        return self._with_preprocessing(preprocessing)
 
-    def _with(self, known: dict[str, Any]) -> "BuiltProgram":
-        if known == self.spec.preprocessing:
+    def _with_preprocessing(self, preprocessing: dict[str, Any]) -> "BuiltProgram":
+        """Return the program with this `preprocessing` in its `task.json`. A change gives it a new id."""
+        if preprocessing == self.spec.preprocessing:
             return self
-        spec = self.spec.model_copy(update={"preprocessing": known})
+        spec = self.spec.model_copy(update={"preprocessing": preprocessing})
         files = {**self.files, keys.SPEC_FILE: (spec.model_dump_json(indent=2) + "\n").encode()}
         return replace(self, program_id=program_id_of(files), spec=spec, files=files, key=None)
 
@@ -125,13 +134,14 @@ class BuiltProgram:
 
 
 def task_sha256(task: Task) -> str | None:
-    """Return the SHA-256 of the sources that define a task, in hex, as they were when executed;
-    None if they are not available.
+    """Return the SHA-256 of the sources that define a task, in hex, or None if they are not available.
+
+    For a task's file, these are the sources as they were executed, even if the file has changed since.
     """
     module = type(task).__module__
-    run: str | None = vars(sys.modules[module]).get(SOURCE_SHA256)
-    if run is not None:
-        return run
+    executed_sha256: str | None = vars(sys.modules[module]).get(SOURCE_SHA256)
+    if executed_sha256 is not None:
+        return executed_sha256
     try:
         file = Path(inspect.getfile(type(task)))
     except (OSError, TypeError):
@@ -140,16 +150,23 @@ def task_sha256(task: Task) -> str | None:
 
 
 def entry_key(task: Task, model: str, fingerprint: str | None = None) -> str:
-    """Return a hash of everything that affects the program, without importing TensorFlow.
+    """Return a program's name in the cache: a hash of everything that affects it. This needs no TensorFlow.
 
-    A user's model may depend on anything, so it needs its `fingerprint`.
-    One of Edgetrain's follows from the task's source and settings.
+    Args:
+        task: The task.
+        model: The name of one of its models.
+        fingerprint: The checksum of the traced model (`edgetrain.tasks.compiler.fingerprints`). A user's model needs
+            one, because it may depend on anything. A built-in model follows from its task's source and `SETTINGS`.
     """
     task = task.with_model(model)
     sources = read_files(CHECKOUT, artifacts.PROGRAM)
     digests = {name: hashlib.sha256(body).hexdigest() for name, body in sources.items()}
-    own = fingerprint or [task_sha256(task), type(task).__qualname__, *(repr(getattr(task, name)) for name in SETTINGS)]
-    return _digest({"model": model, "task": own, "sources": digests, "packages": _versions()})
+    identity = fingerprint or [
+        task_sha256(task),
+        type(task).__qualname__,
+        *(repr(getattr(task, name)) for name in SETTINGS),
+    ]
+    return _digest({"model": model, "task": identity, "sources": digests, "packages": _versions()})
 
 
 def _versions() -> dict[str, str]:
@@ -163,7 +180,7 @@ def _versions() -> dict[str, str]:
 
 
 def read_entry(entry: Path, task: str, model: str) -> BuiltProgram | None:
-    """Return the entry, or None if there is none or it is damaged."""
+    """Return the program in a cache entry's folder, or None if the entry is missing or damaged."""
     try:
         files = {path.name: path.read_bytes() for path in entry.iterdir()}
         record = json.loads(files.pop(RECORD))
@@ -192,15 +209,19 @@ def write_entry(entry: Path, built: BuiltProgram) -> None:
 
 
 def make_input_names_entry(task: Task) -> dict[str, list[str]]:
-    """Return the `preprocessing` entry with the names of a model's inputs,
-    if each is one number and the task has no `columns`.
+    """Return the `preprocessing` entry with the names of a model's inputs.
+
+    It is empty unless each input is one number and the task has no `columns`.
     """
     names = getattr(getattr(task, "shapes", None), "inputs", ())
     return {INPUT_NAMES: [*names]} if len(names) == task.x.size and TABLE_COLUMNS not in task.preprocessing else {}
 
 
 def program_id_of(files: Mapping[str, bytes]) -> str:
-    """Return the id of the program with these files, which is a hash of their bytes."""
+    """Return the id of the program with these files, which is a hash of their bytes.
+
+    `NOTICES` is left out, so that adding a notice does not change the id of a stored program.
+    """
     return _digest(
         {name: hashlib.sha256(body).hexdigest() for name, body in files.items() if name != keys.NOTICES_FILE}
     )

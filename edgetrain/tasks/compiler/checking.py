@@ -1,4 +1,12 @@
-"""Check that a program predicts and trains as the user's Keras model does. Importing this module imports TensorFlow."""
+"""Check that a program predicts and trains as the user's Keras model does (ADR 29).
+
+Every build ends with `check_program`, which gives the same random examples to the program and to Keras (`Reference`),
+and compares the outputs, the loss and the change of each weight. The two never agree exactly in float32, so the
+constants below say what counts as rounding. If they differ by more, the error names the likely cause in the user's
+model.
+
+Importing this module imports TensorFlow.
+"""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -21,7 +29,7 @@ from edgetrain.tasks.compiler.differentiating.noise import CONSTANT
 from edgetrain.tasks.compiler.differentiating.settings import own_layers
 from edgetrain.tasks.compiler.examples import random_examples, random_labels
 from edgetrain.tasks.compiler.lowering import title_of
-from edgetrain.tasks.compiler.reference import METHODS, Reference, Step
+from edgetrain.tasks.compiler.reference import METHODS, KerasStep, Reference
 from edgetrain.tasks.compiler.variables import program_weights
 
 Arrays = Mapping[str, Array]
@@ -61,10 +69,15 @@ class _Examples:
 
 
 def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
-    """Compare a program, in each engine, with `predict` and with `train_on_batch` on a full and on a short batch of
-    random examples.
+    """Compare a program, in each engine, with Keras's `predict` and `train_on_batch` on random examples.
 
-    For a large model, the full batch first consists of repeats of the short one, so that Keras computes only that.
+    Steps are compared on a full batch and on a short one, which the program has to pad and mask. For a large model, the
+    full batch first consists of repeats of the short one, so that Keras computes only the short one.
+
+    Args:
+        program: The bytes of `program.tflite`.
+        spec: Its `task.json`. If this has a plan, the engine in C is checked as well as LiteRT.
+        reference: The user's model.
 
     Raises:
         TaskInvalid: the model does something that programs do not; the message names it.
@@ -73,41 +86,45 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
     spec = spec.model_copy(update={"class_weight": None})  # hosts turn it into weights of examples
     engines = [TrainingProgram(program, spec, name) for name in dict.fromkeys(("litert", engine_of(spec)))]
     rng = np.random.default_rng(SEED)
-    weights = program_weights(reference.ready)
-    x = random_examples(rng, reference.ready, spec, spec.program_batch)
+    weights = program_weights(reference.adapted)
+    x = random_examples(rng, reference.adapted, spec, spec.program_batch)
     labels = random_labels(rng, spec, engines[0].classes)
     factors = rng.uniform(0.2, 2, (len(x), *spec.steps)).astype(np.float32) if spec.weighted else None
     examples = _Examples(x, labels, factors)
-    if (count := _enough_examples(spec, reference)) and _agrees_on_repeats(
-        engines, reference, weights, examples, count
-    ):
+    count = _enough_examples(spec, reference)
+    if count and _agrees_on_repeats(engines, reference, weights, examples, count):
         return
-    with _blaming(reference, *_suspects(reference, "predict_step")):
+    with _blaming(reference, *_find_suspect(reference, "predict_step")):
         _check_answers(engines, reference, weights, examples, np.arange(len(x)))
     for count in sorted({len(x), min(FEW, max(1, len(x) - 1))}, reverse=True):
-        with _blaming(reference, *_suspects(reference, *METHODS, is_short=count < len(x))):
+        with _blaming(reference, *_find_suspect(reference, *METHODS, is_short=count < len(x))):
             _check_steps(engines, reference, weights, examples.first(count), [np.arange(count)])
 
 
-def compare(what: str, actual: Arrays, wanted: Arrays, more: Mapping[str, float] | None = None) -> None:
-    """Raise `ProgramInvalid` if a value differs from Keras's by more than TOLERANCE,
-    and the `more` that is allowed for it.
+def compare(what: str, actual: Arrays, wanted: Arrays, extra_tolerance: Mapping[str, float] | None = None) -> None:
+    """Raise `ProgramInvalid` if a tensor differs from Keras's by more than rounding explains.
+
+    Args:
+        what: What is compared; the message begins with it.
+        actual: The program's tensors, by name.
+        wanted: Keras's tensors, by name.
+        extra_tolerance: A distance that is allowed in addition to `TOLERANCE`, by the tensor's name.
     """
     for name, expected in wanted.items():
-        apart = _norm(actual[name] - expected)
+        distance = _norm(actual[name] - expected)
         size = _norm(expected)
-        if not apart <= TOLERANCE * size + FLOOR + (more or {}).get(name, 0):
+        # Unlike `>`, this form also refuses NaN.
+        if not distance <= TOLERANCE * size + FLOOR + (extra_tolerance or {}).get(name, 0):
             raise ProgramInvalid(
-                f"{what}: {name} differs from Keras's result by {apart:.3g}, at a magnitude of {size:.3g}"
+                f"{what}: {name} differs from Keras's result by {distance:.3g}, at a magnitude of {size:.3g}"
             )
 
 
 def _enough_examples(spec: TaskSpec, reference: Reference) -> int | None:
-    """Return how many examples fill a large model's batch if they are repeated,
-    or None if Keras has to compute the full batch.
+    """Return the size of a short batch whose repeats exactly fill a large model's batch.
 
-    That is so if Keras would run a user's code that the program has not traced,
-    because this may treat a larger batch differently.
+    Return None if Keras has to compute the full batch. It has to if it would run a user's code that the program has not
+    traced, because this code may treat a larger batch differently.
     """
     has_own_loss = reference.compiled is not None and not isinstance(reference.compiled.loss, str)
     if len(spec.weights) < MANY or has_own_loss or reference.overridden(*METHODS):
@@ -119,8 +136,7 @@ def _enough_examples(spec: TaskSpec, reference: Reference) -> int | None:
 def _agrees_on_repeats(
     engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, count: int
 ) -> bool:
-    """Return whether Keras's results for `count` examples are the program's,
-    also for a full batch of their repeats in random order.
+    """Return whether the program gives Keras's results on `count` examples, and on a full batch of their repeats.
 
     Repeats change no mean, and so neither a batch's statistics nor its gradient. But a correct model that sums over its
     batch can differ here, so after a difference the caller compares a full batch.
@@ -148,19 +164,22 @@ def _check_answers(
         answers = np.asarray(keras.activations.get(reference.loss.ending)(logits))
         compare("infer of the program", {"the output": answers}, {"the output": wanted})
     truth = tf.constant(labels, tf.float32)
-    own = {name: np.mean(reference.ready.own_metrics[name](truth, tf.constant(logits))) for name in spec.own_metrics}
+    keras_metrics = {
+        name: np.mean(reference.adapted.own_metrics[name](truth, tf.constant(logits))) for name in spec.own_metrics
+    }
     compare(
         "metrics of the program",
         {name: np.asarray(value) for name, value in engines[0].measure(labels, logits).items()},
-        own,
+        keras_metrics,
     )
 
 
 def _check_steps(
     engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, batches: Sequence[Array]
 ) -> None:
-    """Compare Keras's step on the examples with each engine's on each of the `batches`,
-    which are rows of the examples.
+    """Compare Keras's step on all the examples with each engine's step on each of the `batches`.
+
+    A batch is an array of row numbers of the examples.
     """
     spec = engines[0].spec
     nudge = np.random.default_rng(SEED)
@@ -168,41 +187,45 @@ def _check_steps(
     factors = examples.factors
     labels, wanted = _likely_step(reference, spec, x, examples.labels, factors)
     y = {spec.y[0].name: labels} | ({} if factors is None else {SAMPLE_WEIGHT: factors})
-    allowed = rounding_of(weights, wanted.falls)
+    allowed = rounding_of(weights, wanted.decreases)
     for rows, engine in product(batches, engines):
+        # The program multiplies its gradients by `gradient_scale`, so this learning rate equals Keras's 1.
         planned = [(rows, 1 / spec.gradient_scale)]
         outcome = engine.train_on(weights, x, y, ClientSettings(), planned, draws=cast("Any", _Constant()))
-        falls = {name: weights[name] - outcome.weights[name] for name in weights}
-        _compare_steps(falls, wanted, allowed, lambda size: reference.step(x, labels, factors, nudge, size))
+        decreases = {name: weights[name] - outcome.weights[name] for name in weights}
+        _compare_steps(decreases, wanted, allowed, lambda size: reference.step(x, labels, factors, nudge, size))
         if wanted.loss is not None:
             compare("loss of the program", {"loss": np.asarray(outcome.loss)}, {"loss": np.asarray(wanted.loss)})
 
 
-def rounding_of(weights: Arrays, falls: Arrays) -> dict[str, float]:
-    """Return by how much rounding alone may change each tensor of a step in which these weights fall by `falls`."""
-    whole = _norm(np.array([*map(_norm, falls.values())]))
+def rounding_of(weights: Arrays, decreases: Arrays) -> dict[str, float]:
+    """Return by how much rounding alone may change each tensor of a step in which these weights fall by `decreases`."""
+    whole = _norm(np.array([*map(_norm, decreases.values())]))
     return {name: LOST * _norm(weight) + FLOOR * whole for name, weight in weights.items()}
 
 
-def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudged: Callable[[float], Step]) -> None:
-    """Compare a program's step with Keras's.
+def _compare_steps(
+    decreases: Arrays, wanted: KerasStep, allowed: dict[str, float], nudged: Callable[[float], KerasStep]
+) -> None:
+    """Compare a program's step with Keras's, allowing for as much rounding as Keras's own step shows.
 
-    While they differ, measure Keras's own rounding, and widen `allowed` by it.
+    After each failed comparison, `nudged` repeats Keras's step with slightly changed inputs and weights, and `allowed`
+    is widened in place by the effect of that.
     """
     for trial in range(TRIALS + 1):
         try:
-            return compare("gradients of the program", falls, wanted.falls, allowed)
+            return compare("gradients of the program", decreases, wanted.decreases, allowed)
         except ProgramInvalid:
             if trial == TRIALS:
                 raise
-        for name, other in nudged(NUDGE / 2**trial).falls.items():
-            allowed[name] = max(allowed[name], TIMES * _norm(other - wanted.falls[name]))
+        for name, other in nudged(NUDGE / 2**trial).decreases.items():
+            allowed[name] = max(allowed[name], TIMES * _norm(other - wanted.decreases[name]))
     return None
 
 
 def _likely_step(
     reference: Reference, spec: TaskSpec, x: Array, labels: Array, factors: Array | None
-) -> tuple[Array, Step]:
+) -> tuple[Array, KerasStep]:
     """Return labels that the model can learn from, and Keras's step for them.
 
     Numbers that may be the probabilities of an output's classes are scaled to the sum 1.
@@ -216,22 +239,36 @@ def _likely_step(
     step = reference.step(x, labels, factors)
     if reference.loss.ending is None:
         return labels, step
-    likely = _likely(spec, labels, reference.predict(x, training=True) if step.answers is None else step.answers)
+    likely = _replace_unlikely_labels(
+        spec, labels, reference.predict(x, training=True) if step.answers is None else step.answers
+    )
     return likely, step if np.array_equal(likely, labels) else reference.step(x, likely, factors)
 
 
-def _likely(spec: TaskSpec, labels: Array, chances: Array) -> Array:
-    """Replace the labels that a model with probabilities as output takes for impossible by its predictions."""
-    if chances.size == labels.size:
-        chances = chances.reshape(labels.shape)
-        return np.where(np.abs(labels - chances) > 1 - UNLIKELY, 1 - labels, labels)
-    own = np.take_along_axis(chances, labels[..., None], -1)[..., 0]
-    return np.where(own < UNLIKELY, chances.argmax(-1), labels) if spec.kind == "classification" else labels
+def _replace_unlikely_labels(spec: TaskSpec, labels: Array, probabilities: Array) -> Array:
+    """Replace the labels that the model considers impossible by its own predictions (see `UNLIKELY`)."""
+    if probabilities.size == labels.size:
+        probabilities = probabilities.reshape(labels.shape)
+        return np.where(np.abs(labels - probabilities) > 1 - UNLIKELY, 1 - labels, labels)
+    label_probabilities = np.take_along_axis(probabilities, labels[..., None], -1)[..., 0]
+    return (
+        np.where(label_probabilities < UNLIKELY, probabilities.argmax(-1), labels)
+        if spec.kind == "classification"
+        else labels
+    )
 
 
-def _suspects(reference: Reference, *methods: str, is_short: bool = False) -> tuple[str | None, bool]:
-    """Return a sentence about what may make the model differ from its program,
-    and whether that may also raise errors in Keras.
+def _find_suspect(reference: Reference, *methods: str, is_short: bool = False) -> tuple[str | None, bool]:
+    """Return what in the user's model most likely explains a difference from its program.
+
+    Args:
+        reference: The user's model.
+        *methods: The methods of a Keras model that the comparison relies on.
+        is_short: Whether the compared batch is shorter than the program's.
+
+    Returns:
+        A sentence for the user, or None if nothing is suspect; and whether the suspect may also make Keras raise an
+            error.
     """
     model = reference.model
     if overridden := reference.overridden(*methods):
@@ -239,7 +276,8 @@ def _suspects(reference: Reference, *methods: str, is_short: bool = False) -> tu
             f"class {type(model).__name__} has its own {' and '.join(overridden)}, which clients cannot run, and its "
             "results differ from those of Keras's: expected a loss function, class_weight or sample_weight instead"
         ), True
-    if is_short and (sums := summing(reference.ready, layers := own_layers(reference.ready))):
+    layers = own_layers(reference.adapted) if is_short else []
+    if is_short and (sums := summing(reference.adapted, layers)):
         named = ", ".join(title_of(layer) for layer in layers if id(layer) in sums)
         return (
             (
@@ -266,7 +304,10 @@ def _suspects(reference: Reference, *methods: str, is_short: bool = False) -> tu
 
 @contextmanager
 def _blaming(reference: Reference, suspect: str | None, may_raise: bool) -> Iterator[None]:
-    """Name the suspect in an error about different results."""
+    """Turn a failed comparison, or an error of Keras, into a `TaskInvalid` that names the result of `_find_suspect`.
+
+    Without a suspect, `ProgramInvalid` passes unchanged.
+    """
     try:
         yield
     except ProgramInvalid as error:
@@ -283,7 +324,7 @@ def _blaming(reference: Reference, suspect: str | None, may_raise: bool) -> Iter
 
 
 class _Constant:
-    """Takes the place of a client's random numbers."""
+    """Takes the place of a client's random generator, so that random layers get the same constant as in Keras."""
 
     def random(self, *, dtype: object, out: Array) -> None:  # noqa: ARG002 (NumPy's signature)
         out[...] = CONSTANT

@@ -36,9 +36,10 @@ SETTINGS: Final[Mapping[str, Any]] = {
 
 @dataclass(frozen=True)
 class Signature:
-    """A function of tensors that returns tensors by name. With `results`, the signature has only these.
+    """One function of a LiteRT file, before it is traced.
 
-    Signatures that have the same function share its trace.
+    `function` takes the tensors that `arguments` describe, and returns tensors by name. If `results` is given, the
+    signature returns only those. Signatures that have the same function share its trace.
     """
 
     function: Callable[..., Mapping[str, Tensor]]
@@ -52,6 +53,8 @@ class Signature:
 
 def program_of(signatures: Mapping[str, Signature]) -> bytes:
     """Return a file with these signatures.
+
+    Each distinct function is traced once, and all graphs are joined into one SavedModel that is written directly.
 
     Raises:
         ConverterError: LiteRT lacks an operator.
@@ -80,9 +83,9 @@ def program_of(signatures: Mapping[str, Signature]) -> bytes:
 
 
 def stored_program_of(signatures: Mapping[str, Signature]) -> bytes:
-    """Return the same with the bytes of `TFLiteConverter`.
+    """Return a file with these signatures, with exactly the bytes that `TFLiteConverter` would write.
 
-    They are reproducible, so that a task's stored program stays the current one.
+    These bytes are reproducible, so that a task's stored program stays the current one.
 
     Raises:
         ConverterError: LiteRT lacks an operator.
@@ -115,7 +118,7 @@ def _compiled(folder: str, names: Iterable[str]) -> bytes:
 
 
 def frozen_program_of(graph: Any, inputs: Sequence[str], outputs: Sequence[str]) -> bytes:
-    """Return a file that computes some operators of a graph without variables from others.
+    """Return a file that computes the named `outputs` of a graph without variables from its named `inputs`.
 
     Raises:
         ConverterError: LiteRT lacks an operator.
@@ -126,7 +129,7 @@ def frozen_program_of(graph: Any, inputs: Sequence[str], outputs: Sequence[str])
 
 
 def stored_frozen_program_of(definition: Any, inputs: Sequence[str], outputs: Sequence[str]) -> bytes:
-    """Return the same for a GraphDef, with reproducible bytes (see `stored_program_of`)."""
+    """Do what `frozen_program_of` does for a GraphDef, with reproducible bytes (see `stored_program_of`)."""
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "frozen.pb"
         file.write_bytes(definition.SerializeToString(deterministic=True))
@@ -134,28 +137,28 @@ def stored_frozen_program_of(definition: Any, inputs: Sequence[str], outputs: Se
     return program
 
 
-def _append(whole: Any, graph: Any, prefix: str) -> None:
+def _append(combined: Any, graph: Any, prefix: str) -> None:
     """Add a graph's operators to a GraphDef, with a prefix to their names.
 
     Values from outside the graph become constants.
     """
-    own = graph.as_graph_def()
+    definition = graph.as_graph_def()
     renamed = dict[str, str]()
-    constants = sum("/" not in node.name for node in whole.node)
+    constants = sum("/" not in node.name for node in combined.node)
     for number, (value, placeholder) in enumerate(graph.captures, constants):
-        node = whole.node.add(name=f"Const_{number}" if number else "Const", op="Const")
+        node = combined.node.add(name=f"Const_{number}" if number else "Const", op="Const")
         node.attr["dtype"].type = value.dtype.as_datatype_enum
         node.attr["value"].tensor.CopyFrom(tf.make_tensor_proto(value.numpy()))
         renamed[placeholder.op.name] = node.name
-    for node in own.node:
+    for node in definition.node:
         node.name = prefix + node.name
         node.input[:] = [renamed.get(name) or _prefixed(name, prefix) for name in node.input]
         if COLOCATED in node.attr:
             del node.attr[COLOCATED]
-    whole.node.extend(own.node)
-    known = {function.signature.name for function in whole.library.function}
-    whole.library.function.extend(one for one in own.library.function if one.signature.name not in known)
-    whole.versions.CopyFrom(own.versions)
+    combined.node.extend(definition.node)
+    known = {function.signature.name for function in combined.library.function}
+    combined.library.function.extend(one for one in definition.library.function if one.signature.name not in known)
+    combined.versions.CopyFrom(definition.versions)
 
 
 def _prefixed(source: str, prefix: str) -> str:

@@ -1,4 +1,7 @@
-"""Make random examples that a model accepts, and find the inputs that it uses as ids or as padding.
+"""Make random examples that a model accepts, for comparing it with its program or its exports.
+
+Any random numbers would not do: an embedding needs valid ids, a masking layer needs padding to mask, and a model that
+scales its input needs numbers of the expected size. So this module also finds which inputs are ids or padding.
 
 Importing this module imports TensorFlow.
 """
@@ -22,35 +25,38 @@ from edgetrain.tasks.keras_internals import built_shape, get_keras_mask, layers_
 
 
 def ids_of(model: Any) -> tuple[Ids, ...]:
-    """Return the numbers of an example that embeddings get unchanged.
+    """Find which numbers of an example each embedding layer uses as ids.
 
-    The model is called with their positions as values.
+    The model is called with an example whose values are their own positions, so what an embedding receives shows where
+    it came from. A second call with other values confirms that the model passes these numbers on unchanged.
     """
     embeddings = _of_kind(model, layers.Embedding)
     if not embeddings:
         return ()
     shape = model.inputs[0].shape[1:]
-    seen = dict[int, list[npt.NDArray[Any]]]()
+    received = dict[int, list[npt.NDArray[Any]]]()
 
-    def recording(at: int, call: Callable[[Any], Any]) -> Callable[[Any], Any]:
+    def recording(number: int, call: Callable[[Any], Any]) -> Callable[[Any], Any]:
         def replacement(inputs: Any) -> Any:
-            seen.setdefault(at, []).append(np.asarray(inputs).reshape(-1))
+            received.setdefault(number, []).append(np.asarray(inputs).reshape(-1))
             return call(inputs * 0)
 
         return replacement
 
     places = np.arange(prod(shape), dtype=np.float32).reshape(1, *shape)
     with ExitStack() as stack:
-        for at, layer in enumerate(embeddings):
-            stack.enter_context(patch.object(layer, "call", recording(at, layer.call)))
+        for number, layer in enumerate(embeddings):
+            stack.enter_context(patch.object(layer, "call", recording(number, layer.call)))
         for x in (places, 2 * places + 1):
             model(x, training=False)
-    found = []
-    for at, calls in seen.items():
+    ids = []
+    for number, calls in received.items():
         first, second = np.split(np.concatenate(calls).astype(np.int64), 2)
         if (second == 2 * first + 1).all() and 0 <= first.min() <= first.max() < places.size:
-            found.append(Ids(title_of(embeddings[at]), embeddings[at].input_dim, tuple(np.unique(first).tolist())))
-    return tuple(found)
+            ids.append(
+                Ids(title_of(embeddings[number]), embeddings[number].input_dim, tuple(np.unique(first).tolist()))
+            )
+    return tuple(ids)
 
 
 def is_masked(model: Any) -> bool:
@@ -69,8 +75,9 @@ def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count:
     ids = ids_of(model)
     rows = x.reshape(count, -1)
     padding = _padding_of(model)
-    for one in sorted(ids, key=lambda one: -one.rows):
-        rows[:, one.places] = rng.integers(int(padding == 0), one.rows, (count, len(one.places)))
+    for embedding in sorted(ids, key=lambda embedding: -embedding.rows):
+        # The smallest table comes last, so that an id which several embeddings share fits all of them.
+        rows[:, embedding.places] = rng.integers(int(padding == 0), embedding.rows, (count, len(embedding.places)))
     if not ids and (embeddings := _of_kind(model, layers.Embedding)):
         x = np.floor(x * np.float32(max(1, min(layer.input_dim for layer in embeddings) - 1)))
     if padding is not None:
@@ -80,9 +87,7 @@ def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count:
 
 
 def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt.NDArray[Any]:
-    """Return labels for a batch, with as many different classes as possible;
-    for a detector two objects in each image.
-    """
+    """Return labels for a batch, with as many different classes as possible. A detector gets two objects per image."""
     shape = (spec.program_batch, *spec.y[0].shape)
     if spec.kind == "regression":
         labels = rng.random(shape, np.float32)

@@ -1,4 +1,16 @@
-"""Convert a Keras model into the bytes of a training program. Importing this module imports TensorFlow."""
+"""Convert a Keras model into the bytes of a training program.
+
+A program is a LiteRT file with several functions, called signatures, which `edgetrain.models.runtime.signatures` lists.
+Its gradients are derived in one of two ways (ADR 2):
+
+- If every layer has a *fast form*, the package `lowering` rewrites the model as matrix products and arithmetic, with
+  gradients written by hand.
+- Otherwise TensorFlow differentiates the model, which the package `differentiating` adapts to LiteRT's operators.
+
+Independently, `planning` may describe the model as a *plan*, with which the engine in C trains it faster than LiteRT.
+
+Importing this module imports TensorFlow.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -22,7 +34,7 @@ from edgetrain.tasks.compiler.differentiating.settings import for_programs
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
 from edgetrain.tasks.compiler.half_precision import is_program_of_0_5, shrink_file
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
-from edgetrain.tasks.compiler.lowering.network import Network
+from edgetrain.tasks.compiler.lowering.network import LoweredNetwork
 from edgetrain.tasks.compiler.planning import NoPlan, plan_of
 from edgetrain.tasks.compiler.train_signature import with_train
 from edgetrain.tasks.compiler.variables import (
@@ -37,8 +49,9 @@ Tensor = Any
 
 
 def seeded(build: Callable[[], Any], seed: int) -> Any:
-    """Build a Keras model whose initial weights depend only on `seed`,
-    and whose layer names do not depend on earlier models.
+    """Call a model's builder so that the initial weights depend only on `seed`.
+
+    Keras's session is cleared first, so that the names of the layers do not depend on earlier models.
     """
     keras.utils.clear_session(free_memory=False)
     keras.utils.set_random_seed(seed)
@@ -77,35 +90,47 @@ def export_program(
     *,
     front: Any = None,
 ) -> bytes:
-    """Return the model's training program, with all signatures or with `only` some (to examine one of them).
+    """Return the bytes of the model's training program. Equal models give equal bytes.
 
-    Equal models give equal bytes. If a model was cut in two (`edgetrain.tasks.compiler.frozen_prefix`),
-    `model` is the head.
+    Args:
+        model: The Keras model; or its head, if it was cut behind its frozen layers (`frozen_prefix`).
+        spec: The program's `task.json`.
+        only: The signatures to export, in order to examine one of them; by default all that the program needs.
+        front: The frozen layers of a model that was cut, which become the signature `infer_features`.
 
     Raises:
         LayerNotSupported: the model has a layer that no program can train; the message names it.
     """
-    every = [signatures.GRADIENTS, signatures.TRAIN, signatures.INFER]
-    own = [signatures.MEASURE] if spec.own_metrics else []
-    wanted = only or [
-        *every,
-        *own,
-        *([signatures.PROJECT] if spec.constrained else []),
-        *([signatures.UNMASKED] if spec.masked else []),
-    ]
+    wanted = only or _list_signatures(spec)
     network = differentiated(model, spec)
     by_name = signatures_of(model, spec, wanted, network=network)
     if front is not None and not only:
         by_name[signatures.INFER_FEATURES] = _features(front, spec)
+    # Converting a deep network's step is slow, so `with_train` derives `train` from the finished `gradients`. That does
+    # not work for the loops of recurrent layers.
     is_train_derived = network is not None and not only and is_deep(model) and not is_recurrent(model)
     if is_train_derived:
         del by_name[signatures.TRAIN]
+    convert = stored_program_of if network is None else program_of
     try:
-        program = (stored_program_of if network is None else program_of)(by_name)
+        program = convert(by_name)
     except ConverterError as error:
         raise lacking(model, str(error)) from error
-    program = shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model, front)) if spec.constants else program
+    if spec.constants:
+        program = shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model, front))
     return with_train(program) if is_train_derived else program
+
+
+def _list_signatures(spec: TaskSpec) -> list[str]:
+    """Return the names of the signatures that a program needs, except `infer_features`."""
+    names = [signatures.GRADIENTS, signatures.TRAIN, signatures.INFER]
+    if spec.own_metrics:
+        names.append(signatures.MEASURE)
+    if spec.constrained:
+        names.append(signatures.PROJECT)
+    if spec.masked:
+        names.append(signatures.UNMASKED)
+    return names
 
 
 def export_front(front: Any, spec: TaskSpec) -> bytes:
@@ -145,7 +170,7 @@ def unplanned_because(model: Any, spec: TaskSpec) -> str | None:
     return None
 
 
-def _lowered(model: Any, spec: TaskSpec) -> Network:
+def _lowered(model: Any, spec: TaskSpec) -> LoweredNetwork:
     """Return the fast form of a model.
 
     Raises:
@@ -160,8 +185,10 @@ def _lowered(model: Any, spec: TaskSpec) -> Network:
 
 
 def with_layers_of(model: Any, spec: TaskSpec) -> TaskSpec:
-    """Return `spec` with what hosts need for the model's layers: statistics, random numbers,
-    and a plan for the engine in C.
+    """Return `spec` with what follows from the model's layers.
+
+    That is the weights with constraints, the moving statistics, the count of random numbers that a step takes, and the
+    plan for the engine in C.
     """
     spec = spec.model_copy(update={"constrained": constrained_of(model)})
     if (network := differentiated(model, spec)) is not None:
@@ -175,14 +202,18 @@ def with_layers_of(model: Any, spec: TaskSpec) -> TaskSpec:
 def signatures_of(
     model: Any, spec: TaskSpec, wanted: Sequence[str], *, network: Differentiated | None = None
 ) -> dict[str, Signature]:
-    """Return a program's signatures by name.
+    """Return a program's signatures by name, as Python functions that are not traced yet.
 
-    `network` is the result of `differentiated`. Without it, every layer needs a fast form.
+    Args:
+        model: The Keras model.
+        spec: The program's `task.json`.
+        wanted: The names of the signatures.
+        network: The result of `differentiated`. Without it, every layer needs a fast form.
     """
     inputs = signatures.step_inputs(spec)
     first_weight = len(inputs) - len(spec.weights)
 
-    def computed() -> Network | Differentiated:
+    def computed() -> LoweredNetwork | Differentiated:
         return network or _lowered(model, spec)
 
     def step(*arguments: Tensor) -> dict[str, Tensor]:
@@ -191,10 +222,10 @@ def signatures_of(
         optional = ["factors"] if spec.weighted else []
         if spec.noise:
             optional.append("noise")
-        more = dict(zip(optional, others, strict=True))
+        optional_arguments = dict(zip(optional, others, strict=True))
         if spec.label_scale is not None:
             learning_rate = learning_rate * spec.gradient_scale
-        loss, gradients = computed().loss_and_gradients(x, y, mask, learning_rate, weights, **more)
+        loss, gradients = computed().loss_and_gradients(x, y, mask, learning_rate, weights, **optional_arguments)
         after = [weight - gradient for weight, gradient in zip(weights, gradients, strict=True)]
         return {
             signatures.LOSS: loss,
@@ -205,6 +236,7 @@ def signatures_of(
     def infer(x: Tensor, *weights: Tensor) -> dict[str, Tensor]:
         return {signatures.LOGITS: computed().forward(x, weights)}
 
+    # `gradients` and `train` are the same function, and differ in which of its results they return.
     by_name = {
         name: Signature(step, inputs, [*map(result, range(len(spec.weights))), signatures.LOSS])
         for name, result in ((signatures.GRADIENTS, signatures.gradient), (signatures.TRAIN, signatures.weight))

@@ -1,4 +1,7 @@
-"""Compute a checksum of what a Keras model computes, however it came about.
+"""Compute a checksum of what a Keras model computes, by which the cache finds the program of a user's model.
+
+A checksum of the source text would miss the files and variables that the model depends on (ADR 29). So the model is
+traced, and the operators of its graph are hashed.
 
 Importing this module imports TensorFlow.
 """
@@ -19,8 +22,9 @@ BATCH: Final = 2
 
 
 def fingerprint(model: Any, spec: TaskSpec) -> str:
-    """Return the SHA-256 of `spec`, all variables, and the operators and constants of the model, its loss,
-    metrics and constraints.
+    """Return the SHA-256 of `spec`, the model's variables, and its traced graph.
+
+    The graph covers training and inference, and includes the loss, the metrics and the constraints.
     """
     trained = model.trainable_variables
     others = model.non_trainable_variables
@@ -38,15 +42,19 @@ def fingerprint(model: Any, spec: TaskSpec) -> str:
                     weights, fixed, x, training=training, return_losses=True
                 )
                 results += [answer, *after, *penalties]
-        functions = [*model.own_metrics.values(), *([] if isinstance(model.loss.given, str) else [model.loss])]
+        functions = [*model.own_metrics.values()]
+        if not isinstance(model.loss.given, str):  # a loss's name is in `spec`
+            functions.append(model.loss)
         return [*results, *(function(y, answer) for function in functions)]
 
     arguments = [batched(spec.x, "x", BATCH), batched(spec.y[0], "y", BATCH)]
-    arguments += [TensorSpec(name=f"w{at}", shape=tuple(variable.shape)) for at, variable in enumerate(trained)]
+    arguments += [
+        TensorSpec(name=f"w{position}", shape=tuple(variable.shape)) for position, variable in enumerate(trained)
+    ]
     traced = Traced.of(everything, arguments)
-    total = hashlib.sha256(f"{spec.model_dump_json()} {model.loss.ending}".encode())
+    digest = hashlib.sha256(f"{spec.model_dump_json()} {model.loss.ending}".encode())
     for operation in traced.outputs[0].graph.get_operations():
-        total.update(operation.node_def.SerializeToString(deterministic=True))
+        digest.update(operation.node_def.SerializeToString(deterministic=True))
     for value in (*trained, *others, *traced.constants.values()):
-        total.update(np.asarray(value.numpy()).tobytes())
-    return total.hexdigest()
+        digest.update(np.asarray(value.numpy()).tobytes())
+    return digest.hexdigest()

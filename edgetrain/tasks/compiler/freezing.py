@@ -49,12 +49,16 @@ class Frozen:
 
 
 def freeze(model: Any, spec: TaskSpec, *, apart: bool = False) -> Frozen:
-    """Freeze a model. Its output is the same as in Keras; a classifier also returns its `logits` [1, ..., classes].
+    """Freeze a model for one example at a time, with the outputs that `outputs_of` names.
 
-    A detector returns the result of `edgetrain.models.detection.centres.read_answer`.
+    Its output is the same as in Keras; a classifier also returns its `logits` [1, ..., classes]. A detector's outputs
+    are those that `edgetrain.models.detection.centres.read_answer` returns.
 
-    `apart` keeps each weight in a separate constant, at the cost of a few cheap operators.
-    It is for models in which every layer has a fast form; `freeze_general` does the same for others.
+    Args:
+        model: The Keras model, which returns logits.
+        spec: Its `task.json`.
+        apart: Whether to keep each weight in a separate constant, at the cost of a few cheap operators. A template
+            needs that. It applies if every layer has a fast form; `freeze_general` does the same for other models.
     """
     if slow_because(model, spec) is not None:
         return freeze_general(model, spec)
@@ -66,17 +70,20 @@ def freeze(model: Any, spec: TaskSpec, *, apart: bool = False) -> Frozen:
 def freeze_general(
     model: Any, spec: TaskSpec, computed: Collection[str] = (), *, network: Differentiated | None = None
 ) -> Frozen:
-    """Freeze a model that TensorFlow differentiates.
+    """Freeze a model that TensorFlow differentiates, because some layer has no fast form (see `exporting`).
 
-    To freeze it again, pass its `network`, which is then not traced again.
-
-    The converter treats the weights named in `computed` as if they depended on the input,
-    and leaves their constants unchanged.
+    Args:
+        model: The Keras model, which returns logits.
+        spec: Its `task.json`.
+        computed: The names of weights whose constants the converter must leave unchanged. They are made to look as if
+            they depended on the input.
+        network: The model's `Differentiated`, if it is frozen repeatedly and should be traced only once.
     """
     network = network or Differentiated(model, spec)
     weights = program_weights(model)
 
     def answer(example: Tensor) -> Tensor:
+        # A maximum with this value changes no weight, but depends on the input, so the converter cannot fold it away.
         least = tf.minimum(tf.reshape(tf.cast(example, tf.float32), [-1])[0], BELOW_ALL)
         arguments = [
             tf.maximum(value, least) if name in computed else tf.constant(value) for name, value in weights.items()
@@ -87,6 +94,7 @@ def freeze_general(
 
 
 def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec) -> Frozen:
+    """Trace and convert `model_answer`, a function from one example to the model's logits."""
     outputs = outputs_of(model, spec)
 
     def answer(example: Tensor) -> list[Tensor]:

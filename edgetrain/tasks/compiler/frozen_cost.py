@@ -27,18 +27,18 @@ def find_frozen_cost(built: BuiltProgram, least: int = HEAVY) -> FrozenCost | No
     file = built.files[keys.PROGRAM_FILE]
     model = schema.Model.GetRootAs(file, 0)
     signatures = map(model.SignatureDefs, range(model.SignatureDefsLength()))
-    place = next(one.SubgraphIndex() for one in signatures if one.SignatureKey().decode() == INFER_FEATURES)
+    place = next(item.SubgraphIndex() for item in signatures if item.SignatureKey().decode() == INFER_FEATURES)
     graph = schema.SubGraphT.InitFromObj(model.Subgraphs(place))
     names = {code: name for name, code in vars(schema.BuiltinOperator).items() if name.isupper()}
-    shapes = [[] if one.shape is None else one.shape.tolist() for one in graph.tensors]
+    shapes = [[] if item.shape is None else item.shape.tolist() for item in graph.tensors]
     total = sum(
-        _count_multiply_adds(names[model.OperatorCodes(one.opcodeIndex).BuiltinCode()], one, shapes)
-        for one in graph.operators
+        _count_multiply_adds(names[model.OperatorCodes(item.opcodeIndex).BuiltinCode()], item, shapes)
+        for item in graph.operators
     )
-    if (each := total // shapes[graph.inputs[0]][0]) < max(least, 1):
+    if (per_example := total // shapes[graph.inputs[0]][0]) < max(least, 1):
         return None
     memory = len(file) + BYTES_PER_CONSTANT * built.spec.constants + 4 * _count_peak_numbers(graph, shapes)
-    return FrozenCost(multiply_adds=each, memory_bytes=memory)
+    return FrozenCost(multiply_adds=per_example, memory_bytes=memory)
 
 
 def _count_multiply_adds(name: str, operator: Any, shapes: list[list[int]]) -> int:
@@ -56,15 +56,19 @@ def _count_multiply_adds(name: str, operator: Any, shapes: list[list[int]]) -> i
 
 
 def _count_peak_numbers(graph: Any, shapes: list[list[int]]) -> int:
-    """Return the most numbers that depend on a graph's input and are needed at the same time."""
-    first = dict.fromkeys(graph.inputs, 0)
-    last: dict[int, int] = {}
+    """Return the largest count of numbers in a graph's activations that are needed at the same time.
+
+    An activation is a tensor that depends on the input. It lives from the operator that writes it to the last one that
+    reads it.
+    """
+    written_at = dict.fromkeys(graph.inputs, 0)
+    last_read_at: dict[int, int] = {}
     for step, operator in enumerate(graph.operators):
-        if operator.inputs is not None and not first.keys().isdisjoint(operator.inputs):
-            first |= dict.fromkeys(operator.outputs, step)
-            last |= dict.fromkeys(operator.inputs, step)
+        if operator.inputs is not None and not written_at.keys().isdisjoint(operator.inputs):
+            written_at |= dict.fromkeys(operator.outputs, step)
+            last_read_at |= dict.fromkeys(operator.inputs, step)
     changes = [0] * (len(graph.operators) + 2)
-    for tensor, step in first.items():
+    for tensor, step in written_at.items():
         changes[step] += prod(shapes[tensor])
-        changes[last.get(tensor, len(graph.operators)) + 1] -= prod(shapes[tensor])
+        changes[last_read_at.get(tensor, len(graph.operators)) + 1] -= prod(shapes[tensor])
     return max(accumulate(changes))

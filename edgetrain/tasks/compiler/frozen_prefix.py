@@ -1,4 +1,7 @@
-"""Cut a model after its frozen layers: their output for an example, its features, is the same in every step.
+"""Cut a model behind its leading frozen layers, into a *front* and a *head*.
+
+The front's output for an example, its *features*, is the same in every step. So a client computes it once, and then
+trains only the head on the stored features (ADR 2).
 
 Importing this module imports TensorFlow.
 """
@@ -49,9 +52,13 @@ class Halves:
 def halves_of(model: Any, *, always: bool = False) -> Halves | None:
     """Cut a model before its first layers that learn or are random.
 
-    Return None if there is no frozen layer before them, or if the features have a mask or are
-    much larger than an example. With `always`, layers without weights count as frozen, and the size does not matter.
-    Nor does it for rounded features.
+    Args:
+        model: The Keras model.
+        always: Whether to cut even if the front has only layers without weights, or if the features are large.
+
+    Returns:
+        The halves; or None if there is no frozen layer in front, if the features have a mask or are random, or if they
+            are more than `MAX_TIMES` as large as an example. The size of rounded features does not matter.
 
     Raises:
         TaskInvalid: the frozen layers round only some of their features.
@@ -112,26 +119,30 @@ class _Cut:
     def through(self, model: Any, example: Any) -> Any:
         """Return the model's output as a tensor of the head."""
         self._fixed[id(example)] = example
-        return self._given(self._inside(model)(example))
+        return self._to_head(self._inside(model)(example))
 
     def _inside(self, model: Any) -> Callable[..., Any]:
         """Return a function that calls a model's layers one by one."""
         graph = Model(model.inputs, model.outputs)
-        return lambda *inputs, **_: run_graph(graph, tree.flatten(inputs), self._called)
+        return lambda *inputs, **_: run_graph(graph, tree.flatten(inputs), self._replace_layer)
 
-    def _called(self, layer: Any) -> Callable[..., Any]:
+    def _replace_layer(self, layer: Any) -> Callable[..., Any]:
         """Return the function that replaces a layer while the graph is executed."""
         variables = getattr(layer, "variables", [])
-        moves = any(id(variable) in self._learned or not variable.dtype.startswith("float") for variable in variables)
-        if moves and _is_graph(layer):
+        changes_in_training = any(
+            id(variable) in self._learned or not variable.dtype.startswith("float") for variable in variables
+        )
+        if changes_in_training and _is_graph(layer):
             return self._inside(layer)
 
         def call(*args: Any, **kwargs: Any) -> Any:
             if id(layer) in self._modes:  # the call that sets the mode may be in the other half
                 kwargs["training"] = self._modes[id(layer)]
             tensors = [tensor for tensor in tree.flatten((args, kwargs)) if isinstance(tensor, KerasTensor)]
-            if moves or any(id(tensor) not in self._fixed or id(tensor) in self.rounded for tensor in tensors):
-                args, kwargs = tree.map_structure(self._given, (args, kwargs))
+            if changes_in_training or any(
+                id(tensor) not in self._fixed or id(tensor) in self.rounded for tensor in tensors
+            ):
+                args, kwargs = tree.map_structure(self._to_head, (args, kwargs))
                 return layer(*args, **kwargs)
             answers = layer(*args, **kwargs)
             self._fixed |= {id(answer): answer for answer in tree.flatten(answers)}
@@ -142,7 +153,7 @@ class _Cut:
 
         return call
 
-    def _given(self, value: Any) -> Any:
+    def _to_head(self, value: Any) -> Any:
         """Return the head's input that replaces a tensor from frozen layers; return anything else unchanged."""
         if id(value) not in self._fixed:
             return value

@@ -1,4 +1,9 @@
-"""Shrink a LiteRT file without changing a number: kernels become float16 or int8, if that holds them exactly."""
+"""Shrink a LiteRT file without changing any number that it computes.
+
+Pretrained kernels are rounded when they are loaded, but the converter stores them as float32. Here each kernel that
+float16 or int8 holds exactly is stored in that type, and an operator DEQUANTIZE restores it. Programs that release 0.5
+could build get only the shrinking that it had, so that they keep their ids.
+"""
 
 from collections.abc import Callable
 from typing import Any, Final
@@ -40,10 +45,12 @@ def shrink_file(file: bytes, *, keeps_bytes: bool = False) -> bytes:
 
 
 def halve_kernels(file: bytes, operators: tuple[int, ...] = WITH_KERNELS, *, tries_int8: bool = False) -> bytes:
-    """Return a file that computes the same, with these operators' kernels in float16 if that rounds nothing;
-    or `file`, if none is.
+    """Return a file with its kernels in float16 wherever that rounds nothing, or `file` if there are none such.
 
-    If it `tries_int8`, large kernels from `round_to_grid` take one byte for each weight.
+    Args:
+        file: The bytes of a LiteRT file.
+        operators: The kinds of operators whose second input counts as a kernel.
+        tries_int8: Whether large kernels from `round_to_grid` are stored in int8, with one byte for each weight.
     """
     if not _has_buffer(file, _fits):
         return file
@@ -144,8 +151,9 @@ def _fits(data: Any) -> bool:
 
 
 def _narrow_tensor(model: Any, graph: Any, place: int, code: int, *, tries_int8: bool) -> Any:
-    """Move a tensor's numbers into a new float16 or int8 tensor,
-    and return the operator that computes it from these.
+    """Move a tensor's numbers into a new float16 or int8 tensor, and return the DEQUANTIZE that restores them.
+
+    `place` is the tensor's index in the graph, and `code` the index of DEQUANTIZE among the model's operator codes.
     """
     tensor = graph.tensors[place]
     narrow = schema.TensorT()

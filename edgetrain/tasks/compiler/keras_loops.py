@@ -1,8 +1,9 @@
 """Let Keras run its recurrent layers as traced loops while the rest of a model runs eagerly.
 
-Importing this module imports TensorFlow.
+A build calls the model eagerly several times, for instance to check the program. Each time step of a recurrent layer
+then takes milliseconds, which adds up for long sequences.
 
-Eagerly, each step takes milliseconds.
+Importing this module imports TensorFlow.
 """
 
 from collections.abc import Callable, Iterator
@@ -38,7 +39,7 @@ class KerasLoops:
 
 
 def _looping(layer: Any) -> Callable[..., Any]:
-    """Return a replacement of a layer's `call`."""
+    """Return a replacement of a layer's `call` that runs a trace if the sequences are long."""
     call = layer.call
     traces = dict[str, Any]()
 
@@ -58,8 +59,9 @@ def _looping(layer: Any) -> Callable[..., Any]:
 
 
 def _trace(layer: Any, call: Callable[..., Any], described: Any) -> Any:
-    """Return a function of the tensors among a call's arguments; None if the layer only runs eagerly,
-    adds losses or changes variables.
+    """Trace a layer's `call` as a function of the tensors among its arguments, which `described` has as `TensorSpec`s.
+
+    Return None if the layer only runs eagerly, adds losses or changes variables.
     """
     scope = StatelessScope(collect_losses=True)
     values = tree.flatten(described)

@@ -1,4 +1,9 @@
-"""Check that `Linear` can solve a task's Keras model, and enter it into the `task.json`."""
+"""Check that `Linear` can solve a task's Keras model, and enter this learner into the `task.json` (ADR 74).
+
+`Linear` computes a model's last layer from sums over the clients' examples, in place of gradient descent. That works
+only if the model's *head*, the part behind its frozen layers, is one linear layer. Settings for gradient descent would
+have no effect, so they are refused.
+"""
 
 import sys
 from typing import Any, Final, cast
@@ -48,7 +53,9 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
     if spec.loss not in LOSSES:
         unused.append(f"the loss {spec.loss}")
     for kind in ("regularizer", "constraint"):
-        unused += [f"the {kind} of the {one.name}" for one in head.trainable_variables if getattr(one, kind)]
+        unused += [
+            f"the {kind} of the {variable.name}" for variable in head.trainable_variables if getattr(variable, kind)
+        ]
     if unused:
         raise TaskInvalid(
             f"task {spec.task!r}: Linear does not use {', '.join(unused)}: "
@@ -73,13 +80,14 @@ def complete_settings(given: Linear, input_kind: InputSettings | None) -> Linear
 
 
 def _list_gradient_settings(task: Task) -> list[str]:
+    """Return the names of the task's settings that only gradient descent would use, formatted for a message."""
     is_short = isinstance(task, ShortTask)
     has_client = task.origins.get("client") == OF_THE_TASK if is_short else bool(task.client.model_fields_set)
-    of_runs = [
+    run_settings = [
         f"`run_defaults.{name}`" for name, value in task.run_defaults or () if value != ONE_ROUND.get(name, value)
     ]
     unused = ["`client`"] if has_client else []
-    unused += of_runs
+    unused += run_settings
     if task.training_defaults is not None:
         unused.append("`training_defaults`")
     return unused
@@ -99,7 +107,13 @@ def _gives_relative_forecast(spec: TaskSpec, head: Any) -> bool:
 
 
 def _measure_rescaling(spec: TaskSpec, head: Any) -> RescaledLinear:
-    """Return what the head does to its layer's output. Trying it covers activations and a user's own layers alike."""
+    """Return the scale and the offset that the head applies to its linear layer's output.
+
+    They are measured by calling the head with chosen weights, which covers activations and a user's own layers alike.
+
+    Raises:
+        TaskInvalid: the head's output is not linear in its features.
+    """
     rng = np.random.default_rng(0)
     features, outputs = spec.weights[0].shape
     x = rng.normal(size=(16, *spec.seen.shape)).astype(np.float32)

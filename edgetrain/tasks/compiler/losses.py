@@ -59,12 +59,11 @@ KERAS_LOSSES: Final[Mapping[str, LossFunction]] = {
 
 @dataclass(frozen=True)
 class KerasLoss:
-    """Computes the loss of each example [batch] from labels in the program's format and a model's logits (or
-    predicted numbers).
+    """A task's loss, as a function from labels and logits (or predicted numbers) to the loss of each example [batch].
 
-    `given` is the task's setting: a name, a function or a Keras object.
-    `ending` is the final activation of the task's model. Functions and objects get the model's original output,
-    and class numbers; Keras's non-sparse losses get 1 and 0 for each class instead.
+    `given` is the task's setting: a name, a function or a Keras object. `ending` is the final activation that was
+    removed from the task's model. Functions and objects get the model's original output, and class numbers; Keras's
+    non-sparse losses get 1 and 0 for each class instead.
     """
 
     given: Any
@@ -97,6 +96,7 @@ class KerasLoss:
         return tf.reduce_mean(tf.reshape(losses, [*wanted, -1]), -1)
 
     def _named(self, name: str, labels: Tensor, logits: Tensor) -> Tensor:
+        """Compute a loss that the task gives by name, from logits or from probabilities as that loss expects."""
         if name in KERAS_LOSSES:
             return KERAS_LOSSES[name](labels, logits)
         function = getattr(keras.losses, name)
@@ -112,9 +112,9 @@ class KerasLoss:
         return function(truth, predicted, **axes)
 
     def _own(self, labels: Tensor, logits: Tensor) -> Tensor:
-        answers = keras.activations.get(self.ending)(
-            logits
-        )  # Keras's losses find the logits behind its own activations
+        """Compute a loss that the task gives as a function or an object."""
+        # Keras's own activation is used, because Keras's losses find the logits behind it.
+        answers = keras.activations.get(self.ending)(logits)
         if not isinstance(self.given, keras.losses.Loss):
             return self.given(tf.cast(labels, tf.int32) if self.kind == "classification" else labels, answers)
         is_sparse = "sparse" in type(self.given).__name__.lower()
@@ -137,7 +137,7 @@ def loss_for(task: Task, model: Any, ending: str | None) -> KerasLoss:
 
     For two classes with a single logit it is the binary cross-entropy, unless the task sets another loss.
     """
-    loss = _own(task, "loss")
+    loss = _get_function(task, "loss")
     if loss_named(loss) == CLASSES and is_single_logit(task.kind, len(task.labels), model.output_shape[-1]):
         loss = "binary_crossentropy"
     return KerasLoss(loss, task.kind, ending)
@@ -147,12 +147,13 @@ def metrics_for(task: Task, ending: str | None) -> dict[str, KerasLoss]:
     """Return the metrics that a task defines as functions. They are computed like losses, with the same arguments."""
     known = {*METRICS, *(name for head in task.output_heads for name in head.metrics)}
     own = [name for name in task.metrics if SHORT_METRICS.get(name, name) not in known]
-    return {name: KerasLoss(_own(task, name), task.kind, ending) for name in own}
+    return {name: KerasLoss(_get_function(task, name), task.kind, ending) for name in own}
 
 
-def _own(task: Task, name: str) -> Any:
-    """Return an attribute. A function of labels and outputs is returned unbound,
-    one that also needs the task as a bound method.
+def _get_function(task: Task, name: str) -> Any:
+    """Return a task's attribute with a loss or a metric, in a form that is called with labels and outputs.
+
+    A function with these two parameters is returned unbound. One that also takes `self` is returned as a bound method.
     """
     member = inspect.getattr_static(type(task), name)
     if not inspect.isfunction(member):

@@ -18,8 +18,9 @@ from edgetrain.tasks.keras_internals import has_own_mode, layers_within
 
 
 def fixed_modes(model: Any) -> dict[int, bool]:
-    """Return the `training` of each layer, by its id, that gets the same one in training and in inference,
-    as do all layers inside it.
+    """Return the value of `training` for the layers that get the same one in training and in inference, by their `id`.
+
+    A layer that contains others counts only if all of them get that value too.
     """
     members = layers_within(model)[1:]
     if not any(map(has_own_mode, members)):
@@ -32,8 +33,8 @@ def fixed_modes(model: Any) -> dict[int, bool]:
                 stack.enter_context(patch.dict(vars(layer), call=_recording(layer.call, received[id(layer)])))
         for training in (True, False):
             model(example, training=training)
-    modes = {id(layer): {mode for one in layers_within(layer) for mode in received[id(one)]} for layer in members}
-    return {layer: found.pop() for layer, found in modes.items() if len(found) == 1}
+    modes = {id(layer): {mode for inner in layers_within(layer) for mode in received[id(inner)]} for layer in members}
+    return {layer: values.pop() for layer, values in modes.items() if len(values) == 1}
 
 
 def _recording(call: Callable[..., Any], modes: set[bool]) -> Callable[..., Any]:

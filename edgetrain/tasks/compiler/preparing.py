@@ -1,4 +1,10 @@
-"""Build a task's Keras model, and derive from it what a conversion needs. Importing this module imports TensorFlow."""
+"""Build a task's Keras model, and derive everything that its conversion into a program needs.
+
+This is the first stage of `building`. It is much quicker than the conversion, and is all that runs if a caller only
+wants the task's `task.json`.
+
+Importing this module imports TensorFlow.
+"""
 
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -18,14 +24,17 @@ from edgetrain.tasks.compiler.scaling import check_scaling
 from edgetrain.tasks.compiler.specs import INITIAL_SEED, task_spec
 from edgetrain.tasks.models import find_last_operators, restore_activations
 
-#: Last operators of a layer without an activation.
+#: The TensorFlow operators in which a layer without an activation ends. A model that ends in one returns logits.
 LINEAR: Final = {"Add", "AddV2", "BatchMatMulV2", "BiasAdd", "Conv2D", "Einsum", "MatMul"}
 
 
 @dataclass(frozen=True)
 class Prepared:
-    """A model that is ready for training, its `task.json`, its halves if it begins with frozen layers,
-    and sentences for the user.
+    """A Keras model that is ready to be converted.
+
+    `model` has a single input and returns logits, and `spec` is its `task.json`. If it begins with frozen layers,
+    `halves` has it cut in two behind them. `reference` runs the user's own model for the final check, and `remarks` are
+    sentences for the user.
     """
 
     task: Task
@@ -35,7 +44,7 @@ class Prepared:
     reference: Reference
     remarks: tuple[str, ...]
     #: The model as its builder has made it.
-    given: Any
+    from_builder: Any
 
     @property
     def learner(self) -> Any:
@@ -45,21 +54,22 @@ class Prepared:
 
 @contextmanager
 def prepared(task: Task, name: str) -> Iterator[Prepared]:
-    """Yield one of the task's models.
+    """Build the task's model with this name, and yield it prepared for conversion.
 
-    Afterwards its layers are as before, because the builder may return the same ones again.
+    Preparing may remove a final softmax or sigmoid from a layer in place. It is put back after the block, because the
+    builder may return the same layers again.
 
     Raises:
         TaskInvalid, LayerNotSupported: see `edgetrain.tasks.compiler.building.build_program`.
     """
     built = exporting.seeded(lambda: built_model(task, name), INITIAL_SEED)
     with ExitStack() as stack:
-        stack.callback(restore_activations, built.ready)
-        stack.enter_context(KerasLoops(built.ready).traced())
-        spec, halves = program_spec(built.task, name, built.ready)
-        exporting.check_answer(built.ready, spec)
+        stack.callback(restore_activations, built.adapted)
+        stack.enter_context(KerasLoops(built.adapted).traced())
+        spec, halves = program_spec(built.task, name, built.adapted)
+        exporting.check_answer(built.adapted, spec)
         compiled = getattr(built.task, "compiled_loss", None)
-        head = built.ready if halves is None else halves.head
+        head = built.adapted if halves is None else halves.head
         if task.learner is not None:
             spec, remarks = add_linear(task, spec, head)
         else:
@@ -67,30 +77,31 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
         if (
             compiled
             and compiled.wants_probabilities
-            and not built.ready.loss.ending
-            and {*find_last_operators(built.ready)} <= LINEAR
+            and not built.adapted.loss.ending
+            and {*find_last_operators(built.adapted)} <= LINEAR
         ):
             compiled = None
             remarks.append(
                 "the model returns logits, and its compiled loss expects probabilities: "
                 "it is trained with from_logits=True"
             )
-        reference = Reference(built.ready, spec, built.given, getattr(task, "original", None), compiled)
+        reference = Reference(built.adapted, spec, built.from_builder, getattr(task, "original", None), compiled)
         remarks += [
             f"the model's own {method} is not used: the task's metrics are measured instead"
             for method in reference.overridden("test_step", "compute_metrics")
         ]
-        yield Prepared(built.task, built.ready, spec, halves, reference, tuple(remarks), built.given)
+        yield Prepared(built.task, built.adapted, spec, halves, reference, tuple(remarks), built.from_builder)
 
 
 def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, Halves | None]:
-    """Return the `task.json` of the program for a Keras model of the task,
-    and the model's halves if it begins with frozen layers.
-    """
+    """Return the `task.json` for a task's Keras model, and the model's halves if it begins with frozen layers."""
     spec = task_spec(task, name, variables.weight_specs(model), model.loss.given)
     halves = frozen_prefix.halves_of(model, always=task.learner is not None)
     learner = model if halves is None else halves.head
     masked = is_masked(model)
-    found = {"features": None if halves is None else halves.features, "constants": frozen_prefix.frozen_numbers(model)}
-    spec = spec.model_copy(update={**found, "masked": masked, "weighted": spec.weighted or masked})
+    frozen_fields = {
+        "features": None if halves is None else halves.features,
+        "constants": frozen_prefix.frozen_numbers(model),
+    }
+    spec = spec.model_copy(update={**frozen_fields, "masked": masked, "weighted": spec.weighted or masked})
     return exporting.with_layers_of(learner, spec), halves

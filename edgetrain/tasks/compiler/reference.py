@@ -1,4 +1,12 @@
-"""Run the Keras model that the user gave, with Keras's own methods. A program has to give the same results.
+"""Run the user's Keras model with Keras's own methods, to get the results that its training program must reproduce.
+
+`checking` compares each program with these results. They come from the very object that the user gave, because a
+comparison with our own copy could not notice what the copy has lost (ADR 29). Up to three models are involved:
+
+- `original` is a model object that the user has made. There is none if the user gave a function that builds one.
+- `from_builder` is what the task's builder returned: a copy of `original`, or else the result of that function.
+- `adapted` shares the layers of `from_builder`, but has a single input and returns logits. The program is built from
+  it.
 
 Importing this module imports TensorFlow.
 """
@@ -39,36 +47,53 @@ METHODS: Final = ("train_step", "compute_loss", "predict_step")
 
 
 @dataclass(frozen=True)
-class Step:
-    """A step of SGD with the learning rate 1: the loss without regularizers and the output, if known,
-    and by how much each weight fell.
+class KerasStep:
+    """The result of one step of SGD in Keras, with the learning rate 1.
+
+    `decreases` says by how much each weight fell, which at this rate is its gradient. `loss` leaves out regularizers,
+    and `answers` is the model's output. Both are None if the step did not call the compiled loss.
     """
 
     loss: float | None
     answers: Array | None
-    falls: dict[str, Array]
+    decreases: dict[str, Array]
 
 
 class Reference:
-    """The user's model next to the one that a program is built from. It is the same as before after every call."""
+    """Predicts and trains with the user's model, which is `model`. Every call leaves that model as it was."""
 
     def __init__(
-        self, ready: Any, spec: TaskSpec, given: Any = None, original: Any = None, compiled: CompiledLoss | None = None
+        self,
+        adapted: Any,
+        spec: TaskSpec,
+        from_builder: Any = None,
+        original: Any = None,
+        compiled: CompiledLoss | None = None,
     ) -> None:
-        """`ready` has the layers of `given`, which is the user's model or a copy of their `original`.
+        """Match the program's weights with the variables of the user's model.
 
-        With `compiled`, the user's model learns with its own loss, otherwise with the task's.
+        Args:
+            adapted: The model from which the program is built.
+            spec: The program's `task.json`.
+            from_builder: The model whose layers `adapted` shares; by default `adapted` itself.
+            original: The user's object, if `from_builder` is a copy of it.
+            compiled: The loss that the user's model was compiled with, if it is to learn with that. Otherwise it learns
+                with the task's loss.
         """
-        given = ready if given is None else given
-        self.ready = ready
-        self.model = given if original is None else original
+        if from_builder is None:
+            from_builder = adapted
+        self.adapted = adapted
+        self.model = from_builder if original is None else original
         self.compiled = compiled
         self.is_copied = original is not None
-        self.loss: KerasLoss = keras_loss_of(ready, spec)
+        self.loss: KerasLoss = keras_loss_of(adapted, spec)
         self._loops = KerasLoops(self.model)
         self._steps = spec.steps if spec.weighted else ()
-        theirs = {id(ours): own for ours, own in zip(given.weights, self.model.weights, strict=True)}
-        self._variables = {name: theirs[id(variable)] for name, variable in program_variables(ready).items()}
+        # A copy has other variables than its original, but in the same order.
+        pairs = zip(from_builder.weights, self.model.weights, strict=True)
+        user_variables = {id(variable): user_variable for variable, user_variable in pairs}
+        #: The variables of the user's model, by the names that the program has for them.
+        self._variables = {name: user_variables[id(variable)] for name, variable in program_variables(adapted).items()}
 
     def overridden(self, *methods: str) -> list[str]:
         """Return those of these methods that the model's class defines itself."""
@@ -89,14 +114,21 @@ class Reference:
         sample_weight: Array | None,
         nudge: np.random.Generator | None = None,
         size: float = 0,
-    ) -> Step:
-        """Return the result of `train_on_batch`.
+    ) -> KerasStep:
+        """Take one step with `train_on_batch`, return its result, and undo it.
 
-        With `nudge`, inputs and weights are first changed by a relative `size`.
+        Args:
+            x: A batch of examples.
+            labels: Their labels, in the program's format.
+            sample_weight: A weight for each label, or None.
+            nudge: If given, it draws tiny changes of the inputs and weights before the step. This shows how much the
+                step depends on rounding.
+            size: The standard deviation of these changes, relative to each value.
         """
         with self._compiled() as losses:
             before = {name: variable.numpy() for name, variable in self._variables.items()}
             if nudge is not None:
+                # Whole numbers stay as they are, because they may be ids or padding.
                 x = np.where(x == np.rint(x), x, x * (1 + centred_uniform(nudge, x.shape, size)))
                 for name, variable in self._variables.items():
                     before[name] = before[name] * (1 + centred_uniform(nudge, variable.shape, size))
@@ -110,47 +142,52 @@ class Reference:
                 y = tree.pack_sequence_as(outputs, truths)
             if self.model.trainable_variables:
                 self.model.train_on_batch(split_into_inputs(self.model, x), y, sample_weight)
-            falls = {name: before[name] - variable.numpy() for name, variable in self._variables.items()}
+            decreases = {name: before[name] - variable.numpy() for name, variable in self._variables.items()}
             loss, answers = losses[0] if losses else (None, None)
-            return Step(loss, answers, falls)
+            return KerasStep(loss, answers, decreases)
 
     @contextmanager
     def _compiled(self, *, has_own_loops: bool = True) -> Iterator[list[tuple[float, Array]]]:
-        """Compile the model for one eager step, yield the list that receives its losses and outputs,
-        and undo everything afterwards.
+        """Compile the user's model for one eager step of SGD, and restore its attributes and variables afterwards.
 
-        Without `has_own_loops`, recurrent layers use the traces that they have for the whole build.
+        The yielded list receives the loss and the model's output whenever Keras computes the loss. Random layers get
+        the same constant that the program gets in a check. Without `has_own_loops`, recurrent layers use the traces
+        that they have for the whole build.
         """
         model = self.model
         losses = list[tuple[float, Array]]()
-        attributes = [(vars(one), dict(vars(one))) for one in layers_within(model) if isinstance(one, keras.Model)]
-        values = [(variable, variable.numpy()) for variable in (*model.variables, *model.metrics_variables)]
+        saved_attributes = [
+            (vars(layer), dict(vars(layer))) for layer in layers_within(model) if isinstance(layer, keras.Model)
+        ]
+        saved_values = [(variable, variable.numpy()) for variable in (*model.variables, *model.metrics_variables)]
         loss, loss_weights = compiled_with(model) if self.compiled is not None else (None, None)
-        if loss is not None and not tree.is_nested(loss) and len(outputs := getattr(model, "outputs", None) or ()) > 1:
-            loss = tree.map_structure(lambda _: loss, loss_weights if tree.is_nested(loss_weights) else outputs)
+        if loss is not None and not tree.is_nested(loss):
+            outputs = getattr(model, "outputs", None) or ()
+            if len(outputs) > 1:  # one loss that stands for all outputs is repeated for each
+                loss = tree.map_structure(lambda _: loss, loss_weights if tree.is_nested(loss_weights) else outputs)
         try:
             keras.Model.compile(
                 model, keras.optimizers.SGD(1.0), loss, loss_weights, run_eagerly=True, jit_compile=False
             )
-            own = _TaskLoss(self.loss, self._steps) if self.compiled is None else loss_object(model)
-            set_loss_object(model, _Recorded(own, losses))
+            loss_to_record = _TaskLoss(self.loss, self._steps) if self.compiled is None else loss_object(model)
+            set_loss_object(model, _RecordingLoss(loss_to_record, losses))
             # As `fit` does, pass weights only if there are any.
             vars(model)["train_step"] = lambda data: type(model).train_step(
                 model, tuple(part for part in data if part is not None)
             )
             convolution = patch.object(tf.nn, "convolution", safe_convolution)
             loops = self._loops.traced() if has_own_loops else nullcontext()
-            with restore_activations_temporarily(self.ready), constant_noise(), convolution, loops:
+            with restore_activations_temporarily(self.adapted), constant_noise(), convolution, loops:
                 yield losses
         finally:
-            for now, before in attributes:
-                now.clear()
-                now.update(before)
-            for variable, value in values:
+            for current, saved in saved_attributes:
+                current.clear()
+                current.update(saved)
+            for variable, value in saved_values:
                 variable.assign(value)
 
 
-class _Recorded:
+class _RecordingLoss:
     """Takes the place of a model's compiled loss, and appends its values to a list, with the model's output."""
 
     metrics = variables = ()
@@ -178,6 +215,7 @@ class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
         return self._loss.each(labels, join_outputs([*map(self._logits, tree.flatten(answers))]), self._steps)
 
     def _logits(self, output: Tensor) -> Tensor:
+        """Return the logits behind one output of the user's model, which may end in a softmax or a sigmoid."""
         if self._loss.ending is None:
             return output
         if (known := logits_of(output)) is not None:
@@ -187,14 +225,16 @@ class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
 
 def join_outputs(outputs: Any) -> Tensor:
     """Return a model's only output, or the numbers of its several outputs as one row for each example."""
-    first, *others = parts = tree.flatten(outputs)
-    return tf.concat([tf.reshape(part, [len(part), -1]) for part in parts], 1) if others else first
+    parts = tree.flatten(outputs)
+    if len(parts) == 1:
+        return parts[0]
+    return tf.concat([tf.reshape(part, [len(part), -1]) for part in parts], 1)
 
 
 def safe_convolution(
     x: Any, kernel: Any, strides: Any = None, *args: Any, convolve: Any = tf.nn.convolution, **settings: Any
 ) -> Any:
-    """Do what `tf.nn.convolution` does, but the strides of a kernel of one pixel by slicing.
+    """Do what `tf.nn.convolution` does, but apply the strides of a one-pixel kernel by slicing the input.
 
     With few channels, oneDNN's gradient of such a kernel writes outside its memory, and the process aborts.
     """

@@ -1,4 +1,9 @@
-"""Check that a private run can fold its centres and scales into a task's Keras model (docs/adr/0096)."""
+"""Check that a private run can fold its centres and scales into a task's Keras model (ADR 96).
+
+Such a run first estimates the centre and the scale of each number, and trains on standardised examples. It then *folds*
+these estimates into the first and the last Dense layer, so that the published model takes the original examples. If a
+model does not allow that, its task gets no scaling rounds.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -24,10 +29,12 @@ UNSCALABLE: Final = (
 
 
 def check_scaling(spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[str]]:
-    """Return the spec, without scaling rounds if its `dp_sgd` has some that its model cannot use,
-    and a remark in that case.
+    """Remove the scaling rounds from the `dp_sgd` of `spec` if its model cannot use them.
 
     `head` is the model behind its frozen layers.
+
+    Returns:
+        The spec, and a remark for the user if there are numbers that cannot be scaled.
     """
     defaults = spec.run_defaults
     if defaults is None or defaults.dp_sgd is None or not defaults.dp_sgd.scaling_rounds:

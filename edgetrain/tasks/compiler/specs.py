@@ -20,7 +20,12 @@ def task_spec(
 ) -> TaskSpec:
     """Return the `task.json` of one of the task's models.
 
-    The model's `loss` may differ from the task's (`edgetrain.tasks.compiler.losses.loss_for`).
+    Args:
+        task: The task.
+        model: The model's name.
+        weight_specs: The names and shapes of the weights that clients train.
+        loss: The model's loss, if it may differ from the task's (`edgetrain.tasks.compiler.losses.loss_for`).
+        trainer: The description of the task's own training code, if it has any.
     """
     class_weight = class_weight_of(task)
     return TaskSpec(

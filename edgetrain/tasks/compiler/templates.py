@@ -1,4 +1,8 @@
-"""Prepare a build for freezing without TensorFlow: store the frozen file without its weights.
+"""Make the *template* of a frozen model: its LiteRT file with the bytes of the weights cut out.
+
+Publishing a version copies trained weights into the template, and so needs no TensorFlow (ADR 2). The converter does
+not say where it puts a weight, and may transpose it. So the model is frozen with random weights, whose bytes are then
+searched for in the file. A second set of random weights checks the result against Keras.
 
 Importing this module imports TensorFlow.
 """
@@ -32,7 +36,7 @@ SEED: Final = 13
 DATA_FIELD: Final = 4
 #: Axes of a matrix.
 MATRIX: Final = 2
-#: Numbers of a block that are compared before all others are.
+#: This many numbers of a block are compared first, which rules out most wrong orders of axes quickly.
 GLANCE: Final = 1024
 
 
@@ -53,20 +57,25 @@ def template_of(model: Any, spec: TaskSpec) -> Template:
         ProgramInvalid: the converter did not store a weight as a block of bytes; the message names it.
     """
     rng = np.random.default_rng(SEED)
-    own = program_weights(model)
+    original_weights = program_weights(model)
     try:
-        drawn = _assign(model, _random(own, rng, spec.statistics))  # so that no two weights have the same bytes
-        whole = slow_because(model, spec) is None
-        template = _cut(freeze(model, spec, apart=True).program, drawn) if whole else _cut_general(model, spec, drawn)
-        _check(template, model, spec, _assign(model, _random(own, rng, spec.statistics)))
+        drawn = _assign(
+            model, _random(original_weights, rng, spec.statistics)
+        )  # so that no two weights have the same bytes
+        has_fast_form = slow_because(model, spec) is None
+        template = (
+            _cut(freeze(model, spec, apart=True).program, drawn) if has_fast_form else _cut_general(model, spec, drawn)
+        )
+        _check(template, model, spec, _assign(model, _random(original_weights, rng, spec.statistics)))
     finally:
-        _assign(model, own)
+        _assign(model, original_weights)
     return template
 
 
 def _random(weights: Weights, rng: np.random.Generator, statistics: Collection[str]) -> Weights:
-    """Return random numbers, scaled so that a deep network's output stays finite;
-    statistics, which include variances, are above 0.
+    """Return random weights, scaled so that a deep network's output stays finite.
+
+    Statistics are positive, because they include variances.
     """
     drawn = {
         name: centred_uniform(rng, values.shape, 1 / sqrt(prod(values.shape[:-1]))) for name, values in weights.items()
@@ -151,8 +160,9 @@ def _places(weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np
 
 
 def _check(template: Template, model: Any, spec: TaskSpec, weights: Weights) -> None:
-    """Check that a model made from the template returns the same as Keras,
-    so that nothing else in it depends on the removed weights.
+    """Check that the template, filled with these weights, gives Keras's results.
+
+    This shows that nothing else in the file depends on the weights that were cut out.
     """
     x = random_examples(np.random.default_rng(SEED), model, spec, 1)
     program = fill_template(template.body, spec.model_copy(update={"frozen": template.places}), weights)
@@ -163,9 +173,8 @@ def _check(template: Template, model: Any, spec: TaskSpec, weights: Weights) -> 
     answers = {detail["name"]: interpreter.get_tensor(detail["index"]) for detail in interpreter.get_output_details()}
     answer = model(x, training=False)
     wanted = {name: np.asarray(value) for name, value in outputs_of(model, spec)(answer).items()}
-    if (
-        spec.kind == "detection"
-    ):  # rounding decides between nearly equal neighbours, so compare at the file's own centres
+    if spec.kind == "detection":
+        # Rounding decides between nearly equal neighbours, so compare at the file's own centres.
         logits = np.asarray(answer)[..., :-BOX_NUMBERS].reshape(wanted[LOGITS].shape)
         wanted[LOGITS] = np.where(answers[LOGITS] == NO_CENTRE, np.float32(NO_CENTRE), logits)
     compare("the frozen model", answers, wanted)

@@ -26,23 +26,23 @@ def with_train(file: bytes) -> bytes:
     old = schema.Model.GetRootAs(file, 0)
     front = _Front(file)
     defined = _all(old.SignatureDefs, old.SignatureDefsLength())
-    step = next(one for one in defined if one.SignatureKey().decode() == signatures.GRADIENTS)
+    step = next(signature for signature in defined if signature.SignatureKey().decode() == signatures.GRADIENTS)
     train = schema.SignatureDefT.InitFromObj(step)
     graph = _subtracting(front, old, train)
     train.signatureKey = signatures.TRAIN
     train.subgraphIndex = old.SubgraphsLength()
-    by_name = {one.SignatureKey().decode(): front.kept(one) for one in defined}
+    by_name = {signature.SignatureKey().decode(): front.refer_to(signature) for signature in defined}
     by_name[signatures.TRAIN] = train.Pack(front.builder)
     code = schema.OperatorCodeT()
     code.builtinCode = code.deprecatedBuiltinCode = schema.BuiltinOperator.SUB
     fields = {
         schema.ModelAddVersion: old.Version(),
-        schema.ModelAddOperatorCodes: front.longer(
+        schema.ModelAddOperatorCodes: front.extend_vector(
             old.OperatorCodes, old.OperatorCodesLength(), [code.Pack(front.builder)]
         ),
-        schema.ModelAddSubgraphs: front.longer(old.Subgraphs, old.SubgraphsLength(), [graph]),
-        schema.ModelAddBuffers: front.longer(old.Buffers, old.BuffersLength()),
-        schema.ModelAddMetadata: front.longer(old.Metadata, old.MetadataLength()),
+        schema.ModelAddSubgraphs: front.extend_vector(old.Subgraphs, old.SubgraphsLength(), [graph]),
+        schema.ModelAddBuffers: front.extend_vector(old.Buffers, old.BuffersLength()),
+        schema.ModelAddMetadata: front.extend_vector(old.Metadata, old.MetadataLength()),
         schema.ModelAddSignatureDefs: front.vector([by_name[name] for name in sorted(by_name)]),
     }
     front.builder.Finish(front.table(schema.ModelStart, fields), file_identifier=b"TFL3")
@@ -52,8 +52,8 @@ def with_train(file: bytes) -> bytes:
 def _subtracting(front: "_Front", old: Any, signature: Any) -> int:
     """Write the subgraph of `gradients` with the subtractions, and change the results of its `signature` to theirs."""
     graph = old.Subgraphs(signature.subgraphIndex)
-    arguments = {one.name.decode(): one.tensorIndex for one in signature.inputs}
-    results = {one.name.decode(): one for one in signature.outputs}
+    arguments = {entry.name.decode(): entry.tensorIndex for entry in signature.inputs}
+    results = {entry.name.decode(): entry for entry in signature.outputs}
     tensors = list[int]()
     operators = list[int]()
     for place in range(len(results) - 1):  # all but the loss
@@ -61,9 +61,8 @@ def _subtracting(front: "_Front", old: Any, signature: Any) -> int:
         weight = arguments[signatures.weight(place)]
         tensor = schema.TensorT.InitFromObj(graph.Tensors(weight))
         operator = schema.OperatorT()
-        # by convention the empty buffer
         tensor.name = f"after{place}"
-        tensor.buffer = 0
+        tensor.buffer = 0  # by convention the empty buffer
         operator.opcodeIndex = old.OperatorCodesLength()
         operator.builtinOptionsType = schema.BuiltinOptions.SubOptions
         operator.builtinOptions = schema.SubOptionsT()
@@ -74,10 +73,10 @@ def _subtracting(front: "_Front", old: Any, signature: Any) -> int:
         tensors.append(tensor.Pack(front.builder))
         operators.append(operator.Pack(front.builder))
     fields = {
-        schema.SubGraphAddTensors: front.longer(graph.Tensors, graph.TensorsLength(), tensors),
-        schema.SubGraphAddOperators: front.longer(graph.Operators, graph.OperatorsLength(), operators),
+        schema.SubGraphAddTensors: front.extend_vector(graph.Tensors, graph.TensorsLength(), tensors),
+        schema.SubGraphAddOperators: front.extend_vector(graph.Operators, graph.OperatorsLength(), operators),
         schema.SubGraphAddInputs: front.places(graph.InputsAsNumpy()),
-        schema.SubGraphAddOutputs: front.places(one.tensorIndex for one in signature.outputs),
+        schema.SubGraphAddOutputs: front.places(entry.tensorIndex for entry in signature.outputs),
         schema.SubGraphAddName: front.builder.CreateString(signatures.TRAIN),
     }
     return front.table(schema.SubGraphStart, fields)
@@ -91,13 +90,13 @@ class _Front:
         self.builder.Prep(ALIGNMENT, len(file))
         self._begin = self.builder.CreateByteVector(file) - OFFSET_BYTES
 
-    def kept(self, table: Any) -> int:
+    def refer_to(self, table: Any) -> int:
         """Return the distance of one of the file's tables."""
         return int(self._begin - table._tab.Pos)
 
-    def longer(self, table_at: Callable[[int], Any], count: int, more: Sequence[int] = ()) -> int:
+    def extend_vector(self, table_at: Callable[[int], Any], count: int, more: Sequence[int] = ()) -> int:
         """Write a vector of `count` tables of the file, and `more` new ones."""
-        return self.vector([*map(self.kept, _all(table_at, count)), *more])
+        return self.vector([*map(self.refer_to, _all(table_at, count)), *more])
 
     def vector(self, tables: Sequence[int]) -> int:
         """Write a vector of tables."""

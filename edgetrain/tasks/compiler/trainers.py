@@ -24,26 +24,28 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
     Raises:
         TaskInvalid: `initial_weights` fails, or its weights cannot be trained.
     """
-    whole, frozen = task.initial_weights(seed)
-    given = {name: array for name, array in whole.items() if name not in frozen}
-    first = as_float32(given)
+    all_weights, frozen = task.initial_weights(seed)
+    travelling = {name: array for name, array in all_weights.items() if name not in frozen}
+    initial = as_float32(travelling)
     file = task.code.main
-    if not given:
+    if not travelling:
         raise TaskInvalid(f"{file}: all weights are frozen: expected some to learn")
-    for name, array in first.items():
+    for name, array in initial.items():
         if not array.size or not np.isfinite(array).all():
             what = "NaN, or a number beyond float32" if array.size else "no numbers"
             raise TaskInvalid(
                 f"{file}: initial_weights returns {name} with {what}: leave it out, or name it in `frozen`"
             )
-    named = likely_statistics(whole) if task.statistics is None else task.statistics
-    if unknown := [name for name in named if name not in whole]:
+    statistic_names = likely_statistics(all_weights) if task.statistics is None else task.statistics
+    if unknown := [name for name in statistic_names if name not in all_weights]:
         raise TaskInvalid(f"{file}: statistics has {unknown[0]!r}: expected names of initial_weights")
-    statistics = tuple(name for name, array in given.items() if name in named or is_statistic(name, array))
-    if len(statistics) == len(given):
+    statistics = tuple(
+        name for name, array in travelling.items() if name in statistic_names or is_statistic(name, array)
+    )
+    if len(statistics) == len(travelling):
         raise TaskInvalid(f"{file}: initial_weights returns only whole numbers or statistics: expected floats to learn")
-    dtypes = {name: array.dtype.name for name, array in given.items() if array.dtype != np.float32}
-    part, delivery = FrozenWeights.among(whole, frozen).packed(task.code.delivery)
+    dtypes = {name: array.dtype.name for name, array in travelling.items() if array.dtype != np.float32}
+    frozen_part, delivery = FrozenWeights.among(all_weights, frozen).packed(task.code.delivery)
     trainer = TrainerSpec(
         file=file,
         code=task.code.sha256,
@@ -52,19 +54,19 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         uses_sgd=task.uses_sgd,
         dtypes=dtypes,
         predicts=task.predicts,
-        frozen=part,
+        frozen=frozen_part,
         reads=task.reads_own_data,
         counts=task.counts_own_data,
         tunable=dict(task.tunable),
         train_metrics=task.train_metrics,
     )
-    tensors = tuple(TensorSpec(name=name, shape=array.shape) for name, array in first.items())
+    tensors = tuple(TensorSpec(name=name, shape=array.shape) for name, array in initial.items())
     _check_header(file, tensors)
-    found = {"statistics": statistics, "constants": sum(whole[name].size for name in frozen)}
-    spec = task_spec(task, TRAINER, tensors, trainer=trainer).model_copy(update=found)
+    derived = {"statistics": statistics, "constants": sum(all_weights[name].size for name in frozen)}
+    spec = task_spec(task, TRAINER, tensors, trainer=trainer).model_copy(update=derived)
     files = {
         keys.TRAINER_FILE: task.code.archive(),
-        keys.WEIGHTS_FILE: weights.encode(first),
+        keys.WEIGHTS_FILE: weights.encode(initial),
         keys.SPEC_FILE: (spec.model_dump_json(indent=2) + "\n").encode(),
     }
     return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files, delivery=delivery)

@@ -1,5 +1,8 @@
 """The variables of a Keras model that a training program takes as arguments, and their names.
 
+These are the trainable variables, and the *statistics*: variables that a layer updates by itself during training, such
+as the moving mean of a batch normalisation. All other variables are constants in the program.
+
 Importing this module imports TensorFlow.
 """
 
@@ -40,8 +43,9 @@ def program_variables(model: Any) -> dict[str, Variable]:
 
 
 def is_in_layers_order(model: Any) -> bool:
-    """Return whether a program's weights have the order of the model's layers:
-    those of a part have the whole model's order.
+    """Return whether a program's weights are in the order of this model's layers.
+
+    They may not be if the model is the head of a larger one, whose order they keep.
     """
     layers_order = [id(variable) for _, _, variable in _in_order(model)]
     return layers_order == [id(variable) for variable in program_variables(model).values()]
@@ -90,6 +94,7 @@ def _layers(model: Any) -> list[Any]:
 
 
 def _changing(model: Any) -> list[Variable]:
+    """Return the model's statistics. Finding them needs a trace, so the result is cached for each model."""
     candidates = [variable for variable in model.non_trainable_variables if variable.dtype.startswith("float")]
     known = _KNOWN.get(model)
     if known is None or [*map(id, known[0])] != [*map(id, candidates)]:
@@ -99,6 +104,7 @@ def _changing(model: Any) -> list[Variable]:
 
 
 def _changed_by_a_call(model: Any, candidates: list[Variable]) -> list[Variable]:
+    """Trace one call in training mode, and return the candidates to which it assigns a new value."""
     changed = list[Variable]()
 
     def call(x: Any) -> list[Any]:

@@ -1,8 +1,9 @@
-"""Keep a Keras model's architecture as data that runs no code,
-so that its versions can be converted without the task's file.
+"""Store a Keras model's architecture as data, so that its versions can be exported without the task's file.
 
-The file is safetensors. Its tensors are the weights that no training changes,
-and its header has Keras's description of the layers.
+The file is safetensors. Its header has Keras's description of the layers, and its tensors are the weights that no
+training changes. Loading it must run no code, so a description may name only Keras's own layers and their settings. For
+a model that needs anything else, the file only records why (`NeedsCode`).
+
 Importing this module imports TensorFlow.
 """
 
@@ -53,13 +54,13 @@ class NeedsCode(Exception):
     """Stored data are not enough to build a model. The message completes "because"."""
 
 
-def encode_architecture(given: Any, spec: TaskSpec) -> bytes:
-    """Return the architecture file of a model as its builder has `given` it.
+def encode_architecture(model: Any, spec: TaskSpec) -> bytes:
+    """Return the architecture file of a model as its builder returned it.
 
-    If it needs the user's code, the file only says why.
+    If the model needs the user's code, the file only says why.
     """
     try:
-        description, constants = _describe(adapt_to_examples(given, spec.x), spec)
+        description, constants = _describe(adapt_to_examples(model, spec.x), spec)
     except NeedsCode as reason:
         description = {"needs_code": str(reason)}
         constants = {}
@@ -67,9 +68,13 @@ def encode_architecture(given: Any, spec: TaskSpec) -> bytes:
 
 
 def build_from_architecture(body: bytes, spec: TaskSpec, weights: Weights, frozen: bytes | None) -> Any:
-    """Return the Keras model of an architecture file with a version's weights.
+    """Return the Keras model of an architecture file, with a version's weights.
 
-    It is compared with `frozen`, its `model.tflite`.
+    Args:
+        body: The bytes of the architecture file.
+        spec: The version's `task.json`.
+        weights: The version's trained weights.
+        frozen: The version's `model.tflite`, with which the result is compared, if it has one.
 
     Raises:
         NeedsCode: the model has code of the user's own, or the file does not give the version's model.
@@ -81,8 +86,8 @@ def build_from_architecture(body: bytes, spec: TaskSpec, weights: Weights, froze
         _refuse_code(description["model"])
         model = keras.saving.deserialize_keras_object(description["model"], safe_mode=True)
         constants = safetensors.numpy.load(body)
-        for at, (variable, name) in enumerate(zip(model.weights, description["trained"], strict=True)):
-            variable.assign(constants[str(at)].astype(variable.dtype) if name is None else weights[name])
+        for position, (variable, name) in enumerate(zip(model.weights, description["trained"], strict=True)):
+            variable.assign(constants[str(position)].astype(variable.dtype) if name is None else weights[name])
         for layer, backbone in zip(layers_within(model), description["backbones"], strict=True):
             if backbone is not None:
                 setattr(layer, MARK, backbone)
@@ -129,10 +134,10 @@ def _describe(model: Any, spec: TaskSpec) -> tuple[dict[str, Any], dict[str, Any
         raise NeedsCode(f"Keras cannot describe it ({_shorten(error)})") from error
     _refuse_code(config)
     constants = {}
-    for at, variable in enumerate(model.weights):
+    for position, variable in enumerate(model.weights):
         if id(variable) not in names:
             values = np.asarray(variable.numpy())
-            constants[str(at)] = values.astype(np.float16) if fits_half(values) else values
+            constants[str(position)] = values.astype(np.float16) if fits_half(values) else values
     description = {
         "model": config,
         "trained": [names.get(id(variable)) for variable in model.weights],
@@ -157,27 +162,35 @@ def _drop_compile_settings(config: Any) -> Any:
 
 
 def _refuse_own_layers(model: Any) -> None:
-    """Raise `NeedsCode` for a layer or an activation of the user's own,
-    before Keras asks it for a description or stores its bytecode.
+    """Raise `NeedsCode` for a layer or an activation of the user's own.
+
+    This comes before Keras describes the model, which would call such a layer's code or store its bytecode.
     """
     kinds = dict.fromkeys(map(type, layers_within(model)))
-    own = [one.__name__ for one in kinds if not one.__module__.startswith("keras.") or one.__name__ in REFUSED_CLASSES]
+    refused = [
+        member.__name__
+        for member in kinds
+        if not member.__module__.startswith("keras.") or member.__name__ in REFUSED_CLASSES
+    ]
     for layer in layers_within(model):
         activations = (value for name, value in vars(layer).items() if name.endswith("activation"))
-        own += [one.__name__ for one in activations if isfunction(one) and not one.__module__.startswith("keras.")]
-    if own:
-        raise NeedsCode(f"its model has {listed([*dict.fromkeys(own)])}")
+        refused += [
+            member.__name__
+            for member in activations
+            if isfunction(member) and not member.__module__.startswith("keras.")
+        ]
+    if refused:
+        raise NeedsCode(f"its model has {listed([*dict.fromkeys(refused)])}")
 
 
 def _refuse_code(config: Any) -> None:
-    """Raise `NeedsCode` if a description names a class or a function that is not one of Keras's layers and
-    their settings.
-    """
-    if own := [*dict.fromkeys(_list_code(config))]:
-        raise NeedsCode(f"its model has {listed(own)}")
+    """Raise `NeedsCode` if a description names anything but Keras's layers and their settings."""
+    if refused := [*dict.fromkeys(_list_code(config))]:
+        raise NeedsCode(f"its model has {listed(refused)}")
 
 
 def _list_code(config: Any) -> Iterator[str]:
+    """Yield the name of each class or function in a description that is not allowed."""
     if isinstance(config, list):
         for item in config:
             yield from _list_code(item)

@@ -1,6 +1,8 @@
 """Write TensorFlow's and Keras's formats with a backbone's weights in float16, which holds them exactly.
 
-The files still compute in float32. Those of release 0.5's backbones stay as they were.
+The files still compute in float32. A model with only the backbones that release 0.5 had is written in float32
+throughout, as that release did.
+
 Importing this module imports TensorFlow.
 """
 
@@ -42,10 +44,10 @@ def export_saved_model(model: Any, folder: Path) -> None:
     if not has_backbone_after_0_5(model):
         model.export(folder, verbose=False)
         return
-    stored = {id(one): tf.Variable(_halve(one), trainable=one.trainable) for one in model.variables}
+    stored = {id(variable): tf.Variable(_halve(variable), trainable=variable.trainable) for variable in model.variables}
 
     def restore(variables: Sequence[Any]) -> list[Any]:
-        return [tf.cast(stored[id(one)].value(), one.dtype) for one in variables]
+        return [tf.cast(stored[id(variable)].value(), variable.dtype) for variable in variables]
 
     def serve(x: Any) -> Any:
         trained = restore(model.trainable_variables)

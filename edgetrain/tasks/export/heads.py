@@ -13,11 +13,10 @@ from edgetrain.tasks.keras_internals import source_of
 
 
 def separate_outputs(model: Any, heads: Sequence[Head]) -> Any:
-    """Return a model with the same layers that has an output for each head,
-    in a list or a dict as the user's model has.
+    """Return a model with the same layers and one output for each head, in a list or a dict as the user's model has.
 
-    `model` is a result of `edgetrain.tasks.models.adapt_to_examples`, perhaps with an appended activation.
-    Without heads it is returned.
+    `model` is a result of `edgetrain.tasks.models.adapt_to_examples`, perhaps with an appended activation. If there are
+    no heads, it is returned unchanged.
     """
     if not heads:
         return model

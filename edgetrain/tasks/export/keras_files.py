@@ -105,20 +105,21 @@ def check_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | Non
     """
     try:
         loaded = keras.models.load_model(path, custom_objects=own_classes(model), compile=False, safe_mode=False)
-    except (
-        NameError,
-        NotImplementedError,
-        TypeError,
-        ValueError,
-    ):  # functions of the user's own, which whoever loads it has to provide
+    except (NameError, NotImplementedError, TypeError, ValueError):
+        # The model has functions of the user's own, which whoever loads the file has to provide.
         loaded = model
     compare_outputs(path.name, lambda x: join_outputs(loaded(x, training=False)), model, spec, frozen)
 
 
 def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None = None) -> Any:
-    """Return the Keras model of a version, with its weights.
+    """Build a version's Keras model from its task, and give it the version's weights.
 
-    It is compared with `frozen`, the version's `model.tflite`.
+    Args:
+        task: The task as it is today.
+        spec: The version's `task.json`.
+        weights: The version's trained weights.
+        frozen: The version's `model.tflite`. Comparing with it shows whether the task's frozen layers or code have
+            changed.
 
     Raises:
         UsageError: the task no longer has this model, or now builds it differently.
@@ -148,8 +149,14 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
 
 
 def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
-    """Compare the results of `run` with those of `frozen`, or else of `model`,
-    on small and on large random examples.
+    """Raise `ProgramInvalid` if an export gives other results than its source, on small or on large random examples.
+
+    Args:
+        what: The export's name in the message.
+        run: Computes the export's output for a batch.
+        model: The Keras model, for which the examples are made.
+        spec: The version's `task.json`.
+        frozen: The version's `model.tflite`, which is the source. With None, the source is `model`.
     """
     x = random_examples(np.random.default_rng(SEED), model, spec, 2 * EXAMPLES)
     large = x[EXAMPLES:]
@@ -163,13 +170,13 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
 
     wanted = run_reference(x)
     for rows in (slice(EXAMPLES), slice(EXAMPLES, None)):
-        apart = np.linalg.norm(answers[rows] - wanted[rows])
+        distance = np.linalg.norm(answers[rows] - wanted[rows])
         size = np.linalg.norm(wanted[rows])
-        if np.isfinite(size) and not apart <= TOLERANCE * size + FLOOR:
-            if apart <= TOLERANCE * size + TIMES * _measure_rounding(run_reference, x[rows], wanted[rows]):
+        if np.isfinite(size) and not distance <= TOLERANCE * size + FLOOR:
+            if distance <= TOLERANCE * size + TIMES * _measure_rounding(run_reference, x[rows], wanted[rows]):
                 continue
             source = "the Keras model" if frozen is None else keys.MODEL_FILE
-            raise ProgramInvalid(f"{what} differs from {source} by {apart:.3g}, at a magnitude of {size:.3g}")
+            raise ProgramInvalid(f"{what} differs from {source} by {distance:.3g}, at a magnitude of {size:.3g}")
 
 
 def _measure_rounding(run: Callable[[Array], Array], x: Array, answers: Array) -> float:

@@ -48,9 +48,8 @@ def write_onnx_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | None
 def export_graph(model: Any, x: TensorSpec, path: Path) -> None:
     """Convert a Keras model whose examples are `x` into an ONNX file, without checking it."""
     example = keras.InputSpec(shape=(None, *x.shape), dtype=x.dtype, name=INPUT)
-    for layer in layers_within(
-        model
-    ):  # the converter would make inputs of the tensors that a layer such as Normalization keeps
+    # The converter would turn the tensors that a layer such as Normalization keeps into inputs, so they become arrays.
+    for layer in layers_within(model):
         vars(layer).update(
             {
                 name: value.numpy()
@@ -89,10 +88,10 @@ def _replace_erfc(path: Path) -> None:
     model = onnx.load(path)
     make = onnx.helper.make_node
     nodes = model.graph.node
-    for at in reversed([at for at, node in enumerate(nodes) if node.op_type == "Erfc"]):
-        x = nodes[at].input[0]
-        y = nodes[at].output[0]
-        nodes[at].CopyFrom(make("Sub", [f"{y}/one", f"{y}/erf"], [y]))
-        nodes.insert(at, make("Erf", [x], [f"{y}/erf"]))
-        nodes.insert(at, make("Constant", [], [f"{y}/one"], value_float=1.0))
+    for index in reversed([index for index, node in enumerate(nodes) if node.op_type == "Erfc"]):
+        x = nodes[index].input[0]
+        y = nodes[index].output[0]
+        nodes[index].CopyFrom(make("Sub", [f"{y}/one", f"{y}/erf"], [y]))
+        nodes.insert(index, make("Erf", [x], [f"{y}/erf"]))
+        nodes.insert(index, make("Constant", [], [f"{y}/one"], value_float=1.0))
     onnx.save(model, path)

@@ -12,8 +12,9 @@ from edgetrain.common.text.python_sources import file_of_module
 
 
 def make_importable(folder: Path, modules: Collection[str]) -> None:
-    """Let a task's file import modules from its folder, in their current state;
-    modules that Python finds elsewhere take precedence.
+    """Let a task's file import these modules from its folder. Modules that Python finds elsewhere take precedence.
+
+    Modules that were imported from a task's folder before are forgotten, so that the file gets their current state.
     """
     _BESIDE.make_latest(modules)
     _BESIDE.folders = [str(folder), *(other for other in _BESIDE.folders if other != str(folder))]

@@ -1,5 +1,7 @@
-"""The archive with the parts of a task that the training image lacks: the user's source files,
-and pretrained weights.
+"""Pack and unpack the parts of a task that the image for central training lacks.
+
+These are the user's source files and pretrained weights. `job_archive` makes the archive where the task is defined, and
+the training job calls `use_archive`. A model that exists only in memory is saved, with a small task file that loads it.
 """
 
 import os
@@ -87,7 +89,11 @@ def _saved_model(task: Task) -> dict[str, bytes]:
         settings["class_thresholds"] = thresholds_of(task)
         lines = [f"{name} = {value!r}" for name, value in settings.items()]
         source = "\n".join(["import keras\n", *lines, f"model = keras.models.load_model({MODEL!r})\n"])
-        if marks := {at: getattr(one, MARK) for at, one in enumerate(layers_within(model)) if hasattr(one, MARK)}:
+        if marks := {
+            position: getattr(layer, MARK)
+            for position, layer in enumerate(layers_within(model))
+            if hasattr(layer, MARK)
+        }:
             source += RESTORE_MARKS.format(marks=marks, attribute=MARK)
         return {f"{SOURCES}/{MODEL}": path.read_bytes(), f"{SOURCES}/task.py": source.encode(), ENTRY: b"task.py"}
 

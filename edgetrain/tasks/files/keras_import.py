@@ -1,6 +1,6 @@
-"""Import Keras, if possible without the libraries that it only offers adapters for.
+"""Import Keras, if possible without the optional libraries for which it only offers adapters.
 
-They take two fifths of its import (ADR 98).
+Importing these takes two fifths of the time of importing Keras (ADR 98).
 """
 
 import sys
@@ -28,8 +28,9 @@ def loading_generated_task() -> Iterator[None]:
 
 
 def import_keras() -> None:
-    """Import Keras. It gets its optional libraries unless no code of the user's can need them:
-    in a command, for a generated task.
+    """Import Keras, and hide its optional libraries if no code of the user's can need them.
+
+    That is so only in a command's own process, while it loads a task that it has just generated.
     """
     with ExitStack() as stack:
         if _IS_GENERATED.get() and IS_OWN_PROCESS.get():

@@ -1,4 +1,9 @@
-"""Load tasks from outside this package: from files by their path, and from entry points of installed packages."""
+"""Load tasks from outside this package: from files by their path, and from entry points of installed packages.
+
+A task's file is executed, and its variables show which of four forms it has: a subclass of `Task`, a trainer
+(`trainer_file`), boosted trees (`trees_file`), or just a Keras `model` (`model_file`). The last three are turned into a
+subclass of `Task` too, so that all forms pass the same checks.
+"""
 
 import hashlib
 import inspect
@@ -85,7 +90,7 @@ def task_of_file(path: Path) -> Task:
         TaskInvalid: it cannot be executed, or does not define exactly one complete task.
         ExtraMissing: a file with only a model needs Keras.
     """
-    return _task_in(_run(path), path)
+    return _find_task(_execute_file(path), path)
 
 
 def name_in_file(path: Path) -> str:
@@ -93,32 +98,31 @@ def name_in_file(path: Path) -> str:
 
     See `task_of_file` for the errors.
     """
-    module = _run(path)
+    module = _execute_file(path)
     name = vars(module).get("name", path.stem)
     has_class = any(isinstance(member, type) and issubclass(member, Task) for member in vars(module).values())
-    return (
-        str(name)
-        if callable(vars(module).get(MODEL)) and _is_name(name) and not has_class
-        else _task_in(module, path).name
-    )
+    if callable(vars(module).get(MODEL)) and _is_name(name) and not has_class:
+        return str(name)
+    return _find_task(module, path).name
 
 
-def _task_in(module: ModuleType, path: Path) -> Task:
+def _find_task(module: ModuleType, path: Path) -> Task:
+    """Return the task of an executed file, whichever of the four forms it has."""
     classes = [
         member
         for member in vars(module).values()
         if isinstance(member, type) and issubclass(member, Task) and member.__module__ == module.__name__
     ]
-    whole = sorted({task.__name__: task for task in classes if not inspect.isabstract(task)}.items())
-    if len(whole) > 1:
+    concrete = sorted({task.__name__: task for task in classes if not inspect.isabstract(task)}.items())
+    if len(concrete) > 1:
         raise TaskInvalid(
-            f"{path} defines {len(whole)} tasks ({', '.join(name for name, _ in whole)}): expected only one"
+            f"{path} defines {len(concrete)} tasks ({', '.join(name for name, _ in concrete)}): expected only one"
         )
-    if not whole and classes:
-        lacking = ", ".join(sorted(classes[-1].__abstractmethods__))
-        raise TaskInvalid(f"{path}: class {classes[-1].__name__} has no {lacking}: expected models and load")
-    if whole:
-        return _checked(whole[0][1], str(path))
+    if not concrete and classes:
+        missing_methods = ", ".join(sorted(classes[-1].__abstractmethods__))
+        raise TaskInvalid(f"{path}: class {classes[-1].__name__} has no {missing_methods}: expected models and load")
+    if concrete:
+        return _check_and_create(concrete[0][1], str(path))
     learner: Any = vars(module).get("learner")
     if learner is Linear or learner is Trees:
         raise TaskInvalid(f"{path}: learner is a class: expected `learner = {learner.__name__}()`")
@@ -127,9 +131,9 @@ def _task_in(module: ModuleType, path: Path) -> Task:
             raise TaskInvalid(
                 f"{path}: a trainer trains by its own code, and does not use `learner`: remove one of the two"
             )
-        return _checked(trainer_task(module, path), str(path))
+        return _check_and_create(trainer_task(module, path), str(path))
     if isinstance(learner, Trees):
-        return _checked(make_trees_task(module, path), str(path))
+        return _check_and_create(make_trees_task(module, path), str(path))
     try:
         short = short_task(module, path)
     except EdgetrainError as error:
@@ -143,14 +147,17 @@ def _task_in(module: ModuleType, path: Path) -> Task:
             f"{path} does not define a task: expected one class of edgetrain.Task, or a function `model` that "
             "returns a Keras model, or a trainer (docs/own_trainer.md), or `learner = Trees(version=2)`"
         )
-    return _checked(short, str(path))
+    return _check_and_create(short, str(path))
 
 
 def task_of_model(model: Any, name: str, example: tuple[int, ...] | None = None, **settings: Any) -> Task:
-    """Return the task of a Keras model in memory, or of a function that builds one,
-    as if a file had this `model` and these `settings`.
+    """Return the task of a Keras model in memory, as if a file had defined it.
 
-    `example` is the shape of the input, for a model that has none.
+    Args:
+        model: A Keras model, or a function that builds one.
+        name: The task's name.
+        example: The shape of the input, for a model that has none.
+        **settings: Further variables that such a file could have, such as `labels`. Those that are None are ignored.
 
     Raises:
         TaskInvalid: the model has unknown shapes, or the name or the labels are invalid.
@@ -158,16 +165,16 @@ def task_of_model(model: Any, name: str, example: tuple[int, ...] | None = None,
     module = sys.modules[IN_MEMORY] = ModuleType(IN_MEMORY)
     vars(module).update({key: value for key, value in settings.items() if value is not None}, model=model, name=name)
     try:
-        kind = short_task(module, Path(name), example)
+        task_class = short_task(module, Path(name), example)
     except EdgetrainError:
         raise
     except Exception as error:
         raise TaskInvalid(f"Keras cannot build or call {IN_MEMORY}: {reason_of(error)}") from error
-    if kind is None:
+    if task_class is None:
         raise TaskInvalid(
             f"the model is {type(model).__name__}: expected a Keras model, or a function that returns one"
         )
-    return _checked(kind, IN_MEMORY)
+    return _check_and_create(task_class, IN_MEMORY)
 
 
 def file_of_task(task: Task) -> Path | None:
@@ -187,7 +194,7 @@ def installed_tasks() -> dict[str, EntryPoint]:
 def _read_entry_points(_change_times: tuple[tuple[Path, int], ...]) -> EntryPoints:
     """Read all installed packages' entry points for tasks.
 
-    The result is kept until a folder on Python's path changes.
+    The argument is only the cache's key, so that the result is kept until a folder on Python's path changes.
     """
     return entry_points(group=GROUP)
 
@@ -205,13 +212,13 @@ def task_of_entry_point(point: EntryPoint) -> Task:
         raise TaskInvalid(f"{where} cannot be imported: {reason_of(error)}") from error
     if not (isinstance(loaded, type) and issubclass(loaded, Task)) or inspect.isabstract(loaded):
         raise TaskInvalid(f"{where} is not a task: expected a class of edgetrain.Task with models and load")
-    task = _checked(loaded, where)
+    task = _check_and_create(loaded, where)
     if task.name != point.name:
         raise TaskInvalid(f"{where}: the task's name is {task.name!r}: expected the name of the entry point")
     return task
 
 
-def _run(path: Path) -> ModuleType:
+def _execute_file(path: Path) -> ModuleType:
     """Execute a file as a new module, so that changes take effect.
 
     The module is registered, so that its source can be found.
@@ -260,41 +267,51 @@ def _record_input_kind(task: type[Task], where: str) -> None:
         task.preprocessing = {**task.preprocessing, LABEL_COLUMN: task.label_column}
 
 
-def _checked(kind: type[Task], where: str) -> Task:
-    if isinstance(kind.learner, Trees) and not issubclass(kind, TreesTask):
+def _check_and_create(task_class: type[Task], where: str) -> Task:
+    """Check a task's class, complete its `preprocessing`, and return an instance.
+
+    `where` names the file or the entry point, and begins every message.
+
+    Raises:
+        TaskInvalid: an attribute is missing or invalid, or contradicts another.
+    """
+    if isinstance(task_class.learner, Trees) and not issubclass(task_class, TreesTask):
         raise TaskInvalid(
             f"{where}: trees replace the model: expected a file with only `columns`, `labels` and `learner`"
         )
-    for name, (good, expected) in ATTRIBUTES.items():
-        if not hasattr(kind, name):
-            raise TaskInvalid(f"{where}: class {kind.__name__} has no {name}: expected {expected}")
-        value = getattr(kind, name)
+    for name, (is_valid, expected) in ATTRIBUTES.items():
+        if not hasattr(task_class, name):
+            raise TaskInvalid(f"{where}: class {task_class.__name__} has no {name}: expected {expected}")
+        value = getattr(task_class, name)
         if name == "labels" and isinstance(value, list):
-            value = kind.labels = tuple(value)
-        if not good(value) and not (kind.reads_own_data and name == "labels" and value == ()):
-            raise TaskInvalid(f"{where}: {name}{of_class(kind)} is {value!r}: expected {expected}")
-    twice = next((label for label in kind.labels if kind.labels.count(label) > 1), None)
-    if twice is not None:
-        raise TaskInvalid(f"{where}: {subject_of(kind)} has the label {twice!r} twice: expected different ones")
-    if (columns := columns_of(kind)) is not None:
-        if columns.width != kind.x.size:
+            value = task_class.labels = tuple(value)
+        # A task that reads its clients' folders itself may have no labels.
+        if not is_valid(value) and not (task_class.reads_own_data and name == "labels" and value == ()):
+            raise TaskInvalid(f"{where}: {name}{of_class(task_class)} is {value!r}: expected {expected}")
+    repeated = next((label for label in task_class.labels if task_class.labels.count(label) > 1), None)
+    if repeated is not None:
+        raise TaskInvalid(
+            f"{where}: {subject_of(task_class)} has the label {repeated!r} twice: expected different ones"
+        )
+    if (columns := columns_of(task_class)) is not None:
+        if columns.width != task_class.x.size:
             raise TaskInvalid(
-                f"{where}: the columns give {columns.width} numbers, and an example has {kind.x.size}: "
+                f"{where}: the columns give {columns.width} numbers, and an example has {task_class.x.size}: "
                 "expected Input((columns.width,))"
             )
-        kind.preprocessing = {**kind.preprocessing, TABLE_COLUMNS: columns.to_json()}
-        if kind.kind == "classification" and kind.label_column != Task.label_column:
-            kind.preprocessing = {**kind.preprocessing, LABEL_COLUMN: kind.label_column}
-    _record_input_kind(kind, where)
-    complaint = complaint_about(kind)
+        task_class.preprocessing = {**task_class.preprocessing, TABLE_COLUMNS: columns.to_json()}
+        if task_class.kind == "classification" and task_class.label_column != Task.label_column:
+            task_class.preprocessing = {**task_class.preprocessing, LABEL_COLUMN: task_class.label_column}
+    _record_input_kind(task_class, where)
+    complaint = complaint_about(task_class)
     if complaint is not None:
-        named = subject_of(kind) if of_class(kind) else ""  # a short file has no class that could be named
+        named = subject_of(task_class) if of_class(task_class) else ""  # a short file has no class that could be named
         raise TaskInvalid(": ".join(filter(None, (where, named, complaint))))
     try:
-        task = kind()
+        task = task_class()
     except Exception as error:
         raise TaskInvalid(
-            f"{where}: class {kind.__name__} cannot be created without arguments: {reason_of(error)}"
+            f"{where}: class {task_class.__name__} cannot be created without arguments: {reason_of(error)}"
         ) from error
     try:
         class_weight_of(task)

@@ -1,5 +1,9 @@
-"""Remember what executing a task's file has given, and recall it in a later process if nothing that it depended
-on has changed.
+"""Remember what executing a task's file has given, so that a later process need not import Keras (ADR 29).
+
+While the file's code runs, a `Recording` collects the *facts* that it depends on: files, environment variables and
+installed packages. `remember` stores a value in the user's cache together with these facts, under a *topic* that the
+caller chooses. `recall` observes the facts again, and returns the value only if all are unchanged. A stale program is
+worse than a slow start, so in every case of doubt nothing is stored or returned.
 """
 
 import hashlib
@@ -19,16 +23,16 @@ from edgetrain.tasks.files.observations import observe
 from edgetrain.tasks.files.plain_values import text_of, value_of
 from edgetrain.tasks.files.recording import Recording, has_keras
 
-#: Below the folder of programs, where no task has this name.
+#: The records' folder inside the cache of programs. No task can have this name.
 FOLDER: Final = ".files"
 
-#: At most one: a file is recorded only if no other code has had Keras before it.
+#: This process's recording. There is at most one, because a file is recorded only if Keras was not imported before it.
 _RECORDINGS: Final[dict[Path, Recording]] = {}
 
 
 @contextmanager
 def recorded(file: Path | None) -> Iterator[None]:
-    """Record what the block depends on. It runs the code of this task's file, if there is one."""
+    """Record what the block depends on, which runs code of this task's file. With None, record nothing."""
     if file not in _RECORDINGS:
         _RECORDINGS.clear()
         if file is not None and not has_keras():
@@ -38,45 +42,55 @@ def recorded(file: Path | None) -> Iterator[None]:
 
 
 def remember(file: Path, topic: str, value: Any) -> None:
-    """Store a value with what the file has depended on so far, if that is known and the value is plain."""
+    """Store a value together with the facts that the file's code has depended on so far.
+
+    Nothing is stored if the facts are incomplete, or if the value cannot be written as JSON (`plain_values`).
+    """
     recording = _RECORDINGS.get(file)
-    if recording is not None and (text := text_of(value)) is not None and recording.is_complete:
+    if recording is None:
+        return
+    text = text_of(value)
+    if text is not None and recording.is_complete:
         record = {"facts": [*recording.facts.items()], "modules": sorted(recording.modules), "value": text}
         body = json.dumps(record).encode()
-        place = _place(file, topic)
+        place = _record_path(file, topic)
         with suppress(OSError):  # `keep_program` reports a cache that is not writable
             place.parent.mkdir(parents=True, exist_ok=True)
             replace_file(place, b"\n".join((_checksum(body), body)), is_cache=True)
 
 
 def recall(file: Path, topic: str) -> Any:
-    """Return the stored value if it still holds, or else None.
+    """Return the value stored for a file and a topic, or None if there is none or one of its facts has changed.
 
-    Other code may have changed a Keras or a module that is already imported.
+    It is also None if Keras or one of the recorded modules is imported already, because other code may have changed it.
     """
     if has_keras():
         return None
     try:
-        checksum, _, body = _place(file, topic).read_bytes().partition(b"\n")
+        checksum, _, body = _record_path(file, topic).read_bytes().partition(b"\n")
     except OSError:
         return None
     if checksum != _checksum(body):
         return None
     record = json.loads(body)
-    ours = _RECORDINGS[file].modules if file in _RECORDINGS else ()
+    recorded_modules = _RECORDINGS[file].modules if file in _RECORDINGS else ()
     if any(
-        name in sys.modules and name not in ours and file_of_module(file.parent, name) is None
+        name in sys.modules and name not in recorded_modules and file_of_module(file.parent, name) is None
         for name in record["modules"]
     ):
         return None
     importlib.invalidate_caches()
     # The first fact is the software, so those of another version are not looked at.
-    return value_of(record["value"]) if all(observe(fact) == then for fact, then in record["facts"]) else None
+    return (
+        value_of(record["value"])
+        if all(observe(fact) == checksum_then for fact, checksum_then in record["facts"])
+        else None
+    )
 
 
 def forget(file: Path) -> None:
     """Remove all that is stored about a file."""
-    shutil.rmtree(_place(file.absolute(), "").parent, ignore_errors=True)
+    shutil.rmtree(_record_path(file.absolute(), "").parent, ignore_errors=True)
 
 
 def stop_recording() -> None:
@@ -88,7 +102,7 @@ def stop_recording() -> None:
 
 
 def note_obstacle(file: Path, note: Callable[[str], None]) -> None:
-    """Say why the next process will have to build the file's model again, if it will."""
+    """Pass `note` a sentence if the file's code could not be recorded, so that every run has to build its model."""
     if file in _RECORDINGS and (obstacle := _RECORDINGS[file].obstacle) is not None:
         note(f"Every run builds the model of {file.name} again, because its code {obstacle}.")
 
@@ -97,7 +111,7 @@ def _checksum(body: bytes) -> bytes:
     return hashlib.sha256(body).hexdigest().encode()
 
 
-def _place(file: Path, topic: str) -> Path:
+def _record_path(file: Path, topic: str) -> Path:
     folder, name = (
         hashlib.sha256(text.encode(errors="backslashreplace")).hexdigest()[:32] for text in (str(file), topic)
     )

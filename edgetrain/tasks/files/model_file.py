@@ -1,4 +1,15 @@
-"""Tasks whose file contains a Keras model and little else: the rest is derived from the model and the file's name."""
+"""Turn a *short* task file, which has a Keras `model` and little else, into a subclass of `Task`.
+
+Each attribute of the task comes from the first of these sources that has it:
+
+1. a variable in the file, such as `labels` or `loss`;
+2. what the model was compiled with;
+3. the model's shapes and final activation;
+4. a default, or for the task's name the file's name.
+
+The task's `origins` record which source it was. `edgetrain.tasks.files.loading` executes the file and calls
+`short_task`.
+"""
 
 import random
 import re
@@ -89,7 +100,8 @@ class ShortTask(Task):
                 "one file per client"
             )
         loaded = load()
-        if not isinstance(loaded, tuple) or len(loaded) != 2:  # x, y
+        # Anything but a pair is passed on, and `load_examples` checks that it is an `Examples`.
+        if not isinstance(loaded, tuple) or len(loaded) != 2:
             return loaded  # type: ignore[return-value]
         if isinstance(loaded[0], tuple):
             return Examples(*loaded[0], *loaded[1])
@@ -111,8 +123,9 @@ def subject_of(kind: type[Task]) -> str:
 
 
 def prepare_keras(source: bytes) -> None:
-    """Import Keras before a file does, without TensorFlow's messages,
-    and seed it so that the file's model has the same initial weights each time.
+    """Import and seed Keras before a file with this source is executed, if the file imports Keras or TensorFlow.
+
+    Importing it here hides TensorFlow's messages. The seed gives the file's model the same initial weights each time.
     """
     if KERAS.search(source):
         phase(BUILDING if "keras" in sys.modules else IMPORTING)
@@ -129,32 +142,43 @@ def prepare_keras(source: bytes) -> None:
 
 
 def short_task(module: ModuleType, path: Path, example: tuple[int, ...] | None = None) -> type[ShortTask] | None:
-    """Return the task of a file that has a `model`, otherwise None.
+    """Return the task's class for a file that has a `model`, otherwise None.
 
-    `example` is the shape of the input, for a model that has none.
+    Args:
+        module: The executed file.
+        path: Its path, which gives the task its default name.
+        example: The shape of the input, for a model that has none. The file's `x`, `input_kind` or `columns` take
+            precedence.
 
     Raises:
         TaskInvalid: the model cannot be built, has unknown shapes, or is compiled with something that is not supported.
         ExtraMissing: Keras is not installed.
     """
-    defined = vars(module).get(MODEL)
-    if not callable(defined):
+    model_or_builder = vars(module).get(MODEL)
+    if not callable(model_or_builder):
         return None
     if find_spec("keras") is None:
         raise ExtraMissing(f"reading a model needs keras, which is not installed: {install_command()}")
     check_versions(OF_TASKS)
     attributes, settings = read_variables(module, path)
-    example = (settings["columns"].width,) if "columns" in settings else example
+    if "columns" in settings:
+        example = (settings["columns"].width,)
     if isinstance(declared := settings.get("input_kind"), InputSettings):
         example = declared.shape or example
+    if "x" in settings:
+        example = settings["x"].shape
     phase(BUILDING if "keras" in sys.modules else IMPORTING)
     with quiet():
         import_keras()
-        return _of_model(path.stem, defined, attributes, settings, settings["x"].shape if "x" in settings else example)
+        return _make_task_class(path.stem, model_or_builder, attributes, settings, example)
 
 
 def read_variables(module: ModuleType, path: Path) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return a task's attributes that follow from its file's name and functions, and those that the file states."""
+    """Read the attributes of a task from its executed file.
+
+    Returns:
+        The attributes that follow from the file's name and functions, and the settings that the file states.
+    """
     settings = {name: getattr(module, name) for name in TAKEN if hasattr(module, name)}
     settings |= {name: getattr(module, name) for name, kind in TAKEN_IF if isinstance(vars(module).get(name), kind)}
     if GENERATED in (module.__doc__ or ""):
@@ -176,11 +200,16 @@ def read_variables(module: ModuleType, path: Path) -> tuple[dict[str, Any], dict
     return attributes, settings
 
 
-def _of_model(
-    name: str, defined: Any, attributes: dict[str, Any], settings: Mapping[str, Any], example: tuple[int, ...] | None
+def _make_task_class(
+    name: str,
+    model_or_builder: Any,
+    attributes: dict[str, Any],
+    settings: Mapping[str, Any],
+    example: tuple[int, ...] | None,
 ) -> type[ShortTask]:
-    """Return the task's class: the file's `settings`, or else what the model was compiled with,
-    or else what follows from its shapes.
+    """Build the model once, and make the task's class from the sources that the module's docstring lists.
+
+    `attributes` and `settings` are the results of `read_variables`.
     """
     import keras
 
@@ -191,45 +220,47 @@ def _of_model(
     from edgetrain.tasks.model_shapes import functional, shapes_of
 
     phase(BUILDING)
-    is_object = isinstance(defined, keras.Model)
+    is_object = isinstance(model_or_builder, keras.Model)
     with random_state_kept():  # so that the initial weights do not count as unseeded numbers
         random.seed(SEED)
         np.random.seed(SEED)
-        model = defined if is_object else defined()
-    known = functional(model, example)
-    shapes = shapes_of(known)
-    outputs = outputs_of(known)
+        model = model_or_builder if is_object else model_or_builder()
+    functional_model = functional(model, example)
+    shapes = shapes_of(functional_model)
+    outputs = outputs_of(functional_model)
     if settings.get("kind") == "regression" and shapes.ending and isinstance(settings.get("loss"), str):
         settings = {**settings, "loss": apply_to_probabilities(settings["loss"])}
     compiled = None if "loss" in settings else compiled_loss(model, outputs, shapes.ending, settings.get("kind"))
-    of_loss = {} if compiled is None else loss_attributes(compiled)
+    from_loss = {} if compiled is None else loss_attributes(compiled)
     if compiled is not None and compiled.outputs.heads and "labels" in settings:
         settings = {**settings, **apply_labels(compiled.outputs.heads, settings["labels"], shapes.outputs)}
     elif isinstance(settings.get("labels"), Mapping):
         raise TaskInvalid(
             "labels is a dict: expected a list, or a model with several outputs that is compiled with their losses"
         )
-    following = _following(shapes, {**of_loss, **settings})
+    from_shapes = _derive_from_shapes(shapes, {**from_loss, **settings})
     client = settings.get("client", ClientSettings())
     stated = {*settings, *getattr(client, "model_fields_set", ())}
     if isinstance(client, ClientSettings):
-        given = {field: getattr(client, field) for field in client.model_fields_set}
-        is_for_sgd = given.get("learning_rate", 0) > MAX_ADAM_RATE
-        client = CLIENT.changed({"optimizer": "sgd", **given} if is_for_sgd else given)
+        stated_fields = {field: getattr(client, field) for field in client.model_fields_set}
+        is_for_sgd = stated_fields.get("learning_rate", 0) > MAX_ADAM_RATE
+        client = CLIENT.changed({"optimizer": "sgd", **stated_fields} if is_for_sgd else stated_fields)
     origins = dict.fromkeys(("kind", "loss", "metrics", *ClientSettings.model_fields), DEFAULT)
     origins |= (
-        dict.fromkeys(following, OF_THE_MODEL) | dict.fromkeys(of_loss, COMPILE) | dict.fromkeys(stated, OF_THE_TASK)
+        dict.fromkeys(from_shapes, OF_THE_MODEL)
+        | dict.fromkeys(from_loss, COMPILE)
+        | dict.fromkeys(stated, OF_THE_TASK)
     )
     # An existing model is copied, because the copy may be trained.
-    build = partial(copy_of, defined, shapes.example) if is_object else defined
-    own = {
+    build = partial(copy_of, model_or_builder, shapes.example) if is_object else model_or_builder
+    model_attributes = {
         "shapes": shapes,
         "origins": origins,
-        "original": defined if is_object else None,
+        "original": model_or_builder if is_object else None,
         "_build": staticmethod(build),
     }
     task: type[ShortTask] = type(
-        name, (ShortTask,), attributes | following | of_loss | {**settings, "client": client} | own
+        name, (ShortTask,), attributes | from_shapes | from_loss | {**settings, "client": client} | model_attributes
     )
     if isinstance(client, ClientSettings) and task.kind in get_args(Kind):
         for attribute, value in compiled_attributes(
@@ -239,29 +270,30 @@ def _of_model(
     return task
 
 
-def _following(shapes: ModelShapes, defined: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what a model's shapes determine: those of the task, its default loss,
-    and a number as the name of each class.
+def _derive_from_shapes(shapes: ModelShapes, stated: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the attributes that follow from a model's shapes: `x`, `y`, the default loss, and numbers as labels.
 
-    A single output is a learned number, or with a sigmoid or a binary loss the second of two classes.
-    Several outputs are numbers, or with sigmoids or a binary loss several labels.
+    A single output is a learned number, or with a sigmoid or a binary loss the second of two classes. Several outputs
+    are numbers, or with sigmoids or a binary loss several labels. `stated` has what the file and the model's `compile`
+    have settled already.
     """
     attributes: dict[str, Any] = {"x": TensorSpec(name="x", shape=shapes.example)}
-    *steps, answers = shapes.answer
-    loss = defined.get("loss")
-    is_number = answers == 1 or shapes.outputs
-    if loss is None and "kind" not in defined and is_number and shapes.ending != "sigmoid":
+    *steps, output_size = shapes.answer
+    loss = stated.get("loss")
+    is_number = output_size == 1 or shapes.outputs
+    if loss is None and "kind" not in stated and is_number and shapes.ending != "sigmoid":
         loss = attributes["loss"] = "mean_squared_error"
     if shapes.outputs and (loss is None or LOSSES.get(loss_named(loss) or "") == "multilabel"):
         attributes["kind"] = "multilabel"
-    classes = shapes.outputs or tuple(map(str, range(max(answers, 2))))
-    learning: type[Task] = type("Learning", (Task,), {"labels": classes, **attributes, **defined})
-    learns = learning.kind
-    if learns == "classification" and answers == 1 and loss_named(learning.loss) == CLASSES:
+    classes = shapes.outputs or tuple(map(str, range(max(output_size, 2))))
+    # `Task` derives its kind and its loss from each other, so a throwaway class shows what they will be.
+    probe: type[Task] = type("Learning", (Task,), {"labels": classes, **attributes, **stated})
+    kind = probe.kind
+    if kind == "classification" and output_size == 1 and loss_named(probe.loss) == CLASSES:
         attributes["loss"] = "binary_crossentropy"  # as the program is built (`edgetrain.tasks.compiler.losses`)
-    attributes["labels"] = (NUMBER,) if learns == "regression" and answers == 1 else classes
-    if steps and learns == "classification":
+    attributes["labels"] = (NUMBER,) if kind == "regression" and output_size == 1 else classes
+    if steps and kind == "classification":
         attributes["y"] = (TensorSpec(name="y", shape=tuple(steps)),)
-    if steps and learns == "regression":
+    if steps and kind == "regression":
         attributes["y"] = (TensorSpec(name="y", shape=shapes.answer),)
     return attributes

@@ -42,9 +42,13 @@ def load():
 
 
 def write_task(name: str, out: Path | None = None, *, full: bool = False, source: str | None = None) -> Path:
-    """Write a task with this name to `out`, by default `NAME.py` in the current folder, and return the file.
+    """Write the file of a new task, and return its path.
 
-    `full`: write a class with all attributes; otherwise a function that returns the model. A `source` replaces both.
+    Args:
+        name: The task's name.
+        out: The file, by default `NAME.py` in the current folder.
+        full: Whether to write a class with all attributes. Otherwise the file has a function that returns the model.
+        source: The text of a generated task, which is written in place of either starter.
 
     Raises:
         UsageError: `name` is not an id, the file exists already or has another extension, or it cannot be written.
@@ -73,9 +77,7 @@ def choose_file(name: str, out: Path | None) -> Path:
 
 
 def note_hidden_module(file: Path, note: Callable[[str], None]) -> None:
-    """Call `note` with a warning if the file has the name of a module,
-    which scripts in its folder could then no longer import.
-    """
+    """Call `note` with a warning if the file's name would hide a module from the scripts in its folder."""
     if file.stem in sys.stdlib_module_names or PathFinder.find_spec(file.stem, site.getsitepackages()):
         note(
             f"{file} hides the module {file.stem} from Python scripts and notebooks in its folder: "

@@ -1,6 +1,7 @@
-"""The facts about this machine on which a task's file may depend.
+"""The facts about this machine on which a task's file may depend, and how to observe each without executing the file.
 
-Each has a name, and can be observed again without executing the file.
+A fact is a kind from `KINDS` with its arguments, such as `("content", "weights.h5")` or `("variable", "HOME")`.
+`recording` collects facts, and `memory` compares their checksums in a later process.
 """
 
 import hashlib
@@ -29,7 +30,7 @@ OURS: Final = Path(edgetrain.__file__).parent
 
 
 def observe(fact: Fact) -> str:
-    """Return a checksum of the fact's current value. The value itself may be a secret."""
+    """Return a checksum of the fact's current value. Only checksums are stored, because a value may be a secret."""
     kind, *arguments = fact
     try:
         value = KINDS[kind](*arguments)
@@ -51,12 +52,14 @@ def _installations() -> tuple[str, ...]:
 
 
 def _status(path: str) -> object:
+    """Return what `os.stat` and `os.readlink` reveal: a path's mode, a file's size and time, a link's target."""
     status = Path(path).stat()
     of_file = () if stat.S_ISDIR(status.st_mode) else (status.st_size, status.st_mtime_ns)
     return status.st_mode, of_file, Path(path).is_symlink() and Path(path).readlink()
 
 
 def _content(path: str) -> object:
+    """Return a value that changes whenever a file's content does."""
     status = Path(path).stat()
     if not stat.S_ISREG(status.st_mode):
         return stat.S_IFMT(status.st_mode)
@@ -67,8 +70,9 @@ def _content(path: str) -> object:
 
 
 def _listing(path: str) -> object:
-    """Return a folder's entries with their status, which `os.scandir` gives without another call that
-    could be recorded.
+    """Return a folder's entries with their status.
+
+    The status is included because `os.scandir` gives it to the task's code without another call that could be recorded.
     """
     entries = (entry for entry in Path(path).iterdir() if entry.name != "__pycache__")
     return [(entry.name, entry.exists() and _status(str(entry))) for entry in entries]

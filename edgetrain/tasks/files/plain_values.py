@@ -1,6 +1,8 @@
 """Write the values of a task's attributes as JSON, and read them again with their types.
 
-This needs no code of Keras or of the user.
+`memory` stores values this way, because reading them runs no code of Keras or of the user. A value is *plain* if it
+consists only of numbers, strings, None, lists, tuples, dicts, `RECORDS` and contracts. Everything but a scalar becomes
+a list that begins with its type: `(1, 2)` is written as `["tuple", 1, 2]`.
 """
 
 import json
@@ -50,6 +52,7 @@ def _encoded(value: Any) -> Any:
     if kind in RECORDS.values():
         return [kind.__name__, _encoded(vars(value))]
     if isinstance(value, Contract) and kind.__module__.startswith(CONTRACTS):
+        # The names of the fields that were set follow the values, because a stated default differs from an omitted one.
         fields = {name: getattr(value, name) for name in kind.model_fields}
         return [
             f"{kind.__module__.removeprefix(CONTRACTS)}:{kind.__name__}",

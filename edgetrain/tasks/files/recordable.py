@@ -1,4 +1,8 @@
-"""What a task's code may use if `edgetrain.tasks.files.recording` is to see everything that it depends on."""
+"""The lists by which `edgetrain.tasks.files.recording` decides whether it can see all that a task's code depends on.
+
+A recording gives up if the code imports an installed module that is not in `MODULES`, uses one of `NAMES`, or causes
+one of `EVENTS` or `CHANGES`. The task still works then, but every run builds its model again.
+"""
 
 from collections.abc import Iterator
 from types import CodeType
@@ -104,9 +108,7 @@ CHANGES: Final = ("os.remove", "os.rename", "os.rmdir", "os.link", "os.symlink",
 
 
 def names_in(code: CodeType) -> Iterator[str]:
-    """Yield those of `NAMES` that a piece of code has, also in its functions, and also as text:
-    `np.datetime64("now")`.
-    """
+    """Yield those of `NAMES` that a piece of code or its functions use, also as text as in `np.datetime64("now")`."""
     yield from sorted(NAMES.intersection(code.co_names))
     for constant in code.co_consts:
         if isinstance(constant, CodeType):

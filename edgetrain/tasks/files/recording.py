@@ -1,7 +1,15 @@
 """Record the facts on which a task's file and its models depend, while they are executed (ADR 29).
 
-Python's audit events report most of them.
-Functions without such an event are replaced for a while by ones that report their calls.
+A fact is something outside the process that can be observed again, such as a file's content or an environment variable
+(`observations`). `memory` uses the facts to decide whether the file would give the same task again. They are collected
+in three ways:
+
+- Python's audit events report opened files, listed folders and executed code.
+- Functions without such an event, such as `os.stat`, are replaced for a while by ones that report their calls.
+- `__import__` is replaced, to record the user's modules and where they were looked for.
+
+If the code does something that cannot be observed again, such as using the network, the recording gives up and keeps
+the reason as its `obstacle`. The code itself runs on unaffected.
 """
 
 import builtins
@@ -57,8 +65,10 @@ def has_keras() -> bool:
 
 
 class Recording:
-    """The `facts` that a file's code has depended on in this process, with their checksums;
-    or the `obstacle` to knowing them all.
+    """What the code of one task's file has depended on in this process.
+
+    `facts` has a checksum for each fact. If `obstacle` is set, the facts are incomplete, and it says why in words that
+    complete "its code ...".
     """
 
     def __init__(self, file: Path) -> None:
@@ -98,11 +108,11 @@ class Recording:
         with ExitStack() as self._stack:
             self._watch_python()
             self._watch_libraries()
-            _listeners().append(self._heard)
+            _listeners().append(self._on_event)
             try:
                 yield
             finally:
-                _listeners().remove(self._heard)
+                _listeners().remove(self._on_event)
                 self._stack = None
         self._check_generators()
         self._keras = _state_of_keras()
@@ -110,6 +120,7 @@ class Recording:
             self._add("settings of Keras")
 
     def _add(self, *fact: str) -> None:
+        """Record a fact's current value, and give up if it had another value earlier in the recording."""
         value = observe(fact)
         if self.facts.setdefault(fact, value) != value:
             self._give_up(f"depends on something that has changed meanwhile ({' '.join(fact)})")
@@ -121,12 +132,13 @@ class Recording:
         """Pass on what the task's code has caused, and not what the listeners themselves do."""
         if self._stack is None or self.obstacle is not None or getattr(self._busy, "is_set", False):
             return
-        with self._unheard():
+        with self._paused():
             if threading.current_thread().name != THREAD and not _is_silent():
                 listener(*arguments, **keywords)
 
     @contextmanager
-    def _unheard(self) -> Iterator[None]:
+    def _paused(self) -> Iterator[None]:
+        """Ignore this thread's events during the block. Observing a fact opens files too, and must not be recorded."""
         before = getattr(self._busy, "is_set", False)
         self._busy.is_set = True
         try:
@@ -136,13 +148,14 @@ class Recording:
 
     # --- Python's events
 
-    def _heard(self, event: str, arguments: tuple[Any, ...]) -> None:
+    def _on_event(self, event: str, arguments: tuple[Any, ...]) -> None:
+        """Pass one of Python's audit events to the method that records it."""
         if event == "open":
-            self._report(self._written if arguments[2] & WRITING else self._read, arguments[0])
+            self._report(self._on_write if arguments[2] & WRITING else self._on_read, arguments[0])
         elif event in ("os.listdir", "os.scandir"):
-            self._report(self._used, "listing", "." if arguments[0] is None else arguments[0])
+            self._report(self._on_use, "listing", "." if arguments[0] is None else arguments[0])
         elif event in CHANGES:
-            self._report(self._written, arguments[0])
+            self._report(self._on_write, arguments[0])
         elif event in EVENTS:
             self._report(self._give_up, EVENTS[event])
         elif event in ("os.putenv", "os.unsetenv"):
@@ -151,13 +164,14 @@ class Recording:
             self._temporary += (os.fsdecode(arguments[0]),)
         elif event.endswith(".find_class"):
             self._report(self._give_up, "reads pickled objects")
-        elif event == "exec" and isinstance(code := arguments[0], CodeType) and self._is_users(code.co_filename):
-            self._executed(code)
+        elif event == "exec" and isinstance(code := arguments[0], CodeType) and self._is_users_file(code.co_filename):
+            self._on_exec(code)
 
-    def _executed(self, code: CodeType) -> None:
-        """Check the user's code.
+    def _on_exec(self, code: CodeType) -> None:
+        """Record the file of a piece of the user's code, and give up if the code uses one of `recordable.NAMES`.
 
-        Its file counts also if a library has imported it. Mere text may be a library's own.
+        The file counts even if a library has imported it. Code that was compiled from a string has no file, and may be
+        a library's own.
         """
         is_text = code.co_filename.startswith("<")
         if is_text and _is_silent():
@@ -165,34 +179,34 @@ class Recording:
         for name in names_in(code):
             self._give_up(f"uses `{name}`")
         if not is_text:
-            with self._unheard():
-                self._used("content", code.co_filename)
+            with self._paused():
+                self._on_use("content", code.co_filename)
 
-    def _is_users(self, file: str) -> bool:
+    def _is_users_file(self, file: str) -> bool:
         return file == str(self.file) or not is_installed(file)
 
-    def _path_of(self, given: Any) -> str | None:
-        """Return a file's name.
+    def _path_of(self, file_argument: Any) -> str | None:
+        """Return the path that a function's argument names, or None if it need not be recorded.
 
         An open file has been recorded when it was opened, and a temporary one is the code's own work.
         """
-        if not isinstance(given, str | bytes | os.PathLike):
+        if not isinstance(file_argument, str | bytes | os.PathLike):
             return None
-        path = os.fsdecode(given)
+        path = os.fsdecode(file_argument)
         return None if path == os.devnull or path.startswith(self._temporary) else path
 
-    def _used(self, kind: str, given: Any) -> None:
-        if (path := self._path_of(given)) is not None:
+    def _on_use(self, kind: str, file_argument: Any) -> None:
+        if (path := self._path_of(file_argument)) is not None:
             self._add(kind, path)
 
-    def _read(self, given: Any) -> None:
-        if (path := self._path_of(given)) is not None:
+    def _on_read(self, file_argument: Any) -> None:
+        if (path := self._path_of(file_argument)) is not None:
             if os.path.exists(path) and not (os.path.isfile(path) or os.path.isdir(path)):  # noqa: PTH110, PTH112, PTH113 (any text)
                 self._give_up(f"reads {path}, which is not a regular file")
             self._add("content", path)
 
-    def _written(self, given: Any) -> None:
-        if (path := self._path_of(given)) is not None:
+    def _on_write(self, file_argument: Any) -> None:
+        if (path := self._path_of(file_argument)) is not None:
             self._give_up(f"writes {path}")
 
     # --- functions without events
@@ -200,29 +214,37 @@ class Recording:
     def _watch(
         self, owner: Any, name: str, listener: Callable[..., None], only: Callable[..., bool] | None = None
     ) -> None:
-        """Report the calls of a function or a method until the block ends;
-        `only` those for whose arguments this returns True.
+        """Replace a function or a method by one that reports its calls, until the block of `running` ends.
+
+        Args:
+            owner: The module or the class that has it.
+            name: Its name there.
+            listener: Gets the arguments of each call, before the call.
+            only: If given, only calls for whose arguments this returns True are reported.
         """
         if self._stack is not None and (owner, name) not in self._replaced:
             self._replaced.add((owner, name))
             function = getattr(owner, name)
             watched = _Watched(function, partial(self._report, listener), only)
             self._stack.callback(setattr, owner, name, function)
-            setattr(
-                owner, name, (lambda *args, **kwargs: watched(*args, **kwargs)) if isinstance(owner, type) else watched
-            )
+            if isinstance(owner, type):  # only a real function gets the instance as its first argument
+                setattr(owner, name, lambda *args, **kwargs: watched(*args, **kwargs))
+            else:
+                setattr(owner, name, watched)
 
     def _watch_python(self) -> None:
         for name in ("stat", "lstat", "access", "readlink"):
-            self._watch(os, name, self._probed)
-        self._watch(os, "getcwd", self._located)
-        self._watch(type(os.environ), "__getitem__", self._variable)
+            self._watch(os, name, self._on_stat)
+        self._watch(os, "getcwd", self._on_getcwd)
+        self._watch(type(os.environ), "__getitem__", self._on_variable)
         self._watch(type(os.environ), "__iter__", lambda _: self._give_up("lists the environment variables"))
-        self._watch(os, "urandom", self._drawn)
-        self._watch(random, "_urandom", self._drawn)  # the source of `SystemRandom`, and so of NumPy's seeds
-        self._watch(random.Random, "seed", lambda _, a=None, *_more, **_named: self._drawn() if a is None else None)
-        self._watch(random, "seed", partial(self._seeded, random.getstate))
-        self._watch(np.random, "seed", partial(self._seeded, _state_of_numpy))
+        self._watch(os, "urandom", self._on_system_seed)
+        self._watch(random, "_urandom", self._on_system_seed)  # the source of `SystemRandom`, and so of NumPy's seeds
+        self._watch(
+            random.Random, "seed", lambda _, a=None, *_more, **_named: self._on_system_seed() if a is None else None
+        )
+        self._watch(random, "seed", partial(self._on_seed, random.getstate))
+        self._watch(np.random, "seed", partial(self._on_seed, _state_of_numpy))
         if self._stack is not None:
             self._stack.callback(setattr, builtins, "__import__", builtins.__import__)
             builtins.__import__ = partial(self._import, builtins.__import__)
@@ -233,38 +255,43 @@ class Recording:
             for function in functions if module in sys.modules else ():
                 kind, _, name = function.rpartition(".")
                 owner = getattr(sys.modules[module], kind) if kind else sys.modules[module]
-                self._watch(owner, name, partial(self._read_in_c, int(bool(kind))))
+                self._watch(owner, name, partial(self._on_open_in_c, int(bool(kind))))
         if "tensorflow" in sys.modules:
             from edgetrain.tasks.tensorflow_internals import outside_accesses
 
             for owner, name, is_access in outside_accesses():
-                self._watch(owner, name, self._of_tensorflow, is_access)
+                self._watch(owner, name, self._on_tensorflow_access, is_access)
 
-    def _probed(self, path: Any = None, *_more: Any, dir_fd: int | None = None, **_named: Any) -> None:
+    def _on_stat(self, path: Any = None, *_more: Any, dir_fd: int | None = None, **_named: Any) -> None:
         if dir_fd is not None:
             self._give_up("finds files by a folder's descriptor")
         if _caller() not in FINDING:
-            self._used("status", path)
+            self._on_use("status", path)
 
-    def _located(self) -> None:
+    def _on_getcwd(self) -> None:
         if _caller() not in FINDING:
             self._add("current folder")
 
-    def _variable(self, _environment: Any, name: str | bytes) -> None:
+    def _on_variable(self, _environment: Any, name: str | bytes) -> None:
         if isinstance(name, str | bytes) and os.fsdecode(name) not in self._variables:
             self._add("variable", os.fsdecode(name))
 
-    def _drawn(self, *_: Any) -> None:
+    def _on_system_seed(self, *_: Any) -> None:
         if _caller().partition(".")[0] not in OF_KERAS:
             self._give_up("asks the system for a random seed")
 
-    def _seeded(self, state: Callable[[], Any], *seeds: Any, **named: Any) -> None:
+    def _on_seed(self, state: Callable[[], Any], *seeds: Any, **named: Any) -> None:
+        """Note that a global generator gets a seed. From then on its numbers are reproducible, unless the seed is None.
+
+        `state` is the function that returns the generator's state.
+        """
         self._check_generators()
         self._unseeded.pop(state, None)
         if [*seeds, *named.values(), None][0] is None:
             self._give_up(UNSEEDED)
 
     def _note_generators(self, states: Sequence[Callable[[], Any]]) -> None:
+        """Save the states of the generators that have no seed, so that a later change shows that they were used."""
         self._unseeded = {state: state() for state in states}
 
     def _check_generators(self) -> None:
@@ -272,12 +299,14 @@ class Recording:
         if any(state() != before for state, before in self._unseeded.items()):
             self._give_up(UNSEEDED)
 
-    def _read_in_c(self, skipped: int, *arguments: Any, **named: Any) -> None:
+    def _on_open_in_c(self, skipped: int, *arguments: Any, **named: Any) -> None:
+        """Record a call of one of `READERS`. `skipped` is 1 for a method, whose first argument is not the file."""
         file, mode, *_ = *arguments[skipped:], None, None
         is_writing = skipped and named.get("mode", mode) not in (None, "r")
-        (self._written if is_writing else self._read)(named.get("name") or named.get("filename") or file)
+        record = self._on_write if is_writing else self._on_read
+        record(named.get("name") or named.get("filename") or file)
 
-    def _of_tensorflow(self, /, *_arguments: Any, **_named: Any) -> None:
+    def _on_tensorflow_access(self, /, *_arguments: Any, **_named: Any) -> None:
         self._give_up("reads files or the clock with TensorFlow")
 
     # --- modules
@@ -297,11 +326,11 @@ class Recording:
         Record an import by the user's code, and watch the libraries that an import has added.
         """
         # Most calls come from the top level of a library, which the arguments show sooner than the caller's frame.
-        if globals is not None and locals is globals and not self._is_users(str(globals.get("__file__"))):
+        if globals is not None and locals is globals and not self._is_users_file(str(globals.get("__file__"))):
             return load(name, globals, locals, fromlist, level)
         caller = next(_frames()).f_code
         before = len(sys.modules)
-        is_users = self._is_users(caller.co_filename)
+        is_users = self._is_users_file(caller.co_filename)
         if not is_users and caller.co_name == "<module>":  # a library is being imported
             return load(name, globals, locals, fromlist, level)
         package = (globals or {}).get("__package__")
@@ -311,21 +340,21 @@ class Recording:
             module = load(name, globals, locals, fromlist, level)
         else:
             full = resolve_name("." * level + name, package)
-            self._report(self._importing, full, fromlist or ())
+            self._report(self._before_import, full, fromlist or ())
             try:
                 module = load(name, globals, locals, fromlist, level)
             finally:
-                self._report(self._imported, full, fromlist or ())
+                self._report(self._after_import, full, fromlist or ())
         if len(sys.modules) != before:
-            self._report(self._loaded, module)
+            self._report(self._on_new_modules, module)
         return module
 
-    def _loaded(self, module: ModuleType) -> None:
+    def _on_new_modules(self, module: ModuleType) -> None:
         self._watch_libraries()
-        if not self._is_own(module):  # Keras draws numbers while it is imported
+        if not self._is_users_module(module):  # Keras draws numbers while it is imported
             self._note_generators([*self._unseeded])
 
-    def _importing(self, name: str, members: Sequence[str]) -> None:
+    def _before_import(self, name: str, members: Sequence[str]) -> None:
         """Record the places where a module is looked for, so that a new file in one of them is noticed."""
         top = name.partition(".")[0]
         added = [folder for folder in sys.path if folder not in self._path]
@@ -338,14 +367,15 @@ class Recording:
         for folder in (*added, str(self.file.parent)):
             self._add("module", top, folder)
         for part in _with_packages(name, members):
-            if part in sys.modules and part not in self.modules and self._is_own(sys.modules[part]):
+            if part in sys.modules and part not in self.modules and self._is_users_module(sys.modules[part]):
                 self._give_up(f"imports {part}, which other code has imported before")
             elif part not in sys.modules and top not in MODULES:
                 self.modules.add(part)
 
-    def _imported(self, name: str, members: Sequence[str]) -> None:
+    def _after_import(self, name: str, members: Sequence[str]) -> None:
+        """Record the files of a module that the user's code has imported, or give up if it cannot be observed."""
         top = name.partition(".")[0]
-        if top in sys.modules and not self._is_own(sys.modules[top]):
+        if top in sys.modules and not self._is_users_module(sys.modules[top]):
             if top not in MODULES:
                 self._give_up(f"imports {top}")
             return
@@ -362,7 +392,7 @@ class Recording:
             self._give_up(f"fails to import {name}")
 
     @staticmethod
-    def _is_own(module: ModuleType) -> bool:
+    def _is_users_module(module: ModuleType) -> bool:
         """Return whether a module is the user's: neither built into Python nor installed."""
         places = [file] if (file := getattr(module, "__file__", None)) else getattr(module, "__path__", ())
         return module.__name__ == "__main__" or any(not is_installed(place) for place in places)
@@ -438,6 +468,7 @@ def _caller() -> str:
 
 
 def _with_packages(name: str, members: Sequence[str]) -> list[str]:
+    """Return all modules that an import may load: for `from a.b import c`, these are `a`, `a.b` and `a.b.c`."""
     parts = name.split(".")
     return [*(".".join(parts[: end + 1]) for end in range(len(parts))), *(f"{name}.{member}" for member in members)]
 

@@ -1,6 +1,9 @@
-"""Tasks that stand in for those of unchanged files, so that Keras is imported only when a model is needed.
+"""Tasks that stand in for those of unchanged files, so that Keras is imported only when a model is needed (ADR 29).
 
-A stand-in has the attributes that the file's task had when it was last executed. Its methods execute the file.
+Executing a task's file imports Keras, which takes seconds, although many commands need only attributes such as the
+labels. So `known_task` remembers these (`memory`), and in a later process returns a *stand-in*: a task with the
+attributes that the file gave last time. The file is executed only when a model is built or `load` is called. Code that
+needs the file's own task calls `real_task`.
 """
 
 import inspect
@@ -38,16 +41,17 @@ TOPIC: Final = "task"
 
 
 def known_task(path: Path, note: Callable[[str], None] | None = None) -> Task:
-    """Return the task of a file as `task_of_file` does, or its stand-in if executing the file would import Keras and
-    give the same again.
+    """Return the task of a file as `task_of_file` does, or a stand-in if nothing that the file depends on has changed.
 
-    `note` gets the progress of a slow import.
+    Args:
+        path: The task's file.
+        note: Is called with the progress of a slow import.
     """
     file = path.absolute()
     description = recall(file, TOPIC)
     if description is not None and description["sha256"] == digest_of(read_sources(file)):
         return _stand_in(path, description, note)
-    return _executed(path, note)
+    return _execute_and_remember(path, note)
 
 
 def name_recalled(path: Path) -> str | None:
@@ -57,9 +61,7 @@ def name_recalled(path: Path) -> str | None:
 
 
 def real_task(task: Task) -> Task:
-    """Return the task itself, or for a stand-in that of its file,
-    with the changes that have been made to the stand-in.
-    """
+    """Return the task itself, or for a stand-in the task of its file with the stand-in's changed attributes."""
     if not is_stand_in(task):
         return task
     real: Task = getattr(task, EXECUTE)()
@@ -86,10 +88,11 @@ def known_file(task: Task) -> Path | None:
 
 def changes_of(task: Task) -> dict[str, Any]:
     """Return the attributes that a task from `known_task` has got since, such as the classes of its data."""
+    # Each `Task.changed` adds a subclass, so the changes are in the classes before the one that has `FILE`.
     classes = type(task).__mro__
-    derived = classes[: next(at for at, kind in enumerate(classes) if FILE in vars(kind))]
-    found = {name: value for kind in reversed(derived) for name, value in vars(kind).items()} | vars(task)
-    return {name: value for name, value in found.items() if not name.startswith(("__", "_abc_"))}
+    derived = classes[: next(index for index, kind in enumerate(classes) if FILE in vars(kind))]
+    changes = {name: value for kind in reversed(derived) for name, value in vars(kind).items()} | vars(task)
+    return {name: value for name, value in changes.items() if not name.startswith(("__", "_abc_"))}
 
 
 def attributes_of(task: Task) -> dict[str, Any]:
@@ -103,32 +106,36 @@ def attributes_of(task: Task) -> dict[str, Any]:
         for name in ATTRIBUTES
         if inspect.getattr_static(task, name) is not inspect.getattr_static(base, name, None)
     ]
-    found = {name: getattr(task, name) for name in names}
-    if "class_weight" in found:
-        found["class_weight"] = class_weight_of(task)
-    if "class_thresholds" in found:
-        found["class_thresholds"] = thresholds_of(task)
+    attributes = {name: getattr(task, name) for name in names}
+    if "class_weight" in attributes:
+        attributes["class_weight"] = class_weight_of(task)
+    if "class_thresholds" in attributes:
+        attributes["class_thresholds"] = thresholds_of(task)
     if not isinstance(task.loss, str):
         origins = {} if is_stated(type(task), "kind") else {"kind": DEFAULT}
-        found |= {"loss": None, "kind": task.kind, "origins": origins | {**task.origins}}
-    further = {"columns": columns_of(task), "shapes": getattr(task, "shapes", None)}
-    return found | {name: value for name, value in further.items() if value is not None}
+        attributes |= {"loss": None, "kind": task.kind, "origins": origins | {**task.origins}}
+    optional = {"columns": columns_of(task), "shapes": getattr(task, "shapes", None)}
+    return attributes | {name: value for name, value in optional.items() if value is not None}
 
 
 def with_attributes(task: Task, attributes: Mapping[str, Any]) -> Task:
     """Return a task with the result of `attributes_of`."""
-    return task.changed(**_usable(attributes))
+    return task.changed(**_with_placeholder_loss(attributes))
 
 
-def _usable(attributes: Mapping[str, Any]) -> dict[str, Any]:
-    return {**attributes, **({"loss": staticmethod(_own_loss)} if attributes.get("loss", "") is None else {})}
+def _with_placeholder_loss(attributes: Mapping[str, Any]) -> dict[str, Any]:
+    """Return remembered attributes with a placeholder for a loss function, which cannot be remembered."""
+    if "loss" in attributes and attributes["loss"] is None:
+        return {**attributes, "loss": staticmethod(_own_loss)}
+    return {**attributes}
 
 
 def _own_loss(*_: Any) -> NoReturn:
     raise RuntimeError("a stand-in has no loss: expected the result of real_task")
 
 
-def _executed(path: Path, note: Callable[[str], None] | None) -> Task:
+def _execute_and_remember(path: Path, note: Callable[[str], None] | None) -> Task:
+    """Execute a task's file, and remember its description if the file imported Keras and a stand-in can replace it."""
     file = path.absolute()
     had_keras = has_keras()
     with shown(note, file.stem, is_continued=True), recorded(file if file.is_file() else None):
@@ -145,6 +152,7 @@ def _executed(path: Path, note: Callable[[str], None] | None) -> Task:
 
 
 def _base_of(task: Task) -> type:
+    """Return the nearest of Edgetrain's own classes from which the task inherits."""
     return next(kind for kind in type(task).__mro__ if kind.__module__.startswith(OURS))
 
 
@@ -164,13 +172,15 @@ def _can_stand_in(task: Task) -> bool:
 
 
 def _stand_in(path: Path, description: Mapping[str, Any], note: Callable[[str], None] | None) -> Task:
+    """Make a stand-in from a remembered description. It executes the file at most once."""
     file = path.absolute()
     executed = list[Task]()
     module = sys.modules[description["module"]] = ModuleType(description["module"])
     vars(module).update({"__file__": str(file), SOURCE_SHA256: description["sha256"]})
 
     def execute() -> Task:
-        executed[:] = executed or [_executed(file, note)]
+        if not executed:
+            executed.append(_execute_and_remember(file, note))
         return executed[0]
 
     def models(task: Task) -> Mapping[str, Callable[[], Any]]:
@@ -179,11 +189,17 @@ def _stand_in(path: Path, description: Mapping[str, Any], note: Callable[[str], 
     def load(task: Task) -> Examples:
         return real_task(task).load()
 
-    own = {"__module__": module.__name__, FILE: file, EXECUTE: staticmethod(execute), "models": models, "load": load}
-    kind: type[Task] = type(
-        description["class"], (BASES[description["base"]],), _usable(description["attributes"]) | own
+    members = {
+        "__module__": module.__name__,
+        FILE: file,
+        EXECUTE: staticmethod(execute),
+        "models": models,
+        "load": load,
+    }
+    task_class: type[Task] = type(
+        description["class"], (BASES[description["base"]],), _with_placeholder_loss(description["attributes"]) | members
     )
-    return kind()
+    return task_class()
 
 
 def _model(task: Task, name: str) -> Any:

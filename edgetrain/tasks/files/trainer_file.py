@@ -1,5 +1,8 @@
-"""Tasks whose file has a trainer in place of a Keras model:
-`initial_weights`, `train` and `evaluate` (docs/own_trainer.md).
+"""Turn a file with a *trainer* into a subclass of `Task` (docs/own_trainer.md).
+
+A trainer is a user's own training code in place of a Keras model: the functions `initial_weights`, `train`, and
+`evaluate` or `predict`. Clients run this code as it is. They pass it examples as arrays, unless the file has a function
+`read` that reads a client's folder itself. The parameters of `train` decide which settings of a run it gets.
 """
 
 import inspect
@@ -125,8 +128,7 @@ class TrainerTask(ShortTask):
 
 
 def code_of(file: Path) -> Code:
-    """Return a trainer's file with the modules of its folder that it imports and the files that it names,
-    without executing them.
+    """Return a trainer's code without executing it: its file, the modules it imports from its folder, and named files.
 
     Raises:
         TaskNotFound: there is no such file.
@@ -138,14 +140,14 @@ def code_of(file: Path) -> Code:
 
 
 def as_for_clients(names: Collection[str]) -> AbstractContextManager[None]:
-    """Return the context in which a file with these global names is executed.
+    """Return the context in which to execute a file that has these global names.
 
-    A trainer draws the numbers that it draws at clients.
+    A trainer's file is executed with seeded generators, so that it draws the same random numbers as on clients.
     """
-    return seeded(0) if _are_complete(names) else nullcontext()
+    return seeded(0) if _has_all_functions(names) else nullcontext()
 
 
-def _are_complete(names: Collection[str]) -> bool:
+def _has_all_functions(names: Collection[str]) -> bool:
     return any(set(functions) <= set(names) for functions in (FUNCTIONS, WITH_PREDICT))
 
 
@@ -156,12 +158,16 @@ def has_trainer(module: ModuleType) -> bool:
     """
     found = {name for name in (*FUNCTIONS, *WITH_PREDICT, MODEL) if callable(vars(module).get(name))}
     if MODEL in found:
-        return _are_complete(found) or hasattr(vars(module)[MODEL], "state_dict")
+        return _has_all_functions(found) or hasattr(vars(module)[MODEL], "state_dict")
     return bool(found - {"predict"})
 
 
 def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     """Return the task of a file with a trainer.
+
+    Args:
+        module: The executed file.
+        path: Its path, for messages and the task's default name.
 
     Raises:
         TaskInvalid: a function or a variable is missing or wrong.
@@ -178,7 +184,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     code = code_of(full)
     reads = _has_read(module)
     mentions = Mentions.of(code.files.values())
-    used = globals_read(code.files[code.main])
+    used_globals = globals_read(code.files[code.main])
     predicts = should_call_predict(defined, mentions, reads=reads)
     with blamed("its definition", None, [str(path)], TaskInvalid):
         _check_call(module, "initial_weights", ())
@@ -195,7 +201,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         train_metrics = read_train_metrics(module)
         parameters = parameters_of("train", module.train, WITH_READ if reads else FIRST, (*PARAMETERS, *tunable))
         own_defaults = _read_own_defaults(tunable, parameters, supplied.run_config)
-        parameters = {name: one for name, one in parameters.items() if name not in tunable}
+        parameters = {name: parameter for name, parameter in parameters.items() if name not in tunable}
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
     name = settings.get("name", path.stem)
     kind = settings.get("kind", "classification")
@@ -204,7 +210,12 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
             f"{path}: kind is 'detection': expected example_shape and a predict that returns boxes, and no read, "
             "because Edgetrain reads the images and computes AP (docs/own_trainer.md#detectors)"
         )
-    labels = settings.get("labels", (NUMBER,) if kind == "regression" else () if reads else None)
+    default_labels: tuple[str, ...] | None = None
+    if kind == "regression":
+        default_labels = (NUMBER,)
+    elif reads:
+        default_labels = ()
+    labels = settings.get("labels", default_labels)
     if labels is None:
         raise TaskInvalid(f'{path} has no labels: expected the names of the classes, such as labels = ["no", "yes"]')
     uses_sgd = defined.get("uses_sgd", False)
@@ -223,7 +234,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         raise TaskInvalid(
             f"{path}: train takes correct and proximal_mu: expected only correct, which adds FedProx's term"
         )
-    example = _without_example(module, parameters, path) if reads else _example(defined, path)
+    example = _describe_own_data(module, parameters, path) if reads else _describe_example(defined, path)
     with blamed("its definition", None, [str(path)], TaskInvalid):
         image_input = read_image_input(module, None if reads else example["x"].shape)
     attributes: dict[str, Any] = {
@@ -238,7 +249,9 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "name": name,
         "kind": kind,
         "labels": tuple(map(str, labels)) if isinstance(labels, range) else labels,
-        "client": _client(defined.get("client", ClientSettings()), parameters, path).changed({"tunable": own_defaults}),
+        "client": _read_client_settings(defined.get("client", ClientSettings()), parameters, path).changed(
+            {"tunable": own_defaults}
+        ),
         "tunable": tunable,
         "train_metrics": train_metrics,
         "weighted": SAMPLE_WEIGHT in parameters,
@@ -247,11 +260,11 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,
         "counts_own_data": supplied.read is not None,
-        "statistics": statistics_of(defined, used),
-        "frozen": frozen_of(defined, used, path),
+        "statistics": statistics_of(defined, used_globals),
+        "frozen": frozen_of(defined, used_globals, path),
         "remarks": (
             *remarks_on_own_list(code.files[code.main]),
-            *remarks_on_frozen(defined, used),
+            *remarks_on_frozen(defined, used_globals),
             *warn_about_unused_predict(defined, mentions, predicts=predicts),
             *remarks_on_unused(defined, mentions, takes_weights=SAMPLE_WEIGHT in parameters),
         ),
@@ -278,17 +291,22 @@ def _describe_detector(x: TensorSpec, path: Path) -> dict[str, Any]:
 def _read_own_defaults(
     tunable: Mapping[str, Tunable], parameters: Mapping[str, inspect.Parameter], run_config: Mapping[str, Any]
 ) -> dict[str, OwnValue]:
-    """Return the defaults of the file's own settings, from the signature of `train`,
-    or from a Flower app's `run_config`.
-    """
-    known = {**run_config, **{name: one.default for name, one in parameters.items() if one.default is not one.empty}}
-    if missing := [name for name in tunable if name not in known]:
+    """Return the defaults of the file's own settings, from the signature of `train` or a Flower app's `run_config`."""
+    defaults = {
+        **run_config,
+        **{
+            name: parameter.default
+            for name, parameter in parameters.items()
+            if parameter.default is not parameter.empty
+        },
+    }
+    if missing := [name for name in tunable if name not in defaults]:
         raise Misused(
             f"tunable has {missing[0]}: expected a parameter of train with a default, "
             "or an entry of a Flower app's run_config"
         )
     try:
-        return convert_values({name: known[name] for name in tunable}, tunable)
+        return convert_values({name: defaults[name] for name in tunable}, tunable)
     except ValueError as error:
         raise Misused(f"the default of {error}") from error
 
@@ -312,6 +330,7 @@ def _accepts(function: Callable[..., Any], arguments: tuple[str, ...]) -> bool:
 
 
 def _check_call(module: ModuleType, name: str, arguments: tuple[str, ...]) -> None:
+    """Raise `Misused` if the file's function with this name cannot be called with these positional arguments."""
     function = getattr(module, name)
     if not _accepts(function, arguments):
         why = ", because the file has `read`" if arguments == WITH_READ else ""
@@ -322,11 +341,14 @@ def _check_call(module: ModuleType, name: str, arguments: tuple[str, ...]) -> No
         )
 
 
-def _without_example(module: ModuleType, parameters: Mapping[str, inspect.Parameter], path: Path) -> dict[str, Any]:
+def _describe_own_data(module: ModuleType, parameters: Mapping[str, inspect.Parameter], path: Path) -> dict[str, Any]:
     """Return the attributes of a task with `read`, whose examples Edgetrain does not see."""
-    if given := [name for name in OF_ARRAYS if name in vars(module)] + (["columns"] if columns_of(module) else []):
+    unused: list[str] = [name for name in OF_ARRAYS if name in vars(module)]
+    if columns_of(module):
+        unused.append("columns")
+    if unused:
         raise TaskInvalid(
-            f"{path}: {given[0]} has no effect, because the file has `read`: "
+            f"{path}: {unused[0]} has no effect, because the file has `read`: "
             "remove it, or rename it if your code uses it"
         )
     if SAMPLE_WEIGHT in parameters:
@@ -334,7 +356,7 @@ def _without_example(module: ModuleType, parameters: Mapping[str, inspect.Parame
     return {"reads_own_data": True, "x": NO_INPUT, "y": (), "metrics": vars(module).get("metrics", ())}
 
 
-def _example(defined: Mapping[str, Any], path: Path) -> dict[str, Any]:
+def _describe_example(defined: Mapping[str, Any], path: Path) -> dict[str, Any]:
     """Return the attributes that describe an example: from `example_shape`, or from a table's `columns`."""
     columns = defined.get("columns")
     table = {"columns": columns} if isinstance(columns, Columns) else {}
@@ -347,18 +369,18 @@ def _example(defined: Mapping[str, Any], path: Path) -> dict[str, Any]:
     return {"x": TensorSpec(name="x", shape=tuple(map(int, shape))), **table}
 
 
-def _client(given: Any, parameters: Mapping[str, inspect.Parameter], path: Path) -> ClientSettings:
+def _read_client_settings(stated: Any, parameters: Mapping[str, inspect.Parameter], path: Path) -> ClientSettings:
     """Return the task's settings: the file's `client`, or else the defaults of `train`."""
-    if callable(given):  # the obvious name of the function for `from_flower`
-        given = ClientSettings()
-    if not isinstance(given, ClientSettings):
-        raise TaskInvalid(f"{path}: client is {type(given).__name__}: expected ClientSettings")
-    for setting in sorted(given.model_fields_set):
+    if callable(stated):  # the obvious name of the function for `from_flower`
+        stated = ClientSettings()
+    if not isinstance(stated, ClientSettings):
+        raise TaskInvalid(f"{path}: client is {type(stated).__name__}: expected ClientSettings")
+    for setting in sorted(stated.model_fields_set):
         if (reason := unread(tuple(parameters), setting)) is not None:
             raise TaskInvalid(f"{path}: client.{reason}")
     try:
         return ClientSettings(
-            **defaults_of(parameters) | {name: getattr(given, name) for name in given.model_fields_set}
+            **defaults_of(parameters) | {name: getattr(stated, name) for name in stated.model_fields_set}
         )
     except ValidationError as error:
         raise TaskInvalid(f"{path}: a default of train: {sentence_of(error, ClientSettings)}") from error

@@ -1,5 +1,8 @@
-"""The optional variables of a trainer's file: each has its effect, belongs to the trainer's own code,
-or is named as having none.
+"""Read the optional variables of a trainer, which is a task's file with its own training code.
+
+A variable such as `frozen` or `statistics` may be a setting for Edgetrain, or just a name that the trainer's code uses
+for something else. Its type, and whether the code reads it, decide which. A setting that has no effect gets a remark.
+Throughout, `defined` holds the file's variables by name, and `used` the global names that its code reads.
 """
 
 import ast
@@ -24,8 +27,10 @@ OF_KERAS: Final[dict[str, tuple[tuple[type, ...], str]]] = {
 
 @dataclass(frozen=True)
 class Mentions:
-    """The global `names` that some sources read, and the `words` that they have as strings or keywords,
-    except in `metrics = ...`.
+    """The names and strings that a trainer's sources use.
+
+    `names` are the global names that they read. `words` are their strings and the names of their keyword arguments,
+    except those in `metrics = ...`.
     """
 
     names: frozenset[str]
@@ -45,7 +50,12 @@ class Mentions:
 
 
 def _assigns_metrics(node: ast.stmt) -> bool:
-    targets = node.targets if isinstance(node, ast.Assign) else [node.target] if isinstance(node, ast.AnnAssign) else []
+    if isinstance(node, ast.Assign):
+        targets = node.targets
+    elif isinstance(node, ast.AnnAssign):
+        targets = [node.target]
+    else:
+        return False
     names = (inner.id for target in targets for inner in ast.walk(target) if isinstance(inner, ast.Name))
     return "metrics" in names
 
@@ -68,20 +78,20 @@ def frozen_of(defined: Mapping[str, Any], used: Collection[str], path: Path) -> 
     Raises:
         TaskInvalid: it is not a list of strings.
     """
-    given = defined.get("frozen")
-    if "frozen" in used or not isinstance(given, str | list | tuple | set | frozenset):
+    value = defined.get("frozen")
+    if "frozen" in used or not isinstance(value, str | list | tuple | set | frozenset):
         return ()
-    if not _are_names(given):
+    if not _are_names(value):
         raise TaskInvalid(
-            f"{path}: frozen is {str(given)[:60]}: expected a list of names or patterns, "
+            f"{path}: frozen is {str(value)[:60]}: expected a list of names or patterns, "
             'such as frozen = ["backbone.*"]'
         )
-    return tuple(sorted(given))
+    return tuple(sorted(value))
 
 
 def remarks_on_frozen(defined: Mapping[str, Any], used: Collection[str]) -> Iterator[str]:
     """Yield a sentence if a file's `frozen` may be meant for Edgetrain, but is taken for the code's own."""
-    if "frozen" in used and (given := defined.get("frozen")) and _are_names(given):
+    if "frozen" in used and (value := defined.get("frozen")) and _are_names(value):
         yield (
             "`frozen` keeps no weights from travelling, because the code uses it as a variable of its own. "
             "If it should, give the code "
@@ -89,27 +99,27 @@ def remarks_on_frozen(defined: Mapping[str, Any], used: Collection[str]) -> Iter
         )
 
 
-def _are_names(given: Any) -> bool:
-    return isinstance(given, list | tuple | set | frozenset) and all(isinstance(name, str) for name in given)
+def _are_names(value: Any) -> bool:
+    return isinstance(value, list | tuple | set | frozenset) and all(isinstance(name, str) for name in value)
 
 
 def statistics_of(defined: Mapping[str, Any], used: Collection[str]) -> tuple[str, ...] | None:
-    """Return the weights that a file names as statistics, if it does.
+    """Return the names of the weights that a file declares as statistics, or None if it declares none.
 
-    What the code has `used` is its own, unless it is a list.
+    If the code reads the variable `statistics`, it counts as a declaration only if it is a list or a tuple.
     """
-    given = defined.get("statistics")
-    if "statistics" in used and not isinstance(given, tuple | list):
+    value = defined.get("statistics")
+    if "statistics" in used and not isinstance(value, tuple | list):
         return None
-    if isinstance(given, str):
-        return (given,)
-    return tuple(map(str, given)) if isinstance(given, tuple | list | set | frozenset | KeysView) else None
+    if isinstance(value, str):
+        return (value,)
+    return tuple(map(str, value)) if isinstance(value, tuple | list | set | frozenset | KeysView) else None
 
 
 def shapes_of(defined: Mapping[str, Any], x: TensorSpec, labels: Any, path: Path, *, reads: bool) -> dict[str, Any]:
     """Return the attribute `y`, if a file declares a class for each step or pixel.
 
-    Other things of the names `x` and `y` are its own.
+    Variables named `x` or `y` are ignored unless they hold a `TensorSpec`.
 
     Raises:
         TaskInvalid: the task cannot have the declared shapes.
@@ -133,6 +143,6 @@ def shapes_of(defined: Mapping[str, Any], x: TensorSpec, labels: Any, path: Path
     return {"y": (TensorSpec(name="y", shape=first.shape),)}
 
 
-def _tensors(given: Any) -> tuple[TensorSpec, ...]:
-    listed = tuple(given) if isinstance(given, tuple | list) else (given,)
+def _tensors(value: Any) -> tuple[TensorSpec, ...]:
+    listed = tuple(value) if isinstance(value, tuple | list) else (value,)
     return listed if all(isinstance(one, TensorSpec) for one in listed) else ()

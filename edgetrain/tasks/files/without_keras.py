@@ -1,4 +1,9 @@
-"""Get a task's name and its own data from a file that imports Keras, without importing Keras."""
+"""Get a task's name and its own data from a file that imports Keras, without importing Keras.
+
+`stated_name` reads the name from the file's syntax tree. `own_examples` executes the file statement by statement, and
+skips those that need Keras. That could give other data than the whole file does, so the data are compared with a
+remembered checksum. The data themselves are not cached, because a cache would outlive their erasure (ADR 29).
+"""
 
 import ast
 import hashlib
@@ -40,22 +45,27 @@ def own_examples(task: Task) -> Examples:
     if file is None:
         return load_examples(task)
     expected = recall(file, TOPIC) if is_stand_in(task) else None
-    found = None
-    if expected and (examples := _without_keras(task, file)) is not None and (found := _checksum(examples)) == expected:
-        return examples
+    checksum_without_keras = None
+    if expected and (examples := _without_keras(task, file)) is not None:
+        checksum_without_keras = _checksum(examples)
+        if checksum_without_keras == expected:
+            return examples
     task = real_task(task)
     with seeded(SEED):
         if (keras := sys.modules.get("keras")) is not None:
             keras.utils.set_random_seed(SEED)
         examples = load_examples(task)
     checksum = _checksum(examples)
-    remember(file, TOPIC, checksum if expected is None or found == checksum else NEEDS_KERAS)
+    # Once the short cut has failed or given other data than the whole file, later processes do not try it.
+    may_skip_keras = expected is None or checksum_without_keras == checksum
+    remember(file, TOPIC, checksum if may_skip_keras else NEEDS_KERAS)
     return examples
 
 
 def stated_name(path: Path) -> str | None:
-    """Return the name of the task in a file with a Keras `model`, if its text leaves no doubt:
-    a constant, or else the file's name.
+    """Return the name of the task in a file with a Keras `model`, without executing the file.
+
+    It is the string assigned to `name`, or else the file's name. Return None if the file's text leaves any doubt.
     """
     if not path.is_file() or not KERAS.search(source := path.read_bytes()):
         return None
@@ -75,7 +85,7 @@ def stated_name(path: Path) -> str | None:
 
 
 def _in_module(node: ast.AST) -> Iterator[ast.AST]:
-    """Yield a statement's nodes, without those that have their own variables."""
+    """Yield the nodes of a statement that can affect the module's variables, without descending into definitions."""
     yield node
     if isinstance(node, ast.FunctionDef | ast.ClassDef):
         yield from (inner for inner in ast.walk(node) if isinstance(inner, ast.Global))
@@ -113,8 +123,8 @@ def _without_keras(task: Task, file: Path) -> Examples | None:
     name = type(task).__module__
     make_importable(file.parent, sources.keys() - {""})
     variables: dict[str, Any] = {"__name__": name, "__file__": str(file)}
-    statements = [part for one in tree_of(content_of(sources[""])).body for part in _parts_of(one)]
-    futures = [one for one in statements if isinstance(one, ast.ImportFrom) and one.module == "__future__"]
+    statements = [part for node in tree_of(content_of(sources[""])).body for part in _parts_of(node)]
+    futures = [node for node in statements if isinstance(node, ast.ImportFrom) and node.module == "__future__"]
     with _keras_refused():
         with seeded(SEED):
             for statement in statements:

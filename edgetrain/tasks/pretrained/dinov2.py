@@ -45,8 +45,10 @@ def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled:
     tokens = [_embed_patches(image, weights)]
     for number in range(max(blocks)):
         prefix = f"encoder.layer.{number}."
-        own = {name.removeprefix(prefix): values for name, values in weights.items() if name.startswith(prefix)}
-        tokens.append(_add_block(tokens[-1], own, f"block{number + 1}"))
+        block_weights = {
+            name.removeprefix(prefix): values for name, values in weights.items() if name.startswith(prefix)
+        }
+        tokens.append(_add_block(tokens[-1], block_weights, f"block{number + 1}"))
     parts = [_normalise(tokens[number], f"block{number}_tokens") for number in blocks]
     shape = (-1, height // PATCH, width // PATCH, WIDTH)
     features = _pool_tokens(parts, weights) if pooled else [ops.reshape(part[:, 1:], shape) for part in parts]
@@ -57,9 +59,7 @@ def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled:
 
 
 def _pool_tokens(parts: Sequence[Any], weights: Weights) -> Any:
-    """Return the class tokens and average patches of several blocks as one vector,
-    in which all have the same length.
-    """
+    """Return the class tokens and average patches of several blocks as one vector, in which all are equally long."""
     x = ops.concatenate([*(part[:, 0] for part in parts), *(ops.mean(part[:, 1:], axis=1) for part in parts)], axis=1)
     x = layers.UnitNormalization(name="normalised")(x * weights["layernorm.weight"] + weights["layernorm.bias"])
     return layers.Flatten(name="features")(x * (LENGTH / sqrt(x.shape[1])))
@@ -95,11 +95,13 @@ def _add_block(x: Any, weights: Weights, name: str) -> Any:
     """Return the tokens after a block with these weights."""
 
     def read_tokens(normalised: Any, norm: str, dense: str, scale: float = 1.0) -> Any:
+        """Apply a dense layer, with the gain and the bias of the preceding normalisation folded into it."""
         kernel = weights[f"{dense}.weight"] * scale
         bias = weights[f"{dense}.bias"] * scale + (kernel * weights[f"{norm}.bias"]).sum(axis=1, dtype=float)
         return _project(normalised, kernel * weights[f"{norm}.weight"], bias, f"{name}_{dense.split('.')[-1]}")
 
     def write_tokens(inner: Any, dense: str, layer_scale: str) -> Any:
+        """Apply a dense layer, with the layer scale that follows it folded into it."""
         scale = weights[f"{layer_scale}.lambda1"]
         kernel = weights[f"{dense}.weight"] * scale[:, None]
         bias = weights[f"{dense}.bias"] * scale

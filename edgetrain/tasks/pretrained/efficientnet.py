@@ -61,11 +61,14 @@ def build_network(side: int) -> Any:
 
 
 def expected_activation(weights: Mapping[str, Float32], batch_norm: str) -> Float32:
-    """Return each channel's mean on ImageNet after a batch normalisation and SiLU,
-    if the normalised values are Gaussian.
+    """Return each channel's mean on ImageNet after a batch normalisation and SiLU.
+
+    The normalised values are assumed to be Gaussian, so the mean follows from the layer's gain and bias, without any
+    image.
     """
     points, shares = np.polynomial.hermite_e.hermegauss(QUADRATURE_POINTS)
     values = weights[f"{batch_norm}.bias"][:, None] + weights[f"{batch_norm}.weight"][:, None] * points
+    # This is SiLU, x * sigmoid(x), with the sigmoid written as a tanh.
     activations = values * (1 + np.tanh(values / 2)) / 2
     return np.asarray(np.average(activations, axis=1, weights=shares), np.float32)
 

@@ -1,7 +1,9 @@
 """The model of a forecast: fixed features of a window, and one layer that `Linear` solves (ADR 81).
 
-Every channel is measured from its last value, in units of its usual change in the window.
-So no scale comes from other data.
+Every channel is measured from its last value, in units of its usual change in the window, so no scale comes from other
+data. Most features are *filters*: fixed weighted sums of the window's samples, such as the reading at the same time a
+day before. The layer predicts the change since the last reading in the same unit. For steps of a week or more, it
+corrects the forecast of `smoothing` instead.
 """
 
 from itertools import pairwise
@@ -139,8 +141,9 @@ def _filter_channels(x: Any, filters: list[Array]) -> Any:
 
 
 class _Filters:
-    """Weights for the samples of a window.
-    A lag counts back from its last sample, and a season is a day or else a week.
+    """Makes filters, which have a weight for each sample of a window.
+
+    A *lag* counts samples back from the window's last one. A *season* is a day, or else a week.
     """
 
     def __init__(self, settings: Windows) -> None:
@@ -168,9 +171,7 @@ class _Filters:
         return [self._average(*range(begin, end)) for begin, end in pairwise(edges)]
 
     def list_lags(self) -> list[Array]:
-        """Return the filters for recent samples, for those around the same times of earlier seasons,
-        and for the changes there.
-        """
+        """Return the filters for recent samples, for the same times of earlier seasons, and for the changes there."""
         lags = {*range(1, 1 + (RECENT if self._same_times else RECENT_WITHOUT_SEASONS))}
         for lag in self._same_times:
             lags.update(range(lag - 1, lag + 3), (lag + self._ahead, lag + self._ahead + 1))
@@ -207,6 +208,7 @@ class _Filters:
 def _apply_calendar(week_hour: Any, main: Any, settings: Windows) -> list[Any]:
     """Return the hour and the weekday of the time that is forecast, and their products with the main features."""
     knots = np.arange(7 * 24 + 1, dtype=np.float32)
+    # Each knot is an hour of the week. The two next to the window's time share a weight of 1.
     shares = ops.maximum(1.0 - ops.abs(week_hour - knots), 0.0)
     ahead = settings.ahead / settings.rate
     days, hours = np.divmod((knots + ahead / SECONDS["h"]).round().astype(int), 24)

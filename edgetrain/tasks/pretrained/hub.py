@@ -1,5 +1,6 @@
-"""Get pretrained weights from the Hugging Face hub at a pinned revision,
-or from a file that the user has put in place.
+"""Get pretrained weights from the Hugging Face hub at a pinned revision, or from a folder that the user names.
+
+Wherever the file comes from, its SHA-256 is checked.
 """
 
 import hashlib
@@ -41,11 +42,12 @@ class HubWeights:
         return f"{self.name}/{WEIGHTS_FILE}"
 
     def read(self, say: Callable[[str], None], *, fail_fast: bool = False) -> bytes:
-        """Return the file's bytes: from the user's folder, from Edgetrain's cache,
-        or through the hub's client and its cache.
+        """Return the file's bytes from the user's folder, from Edgetrain's cache, or through the hub's client.
 
-        `say` receives a line before a download. The client retries a hub that hangs for minutes.
-        With `fail_fast`, the hub has to answer a first request within the client's time-out, `HF_HUB_ETAG_TIMEOUT`.
+        Args:
+            say: Is called with a line before a download.
+            fail_fast: Whether the hub has to answer a first request within the client's time-out,
+                `HF_HUB_ETAG_TIMEOUT`. Otherwise the client retries a hub that hangs for minutes.
 
         Raises:
             HubUnavailable: the download failed.
@@ -70,10 +72,10 @@ class HubWeights:
     def _find(self, say: Callable[[str], None], *, fail_fast: bool) -> Path:
         if folder := os.environ.get(FOLDER_VARIABLE):
             return from_home(folder) / self.path
-        own = writable_folder(self.name) / WEIGHTS_FILE
-        return own if own.exists() else self._download(own, say, fail_fast=fail_fast)
+        cached = writable_folder(self.name) / WEIGHTS_FILE
+        return cached if cached.exists() else self._download(cached, say, fail_fast=fail_fast)
 
-    def _download(self, instead: Path, say: Callable[[str], None], *, fail_fast: bool) -> Path:
+    def _download(self, target: Path, say: Callable[[str], None], *, fail_fast: bool) -> Path:
         from huggingface_hub import constants, get_hf_file_metadata, hf_hub_download, hf_hub_url, try_to_load_from_cache
 
         cached = try_to_load_from_cache(self.repository, WEIGHTS_FILE, revision=self.revision)
@@ -90,5 +92,5 @@ class HubWeights:
             cause = error.__cause__ or error
             raise HubUnavailable(
                 f"{self.repository} could not be downloaded from the Hugging Face hub ({type(cause).__name__}: "
-                f"{cause}): try again, or download its file {WEIGHTS_FILE} on another machine and save it as {instead}"
+                f"{cause}): try again, or download its file {WEIGHTS_FILE} on another machine and save it as {target}"
             ) from error

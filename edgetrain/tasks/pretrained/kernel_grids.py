@@ -22,9 +22,9 @@ MIN_BYTES: Final = 4096
 
 
 def fits_half(values: Array) -> bool:
-    """Return whether a large float32 array has only float16 numbers.
+    """Return whether a float32 array is large, and float16 holds all its numbers exactly.
 
-    Zeros are weights that have not been trained yet.
+    An array of only zeros does not count, because it holds weights that have not been trained yet.
     """
     if values.dtype != np.float32 or values.nbytes < MIN_BYTES:
         return False
@@ -35,14 +35,16 @@ def fits_half(values: Array) -> bool:
 def round_to_grid(rows: Float32) -> Float32:
     """Round each row of a matrix to one of 255 levels."""
     least = np.maximum(np.abs(rows).max(axis=1, keepdims=True) / MAX_LEVEL, MIN_STEP)
+    # A step is the smallest number with `STEP_BITS` significant bits that lets the levels reach the row's maximum.
     unit = np.maximum(np.ldexp(np.float32(1), np.frexp(least)[1] - STEP_BITS), MIN_STEP)
     steps = np.ceil(least / unit) * unit
     return np.asarray(np.rint(rows / steps) * steps, np.float32)
 
 
 def split_into_levels(rows: Float32) -> tuple[npt.NDArray[np.int8], Float32] | None:
-    """Return levels and each row's step, whose products are exactly this matrix of float16 numbers;
-    or None if int8 is too narrow.
+    """Return int8 levels and each row's step, whose products are exactly this matrix of float16 numbers.
+
+    Return None if int8 is too narrow for that.
     """
     steps = (np.gcd.reduce((rows / MIN_STEP).astype(np.int64), axis=1).clip(1) * MIN_STEP).astype(np.float32)
     levels = rows / steps[:, None]

@@ -69,9 +69,7 @@ def _pool_maps(image: Any, maps: list[Any]) -> Any:
 
 
 def _scale_maps(maps: Mapping[int, Any], deviations: Mapping[int, float]) -> list[Any]:
-    """Return a detector's maps, one for each stride and with about unit variance,
-    from the outputs of the layers in `deviations`.
-    """
+    """Return a detector's feature maps, one for each stride, scaled by `deviations` to about unit variance."""
     fine, middle, deeper, *coarse = (
         layers.Rescaling(1 / deviations[number], name=f"map{number}")(output) for number, output in maps.items()
     )

@@ -79,9 +79,7 @@ def _compute_statistics(change: Any) -> list[Any]:
 
 
 def _compute_trends(level: Any, change: Any) -> list[Any]:
-    """Return the rise of each channel's straight line over the window,
-    and saturating random mixtures of levels and rises.
-    """
+    """Return the rise of a line fitted to each channel, and saturating random mixtures of levels and rises."""
     ramp = np.linspace(-0.5, 0.5, change.shape[2], dtype=np.float32)
     rise = ops.mean(change * (ramp / np.square(ramp).mean()), 2)
     lines = layers.Concatenate()([layers.Flatten()(level), rise])
@@ -91,8 +89,9 @@ def _compute_trends(level: Any, change: Any) -> list[Any]:
 
 
 def _compute_spectra(change: Any) -> list[Any]:
-    """Return the logarithms of each channel's energy in some bands,
-    averaged over overlapping frames (Welch's method).
+    """Return the logarithm of each channel's energy in some bands, averaged over overlapping frames.
+
+    This is Welch's method.
     """
     x = layers.Reshape((*change.shape[1:], 1))(change)
     spectra = []
@@ -117,8 +116,9 @@ def _compute_spectra(change: Any) -> list[Any]:
 
 
 def _apply_kernels(x: Any) -> list[Any]:
-    """Return the share of the samples at which each of some random dilated kernels exceeds its
-    threshold, centred on 0.
+    """Return for each of some random dilated kernels the share of the samples at which it exceeds its threshold.
+
+    The shares are scaled, and centred on about 0.
     """
     _, length, channels = x.shape
     shares = []
@@ -143,7 +143,7 @@ def _apply_kernels(x: Any) -> list[Any]:
 
 
 def apply_fixed(layer: Any, x: Any, *weights: Array) -> Any:
-    """Apply a layer that has these weights."""
+    """Call a new layer, and give it these weights."""
     output = layer(x)
     layer.set_weights([one.astype(np.float32) for one in weights])
     return output

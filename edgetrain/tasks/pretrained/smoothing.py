@@ -1,7 +1,11 @@
 """Forecast weeks, months or years by exponential smoothing within one window (ADR 81).
 
-Such logs are too short to learn a season and a trend from many features.
-So a layer only corrects this forecast, from a few.
+Such logs are too short to learn a season and a trend from many features. So the forecast is computed by fixed rules,
+and the model's layer only corrects it from a few features (`forecast`).
+
+The window is scaled to its range and moved above zero, and the season's factors are divided out. The forecast is the
+smoothed level, carried forward by a part of the slope, times the factor of the target time. It is then mixed with the
+reading a year before. A *filter* here is a vector of weights for the window's samples.
 """
 
 from typing import Any, Final, NamedTuple
@@ -92,12 +96,14 @@ def smooth_series(series: Any, ahead: int, year: int) -> Smoothed:
 
 
 def _choose_floor(lowest: Any, extent: Any) -> Any:
-    """Return how many ranges above zero a window's lowest reading is placed:
-    where it is, unless that is near zero or `FAR`.
+    """Return how many ranges above zero a window's lowest reading is placed.
+
+    It stays where it is, up to `FAR`. If it is near zero or below, it moves to `FAR`, which makes the season as good as
+    additive.
     """
-    own = ops.minimum(ops.maximum(lowest, 0.0), FAR * extent) / extent
-    is_additive = ops.minimum(ops.maximum((POSITIVE - own) / TRANSITION, 0.0), 1.0)
-    return own + is_additive * (FAR - own)
+    actual = ops.minimum(ops.maximum(lowest, 0.0), FAR * extent) / extent
+    is_additive = ops.minimum(ops.maximum((POSITIVE - actual) / TRANSITION, 0.0), 1.0)
+    return actual + is_additive * (FAR - actual)
 
 
 def _measure_season(positive: Any, floor: Any, year: int) -> tuple[Any, Any]:
@@ -141,8 +147,9 @@ def _measure_mean_square(x: Any) -> Any:
 
 
 def _weigh_trend(length: int, year: int) -> Array:
-    """Return a filter for each sample: the mean of the year around it,
-    which is continued in a straight line at both ends.
+    """Return a filter for the trend at each sample: the mean of the year around it.
+
+    At both ends of the window, the trend is continued in a straight line.
     """
     half = year // 2
     mean = np.ones(2 * half + 1) / year

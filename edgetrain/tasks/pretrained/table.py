@@ -71,8 +71,9 @@ class Backbone:
         return self.notice.format(weights=self.weights).encode() + licence
 
     def mark(self, model: Any) -> None:
-        """Give a Keras model the notice, and each of its layers the backbone's name,
-        which thus survives if a task takes only some.
+        """Give a Keras model the backbone's notice, and each of its layers the backbone's name.
+
+        Marking each layer lets a build find the backbone even if a task takes only some of its layers.
         """
         model.licence = self.read_notice()
         for layer in model.layers:

@@ -231,7 +231,7 @@ def test_a_file_does_not_depend_on_how_its_progress_is_shown(file, monkeypatch):
     monkeypatch.setattr(phases, "TICK_SECONDS", 3600)
     with phases.shown(os.environ.get, "net"):  # the note is the name of a variable
         execute(file, "import keras")
-    (record,) = memory._place(file, "").parent.iterdir()
+    (record,) = memory._record_path(file, "").parent.iterdir()
     assert b"Building net" not in record.read_bytes()
 
 

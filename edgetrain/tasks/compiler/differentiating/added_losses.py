@@ -1,7 +1,9 @@
 """Exclude a batch's padding from the losses that layers add with `add_loss`.
 
-The padding is made copies of the first example. With L the layer's loss for this batch, F that for a batch of only such
-copies, and s the share of real examples, their sum is L - (1 - s) F, and their mean is that divided by s.
+A program's batch has a fixed size, so a shorter one is padded, and a user's layer knows nothing of the mask. So the
+padding is filled with copies of the first example, and the layer is called twice. Let L be its loss for this batch, F
+its loss for a batch of only such copies, and s the share of real examples. If the loss is a sum, that of the real
+examples is L - (1 - s) F. If it is a mean, this is also divided by s.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -30,8 +32,10 @@ def filled(x: Tensor, examples: Tensor) -> Tensor:
 
 
 def summing(model: Any, own_layers: Sequence[Any]) -> dict[int, list[bool]]:
-    """Return for each of these layers that adds losses, by its identity, which of them are sums over the examples,
-    and not means.
+    """Find out which of the losses that these layers add are sums over the examples, and not means.
+
+    The model is called on a batch, and on the same batch twice over. The result has a flag for each loss, by the `id`
+    of each layer that adds any.
     """
     if not own_layers:
         return {}
@@ -39,7 +43,7 @@ def summing(model: Any, own_layers: Sequence[Any]) -> dict[int, list[bool]]:
     with tf.init_scope():
         once, twice = (_added(model, own_layers, np.concatenate([x] * times)) for times in (1, 2))
     return {
-        key: [abs(two) > BETWEEN * abs(one) for one, two in zip(values, twice[key], strict=True)]
+        key: [abs(doubled) > BETWEEN * abs(single) for single, doubled in zip(values, twice[key], strict=True)]
         for key, values in once.items()
         if values
     }

@@ -1,6 +1,6 @@
-"""Convert colours to and from hue, saturation and value (A.
+"""Replace TensorFlow's conversions between RGB and hue, saturation and value, for which LiteRT has no operators.
 
-R. Smith: "Color Gamut Transform Pairs" (1978)); LiteRT has no operators for this.
+A. R. Smith: "Color Gamut Transform Pairs" (1978).
 """
 
 from collections.abc import Mapping, Sequence

@@ -25,31 +25,34 @@ def copied(
     replacements: Mapping[str, Replacement],
     known: Mapping[str, Tensor] | None = None,
 ) -> list[Tensor]:
-    """Compute `outputs`, tensors of another graph, in the current one.
+    """Copy the operators that compute some tensors of another graph into the current one, and return the new tensors.
 
-    `arguments` has a tensor for each placeholder, by name. `replacements` has a function for each type of operator that
-    is not copied unchanged. `known` has the tensors that are computed already, by name.
+    Args:
+        outputs: The tensors of the other graph.
+        arguments: A tensor of the current graph for each placeholder, by name.
+        replacements: A function for each type of operator that is not copied unchanged.
+        known: The copies of tensors that are computed already, by the originals' names.
     """
-    made = dict(known or {})
-    for operation in operations_for(outputs, made):
-        inputs = [made[tensor.name] for tensor in operation.inputs]
+    copies = dict(known or {})
+    for operation in operations_for(outputs, copies):
+        inputs = [copies[tensor.name] for tensor in operation.inputs]
         results = _result_of(operation, inputs, arguments, replacements)
         for old, new in zip(operation.outputs, results, strict=True):
             if new is not None:
                 new.set_shape(old.shape)
-                made[old.name] = new
-    return [made[output.name] for output in outputs]
+                copies[old.name] = new
+    return [copies[output.name] for output in outputs]
 
 
 def operations_for(outputs: Sequence[Tensor], known: Container[str] = ()) -> list[Operation]:
     """Return the operators that compute these tensors from those named in `known`, each after those that it needs."""
     needed = set[str]()
-    left = [output.op for output in outputs if output.name not in known]
-    while left:
-        operation = left.pop()
+    waiting = [output.op for output in outputs if output.name not in known]
+    while waiting:
+        operation = waiting.pop()
         if operation.name not in needed:
             needed.add(operation.name)
-            left += [tensor.op for tensor in operation.inputs if tensor.name not in known]
+            waiting += [tensor.op for tensor in operation.inputs if tensor.name not in known]
     return [operation for operation in outputs[0].graph.get_operations() if operation.name in needed]
 
 

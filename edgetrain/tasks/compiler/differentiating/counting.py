@@ -11,9 +11,8 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 def _counted(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     """Return how often, or with which total weight, each number below `size` occurs in a row: [..., size]."""
     numbers, size, weights = inputs
-    largest = (
-        size.op.inputs[0] if size.op.type == "Minimum" else size
-    )  # the number of distinct values is fixed, and Keras limits it by their maximum
+    # The number of distinct values is fixed, but Keras limits it by the largest value, which is not.
+    largest = size.op.inputs[0] if size.op.type == "Minimum" else size
     values = tf.range(tf.get_static_value(largest), dtype=numbers.dtype)
     matches = tf.cast(tf.equal(numbers[..., tf.newaxis], values), operation.get_attr("T"))
     if weights.shape.num_elements():

@@ -1,7 +1,9 @@
-"""Depthwise convolutions with computed weights, and their gradients: sums of a window's elements, each times a weight.
+"""Replace depthwise convolutions whose weights are not constant, and their gradients, by elementwise operators.
 
-That takes some operators for each element. In a deep network,
-the elements of a window's row are first put side by side as channels, and it takes them only for each row.
+Such a convolution is a sum over the elements of its window, each multiplied by a weight. Written out, this takes a few
+operators for each element. A deep network needs fewer, so with `by_rows` the elements of a window's row are first put
+side by side as channels, and the operators are needed only once for each row. `d` is the gradient with respect to the
+convolution's output.
 """
 
 from collections.abc import Mapping, Sequence

@@ -1,6 +1,6 @@
-"""`TimeDistributed` for all steps at once: the steps become examples.
+"""Run a `TimeDistributed` layer on all steps at once, by treating the steps as examples.
 
-Keras calls the inner layer once for each step.
+Keras would call the inner layer once for each step, and the trace would grow with the length of the sequence.
 """
 
 from collections.abc import Callable
@@ -18,9 +18,7 @@ PACKAGES: Final = ("convolutional", "pooling", "reshaping", "rnn")
 
 
 def is_by_example(layer: Any) -> bool:
-    """Return whether a layer is a `TimeDistributed` whose results do not depend on which examples are in a
-    batch together.
-    """
+    """Return whether a layer is a `TimeDistributed` whose result for an example does not depend on the batch."""
     return type(layer) is layers.TimeDistributed and all(
         (type(inner) in BY_EXAMPLE or package_of(inner) in PACKAGES or _is_plain_dropout(inner))
         and getattr(inner, "activity_regularizer", None) is None

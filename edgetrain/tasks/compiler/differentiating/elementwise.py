@@ -10,7 +10,7 @@ from edgetrain.tasks.compiler.lowering.ops import positive, relu
 
 
 def _relu(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
-    """Compute a relu; `relu` explains the products after which it would be lost."""
+    """Compute a relu in a form that the converter does not lose after a matrix product (see `relu`)."""
     (x,) = inputs
     return [relu(x, of_sum=x.op.type not in PRODUCTS)]
 
@@ -21,20 +21,17 @@ def _relu_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[T
 
 
 def _add_bias(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
-    """Add a bias to the steps of a series without `BiasAdd`,
-    which the converter has only for images if the channels come first.
+    """Add a bias to the steps of a series without `BiasAdd`.
 
-    Keras adds two series of one channel in this way, if a batch has a single example.
+    If the channels come first, the converter has that operator only for images. Keras adds two series of one channel in
+    this way, if a batch has a single example.
     """
     x, bias = inputs
     return [x + tf.reshape(bias, [1, -1, 1])]
 
 
 def _erfc(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
-    """Return 1 - erf(x), which a GELU needs: M.
-
-    Abramowitz, I. A. Stegun: "Handbook of Mathematical Functions" (1964), 7.1.26.
-    """
+    """Return 1 - erf(x), which a GELU needs."""
     (x,) = inputs
     return [1.0 - _erf_of(x)]
 
@@ -45,7 +42,10 @@ def _erf(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  #
 
 
 def _erf_of(x: Tensor) -> Tensor:
-    """Return the error function with an accuracy of 1.5e-7."""
+    """Return the error function with an accuracy of 1.5e-7.
+
+    M. Abramowitz, I. A. Stegun: "Handbook of Mathematical Functions" (1964), 7.1.26.
+    """
     t = 1.0 / (1.0 + ERF_SHARE * tf.abs(x))
     total = tf.zeros_like(x)
     for factor in reversed(ERF_FACTORS):
@@ -84,7 +84,7 @@ def _slope_of_leaky_relu(operation: Operation, x: Tensor) -> Tensor:
 #: SELU's slope above 0, and its lower limit.
 SELU_SCALE: Final = 1.0507009873554805
 SELU_BOTTOM: Final = 1.7580993408473766
-#: p and a1 to a5 of that approximation.
+#: The coefficients p and a1 to a5 of the approximation in `_erf_of`.
 ERF_SHARE: Final = 0.3275911
 ERF_FACTORS: Final = (0.254829592, -0.284496736, 1.421413741, -1.453152027, 1.061405429)
 PRODUCTS: Final = {"BatchMatMulV2", "BatchMatMulV3", "Reshape", "Einsum"}

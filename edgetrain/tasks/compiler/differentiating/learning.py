@@ -17,10 +17,22 @@ def loss_and_derivative(
     learning_rate: Tensor,
     factors: Tensor | None = None,
 ) -> tuple[Tensor, Tensor, Tensor]:
-    """Return the output in rows, the masked mean of the loss,
-    and learning_rate * its derivative with respect to these rows.
+    """Compute a batch's loss, and its derivative with respect to the model's output.
 
-    `factors` [batch, *steps] are the weights of the labels, and 0 for the batch's padding.
+    The losses in `FAST_LOSSES` and those of detectors have derivatives written by hand. TensorFlow derives the others.
+
+    Args:
+        name: The loss's name in `task.json`.
+        keras_loss: The same loss as a function.
+        answer: The model's output [batch, ...].
+        y: The labels.
+        mask: 1 for each example of the batch, and 0 for padding.
+        learning_rate: The factor by which the derivative is multiplied.
+        factors: The weights of the labels [batch, *steps], with 0 for padding, if the task is weighted.
+
+    Returns:
+        The output reshaped into the rows that the loss takes, the masked mean of the loss, and the derivative with
+            respect to these rows.
     """
     if factors is not None and name in FAST_LOSSES:
         rows = tf.reshape(answer, [factors.shape.num_elements(), -1])
@@ -62,5 +74,5 @@ def mean_of(measure: KerasLoss, labels: Tensor, answer: Tensor, mask: Tensor, fa
 
 def _filled(rows: Tensor, mask: Tensor) -> Tensor:
     """Replace padding by the first example: the loss of zeros may be NaN, and NaN would pass the mask."""
-    own = tf.reshape(mask, [mask.shape[0], *[1] * (len(rows.shape) - 1)])
-    return rows * own + rows[:1] * (1.0 - own)
+    is_example = tf.reshape(mask, [mask.shape[0], *[1] * (len(rows.shape) - 1)])
+    return rows * is_example + rows[:1] * (1.0 - is_example)

@@ -1,8 +1,11 @@
-"""Turn a scan into loops, and do outside them what is faster for all steps at once.
+"""Turn a scan (`scans`) into loops, and move out of them what is faster for all steps at once.
 
-Before the loops, that is all work on weights alone, and the products of weights with sequences.
-After them, it is the gradients of large weights. See J. Appleyard, T.
-Kočiský, P. Blunsom: "Optimizing Performance of Recurrent Neural Networks on GPUs" (2016).
+Before the loops come all work on weights alone, and the products of weights with whole sequences. After them come the
+gradients of large weights. See J. Appleyard, T. Kočiský, P. Blunsom: "Optimizing Performance of Recurrent Neural
+Networks on GPUs" (2016).
+
+A tensor of the step is *fixed* if it is the same in each step, as a weight is, and *changing* if it depends on a state
+or on a row of a sequence.
 """
 
 from collections import Counter
@@ -22,7 +25,7 @@ from edgetrain.tasks.compiler.differentiating.copying import (
     operations_for,
 )
 from edgetrain.tasks.compiler.differentiating.nesting import nested_loops
-from edgetrain.tasks.compiler.differentiating.scans import NO_GRADIENT, SCAN, Step, Tensors, parts, step_of
+from edgetrain.tasks.compiler.differentiating.scans import NO_GRADIENT, SCAN, ScanStep, Tensors, parts, step_of
 
 #: Keeping a number of each step takes as long as adding this many numbers to a sum in each step.
 KEEPING: Final = 16
@@ -36,17 +39,17 @@ def with_loops(replacements: Mapping[str, Replacement]) -> Mapping[str, Replacem
         if step is None:
             return again(operation, inputs)
         _, outputs, terms = parts(map(_is_used, operation.outputs), step.states, step.outputs, step.terms)
-        loop = _Loop(step, inputs, {**every, "AddN": _added})
+        loop = _Loop(step, inputs, {**all_replacements, "AddN": _added})
         return loop.results([*compress(step.outputs, outputs)], [*compress(step.terms, terms)])
 
-    every = {**replacements, SCAN: looped}
-    return every
+    all_replacements = {**replacements, SCAN: looped}
+    return all_replacements
 
 
 class _Loop:
     """A scan with its inputs in the current graph. The keys of all dictionaries are names of the step's tensors."""
 
-    def __init__(self, step: Step, inputs: Tensors, replacements: Mapping[str, Replacement]) -> None:
+    def __init__(self, step: ScanStep, inputs: Tensors, replacements: Mapping[str, Replacement]) -> None:
         self._step = step
         self._replacements = replacements
         self._first, sequences, shared = parts(inputs, step.states, step.rows, step.shared)
@@ -100,14 +103,16 @@ class _Loop:
             states, sums = parts(carried, step.states, terms)
             known = {name: _inside(value) for name, value in self._fixed.items() if name in read}
             known |= {name: tf.gather(value, position) for name, value in self._whole.items() if name in read}
-            new, own, rows = parts(self._copied(ends, known | _named(step.states, states)), states, terms, written)
+            new, step_terms, rows = parts(
+                self._copied(ends, known | _named(step.states, states)), states, terms, written
+            )
             # LiteRT overwrites the states one by one,
             # so a state that only passes to another one needs memory of its own.
             new = [
                 value + self._zero if self._may_be_a_state(state) else value
                 for state, value in zip(step.new_states, new, strict=True)
             ]
-            return [*new, *map(tf.add, sums, own)], rows
+            return [*new, *map(tf.add, sums, step_terms)], rows
 
         first = [*self._first, *(tf.fill(term.shape, self._zero) for term in terms)]
         shapes = [tensor.shape for tensor in written]
@@ -126,9 +131,7 @@ class _Loop:
         return sum(operation.outputs[0].name in sources for operation in operations_for([tensor])) == 1
 
     def _summed_later(self, terms: Tensors) -> list[Tensor]:
-        """Return the terms that are gradients of matrices,
-        if one product after the loops is faster than one in each step.
-        """
+        """Return the terms that are gradients of matrices, and are computed faster by one product after the loops."""
         products = [
             term
             for term in terms
@@ -191,7 +194,7 @@ def _distinct(tensors: Iterable[Tensor]) -> list[Tensor]:
     return [*{tensor.name: tensor for tensor in tensors}.values()]
 
 
-def _depending(step: Step, sources: Tensors) -> set[str]:
+def _depending(step: ScanStep, sources: Tensors) -> set[str]:
     """Return the names of these tensors, and of those that a step computes from them."""
     names = _names(sources)
     for operation in step.operations:
@@ -201,9 +204,7 @@ def _depending(step: Step, sources: Tensors) -> set[str]:
 
 
 def _computed_zero(tensor: Tensor) -> Tensor:
-    """Return a 0 that depends on a tensor, so that the converter neither removes it nor stores blocks of
-    it in the file.
-    """
+    """Return a 0 that depends on a tensor, so that the converter neither removes it nor stores blocks of it."""
     number = tf.reshape(tf.slice(tensor, [0] * tensor.shape.rank, [1] * tensor.shape.rank), [])
     return tf.cast(tf.abs(number) < 0, tf.float32)
 

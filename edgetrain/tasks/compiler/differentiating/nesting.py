@@ -23,12 +23,18 @@ Body = Callable[[Tensor, Tensors], tuple[Tensors, Tensors]]
 def nested_loops(
     body: Body, first: Tensors, steps: int, shapes: Sequence[Any], filler: Tensor, *, is_reversed: bool
 ) -> tuple[Tensors, Tensors]:
-    """Call `body` with each step's position and the values that it returned before.
+    """Add loops that call `body` once for each step.
 
-    Return its last values, and its rows [steps, ...].
+    Args:
+        body: Gets the step's position and the values that it returned before, and returns new values and rows.
+        first: The values for the first step.
+        steps: The number of steps.
+        shapes: The shapes of one step's rows.
+        filler: Any number that is not a constant. With a constant, the converter would store empty blocks in the file.
+        is_reversed: Whether the last step comes first.
 
-    The rows have these `shapes`. `filler` is any number that is not a constant:
-    the converter would store empty blocks in the file.
+    Returns:
+        The last values, and the rows of all steps [steps, ...].
     """
 
     def loops(passes: Sequence[int], begin: Tensor, values: Tensors) -> tuple[Tensors, Tensors]:
@@ -59,8 +65,9 @@ def nested_loops(
 
 
 def passes_for(steps: int) -> list[int]:
-    """Return the passes of each loop, from the outermost one:
-    nearly equal numbers whose product is at least `steps`.
+    """Return the number of passes of each loop, the outermost first.
+
+    The numbers are nearly equal, and their product is at least `steps`.
     """
     passes = [1]
     while PASSES ** len(passes) < steps:

@@ -1,4 +1,9 @@
-"""Compute a Keras model with the gradients that TensorFlow derives."""
+"""Compute a Keras model with the gradients that TensorFlow derives.
+
+`exporting` uses `Differentiated` for a model that has no fast form. Each method traces the model in a graph of its own,
+and then copies that graph into the current one. On the way, `REPLACEMENTS` swap the operators that LiteRT lacks or runs
+slowly.
+"""
 
 from collections.abc import Mapping, Sequence
 from functools import cached_property
@@ -53,7 +58,10 @@ OF_DEEP_NETWORKS: Final[Mapping[str, Replacement]] = {**Depthwise(by_rows=True).
 
 
 class Differentiated:
-    """A model as the program of `spec` computes it."""
+    """A Keras model as a function of its input and its weights, with the gradients that TensorFlow derives.
+
+    Weights are always given in the order of `program_variables`, and include the moving statistics.
+    """
 
     def __init__(self, model: Any, spec: TaskSpec) -> None:
         check_layers(model)
@@ -107,8 +115,10 @@ class Differentiated:
         noise: Tensor | None = None,
         factors: Tensor | None = None,
     ) -> tuple[Tensor, list[Tensor]]:
-        """Return the masked mean of the loss, and learning_rate * its gradient for each weight;
-        for a statistic its decrease.
+        """Return the masked mean of the loss, and for each weight the amount that a step subtracts from it.
+
+        That is `learning_rate` times its gradient, or for a moving statistic its decrease. The arguments are those of
+        the signature `gradients` (`edgetrain.models.runtime.signatures`); `factors` is its `sample_weight`.
         """
         arguments = [x, y, mask, learning_rate, *([] if factors is None else [factors]), *weights]
         loss, *gradients = self._step.repeated(
@@ -137,9 +147,9 @@ class Differentiated:
             ends = [rows, *penalties]
             upstream = [d, *([learning_rate] * len(penalties))]
             derived = tf.gradients(ends, trained, grad_ys=upstream, unconnected_gradients="zero")
-            falls = dict(zip(self._trained, map(tf.convert_to_tensor, derived), strict=True))
-            falls |= {place: weights[place] - new for place, new in after.items()}
-            return [loss, *(falls[place] for place in range(len(weights)))]
+            decreases = dict(zip(self._trained, map(tf.convert_to_tensor, derived), strict=True))
+            decreases |= {place: weights[place] - new for place, new in after.items()}
+            return [loss, *(decreases[place] for place in range(len(weights)))]
 
         arguments = signatures.step_inputs(self._spec.model_copy(update={"noise": 0}))
         traced = Traced.of(step, arguments)
@@ -149,8 +159,10 @@ class Differentiated:
     def _call(
         self, x: Tensor, weights: Sequence[Tensor], *, training: bool
     ) -> tuple[Tensor, dict[int, Tensor], list[Tensor]]:
-        """Return the model's output, its statistics afterwards by their positions,
-        and the regularizers' contributions to the loss.
+        """Call the model with these weights, without changing its variables.
+
+        Returns:
+            The output, the new values of the statistics by their positions, and the regularizers' terms of the loss.
         """
         trained = [weights[place] for place in self._trained]
         others = [weights[other] if isinstance(other, int) else tf.constant(other) for other in self._others]

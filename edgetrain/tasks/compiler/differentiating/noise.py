@@ -1,8 +1,8 @@
 """Random numbers for layers such as Dropout: the host draws them, and passes them to the program in one argument.
 
-A host can draw the same numbers again, so a client's training is repeatable, and LiteRT does not support
-TensorFlow's own generators. The numbers are uniform in [0, 1). Normal ones are computed from them: G. E. P. Box, M.
-E. Muller: "A Note on the Generation of Random Normal Deviates" (1958).
+LiteRT does not support TensorFlow's own generators. And because a host can draw the same numbers again, a client's
+training is repeatable. The numbers are uniform in [0, 1), and normal ones are computed from them: G. E. P. Box, M. E.
+Muller: "A Note on the Generation of Random Normal Deviates" (1958).
 """
 
 import inspect
@@ -36,8 +36,9 @@ def numbers_for(operations: Iterable[Operation]) -> int:
 
 @contextmanager
 def constant_noise() -> Iterator[None]:
-    """Make TensorFlow's generators, called eagerly, return what a program computes if all numbers of its `noise`
-    are `CONSTANT`.
+    """Make TensorFlow's eager generators return what a program computes if all its `noise` is `CONSTANT`.
+
+    This lets a check compare a model that has random layers with its program.
     """
 
     def constant(kind: str, draw: Callable[..., Tensor]) -> Callable[..., Tensor]:
@@ -67,7 +68,7 @@ class Noise:
 
     def __init__(self, drawn: Tensor) -> None:
         self._drawn = drawn
-        self._given = 0
+        self._used = 0
 
     @property
     def replacements(self) -> Mapping[str, Replacement]:
@@ -95,8 +96,8 @@ class Noise:
         return [low + tf.cast(drawn * tf.cast(end - low, tf.float32), low.dtype)]
 
     def _next(self, count: int) -> Tensor:
-        self._given += count
-        return tf.slice(self._drawn, [self._given - count], [count])
+        self._used += count
+        return tf.slice(self._drawn, [self._used - count], [count])
 
 
 def _count(operation: Operation) -> int:

@@ -1,11 +1,11 @@
 """Batch normalisation in deep networks, with few operators.
 
-Keras's own call and its gradient are more than a hundred operators for each layer,
-which are most of the time of a deep network's build.
-Here a trace has one operator for a layer and one for its gradient, and the program about thirty.
+Keras's own call and its gradient take more than a hundred operators for each layer, which account for most of a deep
+network's build time. Here a trace has one operator for a layer and one for its gradient (`fused`), which `Normalizing`
+then writes out as about thirty. A name such as `of_scale` means the gradient with respect to the scale.
 
-S. Ioffe, C. Szegedy: "Batch Normalization:
-Accelerating Deep Network Training by Reducing Internal Covariate Shift" (2015), section 3.
+S. Ioffe, C. Szegedy: "Batch Normalization: Accelerating Deep Network Training by Reducing Internal Covariate Shift"
+(2015), section 3.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -28,14 +28,14 @@ NAME: Final = "batch-statistics"
 
 
 def is_deep(model: Any) -> bool:
-    """Return whether a model is written out with as few operators as possible."""
+    """Return whether a model has at least `DEEP` batch normalisations that learn, and so gets fewer operators."""
     return bool(fused_layers(model))
 
 
 def fused_layers(model: Any) -> list[Any]:
     """Return the layers of a model for which `fused` is used."""
     in_cells = {
-        id(one) for layer in layers_within(model) if isinstance(layer, layers.RNN) for one in layers_within(layer)
+        id(inner) for layer in layers_within(model) if isinstance(layer, layers.RNN) for inner in layers_within(layer)
     }
     usual = [
         layer

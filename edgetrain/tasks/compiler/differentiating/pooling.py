@@ -14,7 +14,7 @@ from edgetrain.tasks.compiler.lowering.ops import SCALE
 MIN_FLOAT: Final = float(np.finfo(np.float32).min)
 
 
-def _largest(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+def _max_pool(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     (x,) = inputs
     first, *others = _windows(operation, x.shape).seen(x, MIN_FLOAT)
     for other in others:
@@ -22,32 +22,32 @@ def _largest(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]
     return [first]
 
 
-def _gradient_of_largest(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+def _max_pool_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     """Assign a window's gradient to the first of its largest numbers, as TensorFlow does."""
     x, largest, d = inputs
     windows = _windows(operation, x.shape)
     parts = list[Tensor]()
-    left = d
+    unassigned = d
     for seen in windows.seen(x, MIN_FLOAT):
-        part = left * tf.nn.relu(1.0 - (largest - seen) * SCALE)  # 1 where they are equal, else 0
-        left = left - part
+        part = unassigned * tf.nn.relu(1.0 - (largest - seen) * SCALE)  # 1 where they are equal, else 0
+        unassigned = unassigned - part
         parts.append(part)
     return [windows.returned(parts)]
 
 
-def _mean(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+def _average_pool(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     (x,) = inputs
     windows = _windows(operation, x.shape)
-    return [tf.add_n(windows.seen(x)) / _places(windows)]
+    return [tf.add_n(windows.seen(x)) / _count_inside(windows)]
 
 
-def _gradient_of_mean(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+def _average_pool_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     _, d = inputs
     windows = _windows(operation, operation.outputs[0].shape)
-    return [windows.returned([d / _places(windows)] * len(windows.offsets))]
+    return [windows.returned([d / _count_inside(windows)] * len(windows.offsets))]
 
 
-def _places(windows: Windows) -> Tensor:
+def _count_inside(windows: Windows) -> Tensor:
     """Return how many elements of the window are inside the tensor at each position."""
     return tf.add_n(windows.seen(tf.ones([1, *windows.source, 1])))
 
@@ -57,8 +57,8 @@ def _windows(operation: Operation, shape: Sequence[int]) -> Windows:
 
 
 REPLACEMENTS: Final[Mapping[str, Replacement]] = {
-    "MaxPool3D": _largest,
-    "AvgPool3D": _mean,
-    **dict.fromkeys(("MaxPoolGrad", "MaxPool3DGrad"), _gradient_of_largest),
-    **dict.fromkeys(("AvgPoolGrad", "AvgPool3DGrad"), _gradient_of_mean),
+    "MaxPool3D": _max_pool,
+    "AvgPool3D": _average_pool,
+    **dict.fromkeys(("MaxPoolGrad", "MaxPool3DGrad"), _max_pool_gradient),
+    **dict.fromkeys(("AvgPoolGrad", "AvgPool3DGrad"), _average_pool_gradient),
 }

@@ -3,6 +3,8 @@
 LiteRT's fast kernels do not support convolutions and fully connected layers with computed weights,
 but are fast at BATCH_MATMUL. So a convolution becomes one product with the elements of its window.
 Layers with constant weights, such as frozen ones, keep Keras's operators.
+
+`d` is the gradient with respect to an operator's output.
 """
 
 from collections.abc import Mapping, Sequence
@@ -35,8 +37,8 @@ def _matmul(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     a, b = inputs
     if is_constant(b):
         return again(operation, inputs)
-    own = {name: operation.get_attr(name) for name in ("transpose_a", "transpose_b")}
-    return [product(a, b, **own)]
+    transposes = {name: operation.get_attr(name) for name in ("transpose_a", "transpose_b")}
+    return [product(a, b, **transposes)]
 
 
 def _convolution(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
@@ -45,8 +47,8 @@ def _convolution(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Ten
         return again(operation, inputs)
     windows = Windows.of(operation, x.shape[1:-1], filters.shape[:-2])
     answers = [
-        product(rows_of(concat(windows.seen(part))), rows_of(own))
-        for part, own in _groups(x, filters, filters.shape[-2])
+        product(rows_of(concat(windows.seen(part))), rows_of(group_filters))
+        for part, group_filters in _groups(x, filters, filters.shape[-2])
     ]
     return [tf.reshape(concat(answers), [x.shape[0], *windows.stops, filters.shape[-1]])]
 
@@ -56,8 +58,8 @@ def _gradient_of_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequ
     shape = operation.outputs[0].shape
     windows = Windows.of(operation, x.shape[1:-1], shape[:-2])
     gradients = [
-        product(rows_of(concat(windows.seen(part))), rows_of(own), transpose_a=True)
-        for part, own in _groups(x, d, shape[-2])
+        product(rows_of(concat(windows.seen(part))), rows_of(group_d), transpose_a=True)
+        for part, group_d in _groups(x, d, shape[-2])
     ]
     return [tf.reshape(concat(gradients), shape)]
 
@@ -69,15 +71,16 @@ def _gradient_of_input(operation: Operation, inputs: Sequence[Tensor], *, pads: 
     windows = Windows.of(operation, shape[1:-1], size)
     groups = shape[-1] // channels
     gradients = list[Tensor]()
-    for own, weights in zip(tf.split(d, groups, -1), tf.split(filters, groups, -1), strict=True):
+    for group_d, weights in zip(tf.split(d, groups, -1), tf.split(filters, groups, -1), strict=True):
         seen = tf.reshape(
-            product(rows_of(own), rows_of(weights), transpose_b=True), [*d.shape[:-1], prod(size) * channels]
+            product(rows_of(group_d), rows_of(weights), transpose_b=True), [*d.shape[:-1], prod(size) * channels]
         )
         gradients.append(windows.returned(tf.split(seen, prod(size), -1), pads=pads))
     return [concat(gradients)]
 
 
 def rows_of(x: Tensor) -> Tensor:
+    """Return a tensor as a matrix, with its last axis as the columns."""
     return tf.reshape(x, [-1, x.shape[-1]])
 
 

@@ -10,7 +10,7 @@ from keras import layers, tree
 from edgetrain.tasks.compiler.differentiating.copying import Tensor
 from edgetrain.tasks.compiler.differentiating.noise import numbers_for
 from edgetrain.tasks.compiler.differentiating.refusals import calls_function
-from edgetrain.tasks.compiler.differentiating.scans import Step, Tensors, scan
+from edgetrain.tasks.compiler.differentiating.scans import ScanStep, Tensors, scan
 from edgetrain.tasks.keras_internals import get_stateless_scope, layers_within, replaced_rnn
 from edgetrain.tasks.tensorflow_internals import is_taping
 
@@ -33,12 +33,12 @@ def scanning(layer: Any) -> Callable[..., Results]:
     inner_loop = layer.inner_loop
     is_unrolled = layer.unroll
 
-    def rnn(kerass: Callable[..., Results], cell: Cell, inputs: Any, states: Any, **settings: Any) -> Results:
+    def rnn(keras_rnn: Callable[..., Results], cell: Cell, inputs: Any, states: Any, **settings: Any) -> Results:
         mask = settings.pop("mask", None)
         if settings.pop("go_backwards", False):  # unrolled, Keras would mask the wrong steps
             inputs, mask = tree.map_structure(lambda one: None if one is None else tf.reverse(one, [1]), (inputs, mask))
         scanned = None if is_unrolled or is_taping() else _scanned(layer, cell, inputs, states, mask, settings)
-        return scanned or kerass(cell, inputs, states, mask=mask, **settings)
+        return scanned or keras_rnn(cell, inputs, states, mask=mask, **settings)
 
     def replacement(*args: Any, **kwargs: Any) -> Results:
         with replaced_rnn(rnn):
@@ -68,7 +68,7 @@ def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | No
         is_zeroed = settings["zero_output_for_mask"]
         first = first if is_zeroed else [*first, tf.zeros(output.shape)]
         sequences.append(_swapped(tf.cast(tf.cast(mask, tf.bool), tf.float32)))
-        step = Step.of(partial(_masked, called, count), first, sequences)
+        step = ScanStep.of(partial(_masked, called, count), first, sequences)
     last, (outputs,), _ = scan(step, first, sequences)
     same = [final for final, new in zip(last, step.new_states, strict=True) if new is step.outputs[0]]
     last_output = same[0] if same else outputs[-1]
@@ -79,9 +79,10 @@ def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | No
 def _masked(
     called: Callable[[Tensors, Tensors], tuple[Tensors, Tensors]], count: int, before: Tensors, rows: Tensors
 ) -> tuple[Tensors, Tensors]:
-    """Skip the examples whose last row is 0.
+    """Call a cell, but keep the old states of the examples whose mask is 0 at this step.
 
-    Their output is the state after the cell's `count` own ones, or else zeros.
+    The mask is the last of the `rows`. The first `count` states are the cell's own. If there is one more, it carries
+    the previous output, which a masked step repeats; otherwise a masked step's output is zero.
     """
     after, (output,) = called(before[:count], rows)
     is_kept = rows[-1] > 0
@@ -95,16 +96,18 @@ def _masked(
 
 def _pure_step(
     layer: Any, called: Callable[[Tensors, Tensors], tuple[Tensors, Tensors]], states: Tensors, sequences: Tensors
-) -> Step | None:
-    """Trace a cell's step. If it does more than compute new states of the same shapes and an output, undo that,
-    and return None.
+) -> ScanStep | None:
+    """Trace a cell's step, or return None if a loop cannot repeat it.
+
+    A loop's step may only compute an output and new states of the same shapes. If the trace has also added losses or
+    changed variables or attributes, that is undone, so that the layer can be unrolled instead.
     """
     scope = get_stateless_scope()
     stores = [scope.state_mapping, *(vars(one) for one in layers_within(layer))]
     before = [dict(store) for store in stores]
     losses = len(scope.losses)
     try:
-        step = Step.of(called, states, sequences)
+        step = ScanStep.of(called, states, sequences)
     except (TypeError, ValueError):  # such as several outputs; unrolling raises what is an error there, too
         step = None
     changed = [
@@ -124,7 +127,7 @@ def _pure_step(
     return None
 
 
-def _fits(step: Step) -> bool:
+def _fits(step: ScanStep) -> bool:
     """Return whether a loop can repeat a step's operators."""
     return (
         _are_plain([*step.new_states, *step.outputs])

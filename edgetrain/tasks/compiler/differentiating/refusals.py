@@ -47,9 +47,9 @@ def unusable(layer: Any, why: str) -> LayerNotSupported:
 
 def lacking(model: Any, message: str) -> LayerNotSupported:
     """Return the error for the layer whose operators the converter refused with `message`."""
-    lacking_operators = [(name, kind) for name, kind in LACKING.findall(message) if SCOPE in name] or LACKING.findall(
-        message
-    )
+    refused = LACKING.findall(message)
+    # An operator inside a layer's scope is preferred, because the error can then name that layer.
+    lacking_operators = [(name, kind) for name, kind in refused if SCOPE in name] or refused
     if lacking_operators:
         name, kind = min(lacking_operators)
         if re.search(rf"\btf\.{kind}\b.*f64>", message):
@@ -81,8 +81,9 @@ def calls_function(operation: Operation) -> bool:
 
 
 def check_operators(model: Any, operations: Iterable[Operation]) -> None:
-    """Check that no operator calls a function, as branches and loops over tensors do:
-    a program cannot compute its gradient.
+    """Check that no operator calls a function, as branches and loops over tensors do.
+
+    A program cannot compute the gradient of such an operator.
 
     Raises:
         LayerNotSupported: one does; the message names its layer.

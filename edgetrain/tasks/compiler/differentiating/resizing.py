@@ -12,9 +12,9 @@ def _gradient(resize: Callable[..., Tensor]) -> Replacement:
     def gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
         d = inputs[0]
         _, height, width, _ = operation.outputs[0].shape
-        own = {name: operation.get_attr(name) for name in ("align_corners", "half_pixel_centers")}
+        settings = {name: operation.get_attr(name) for name in ("align_corners", "half_pixel_centers")}
         rows, columns = (
-            _matrix(resize, before, after, own) for before, after in ((height, d.shape[1]), (width, d.shape[2]))
+            _matrix(resize, before, after, settings) for before, after in ((height, d.shape[1]), (width, d.shape[2]))
         )
         return [tf.einsum("bhwc,hi,wj->bijc", d, rows, columns)]
 

@@ -1,9 +1,11 @@
 """Scans: a function that is applied to each step of sequences, and passes states from one step to the next.
 
-While a model is traced and differentiated, a scan is one operator, which carries the graph of one step.
-Its gradient is another scan, in the opposite direction: P. J. Werbos: "Backpropagation Through Time: What
-It Does and How to Do It" (1990). That one gets only the states of the first, and computes the rest of a step again.
-`edgetrain.tasks.compiler.differentiating.loops` turns both into loops.
+A recurrent layer is traced as a scan (ADR 2). While the model is traced and differentiated, the scan is one placeholder
+operator that carries the graph of a single step, so the trace does not grow with the sequence. Afterwards `loops` turns
+it into real loops.
+
+Its gradient is another scan, in the opposite direction. That one gets only the states of the first, and computes the
+rest of each step again. P. J. Werbos: "Backpropagation Through Time: What It Does and How to Do It" (1990).
 """
 
 import hashlib
@@ -28,7 +30,7 @@ Tensors = Sequence[Tensor]
 
 
 @dataclass(frozen=True, eq=False)
-class Step:
+class ScanStep:
     """One step of a scan, as tensors of a graph of its own.
 
     `states` and `rows`, one of each sequence, are placeholders.
@@ -53,8 +55,8 @@ class Step:
         """
         graph = FuncGraph("step")
         with graph.as_default():
-            before = _like(states)
-            rows = _like(sequences, first_axis=1)
+            before = _placeholders_like(states)
+            rows = _placeholders_like(sequences, first_axis=1)
             after, outputs = ([*map(tf.convert_to_tensor, part)] for part in function(before, rows))
             return cls(graph, before, rows, [*map(graph.capture, after)], [*map(graph.capture, outputs)])
 
@@ -70,7 +72,7 @@ class Step:
         return [(outside, inside) for outside, inside in self.graph.captures if inside.op.name in needed]
 
 
-def scan(step: Step, states: Tensors, sequences: Tensors) -> list[list[Tensor]]:
+def scan(step: ScanStep, states: Tensors, sequences: Tensors) -> list[list[Tensor]]:
     """Return the last states, the outputs [steps, ...], and the sums of the terms."""
     kept = replace(step, outputs=[*step.outputs, *step.states])  # for the gradient
     shapes = [
@@ -90,7 +92,7 @@ def scan(step: Step, states: Tensors, sequences: Tensors) -> list[list[Tensor]]:
     return [last, outputs, sums]
 
 
-def step_of(operation: Operation) -> Step | None:
+def step_of(operation: Operation) -> ScanStep | None:
     """Return the step of a scan's operator, whose last outputs are its states; None for any other operator."""
     return getattr(operation, "step", None)
 
@@ -103,20 +105,27 @@ def parts(values: Iterable[Tensor], *like: Sequence[Any]) -> list[list[Tensor]]:
 
 @tf.RegisterGradient(GRADIENT)  # type: ignore[untyped-decorator]
 def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
-    step: Step = operation.step
+    """Return the gradients of a scan's inputs, computed by a scan that runs backwards.
+
+    A name such as `of_states` means the gradient with respect to the states. The backward scan passes these gradients
+    on as its own states, and its `terms` add up the gradients of the shared weights over the steps.
+    """
+    step: ScanStep = operation.step
     of_last, of_outputs, of_sums = parts(map(tf.convert_to_tensor, upstream), step.states, step.outputs, step.terms)
     used = [(output, d) for output, d in zip(step.outputs, of_outputs, strict=True) if d.op.type != NO_GRADIENT]
     of_used = [d for _, d in used]
-    numbers = [inside for _, inside in step.shared if inside.dtype == tf.float32]
+    float_shared = [inside for _, inside in step.shared if inside.dtype == tf.float32]
     with step.graph.as_default():
-        of_states = _like(step.states)
-        of_rows = _like(of_used, first_axis=1)
+        of_states = _placeholders_like(step.states)
+        of_rows = _placeholders_like(of_used, first_axis=1)
         ends = [*step.new_states, *(output for output, _ in used), *step.terms]
-        given = [*of_states, *of_rows, *map(step.graph.capture, of_sums)]
-        derived = tf.gradients(ends, [*step.states, *step.rows, *numbers], given, unconnected_gradients="zero")
-        earlier, outputs, terms = parts(map(tf.convert_to_tensor, derived), step.states, step.rows, numbers)
+        upstream_of_step = [*of_states, *of_rows, *map(step.graph.capture, of_sums)]
+        derived = tf.gradients(
+            ends, [*step.states, *step.rows, *float_shared], upstream_of_step, unconnected_gradients="zero"
+        )
+        earlier, outputs, terms = parts(map(tf.convert_to_tensor, derived), step.states, step.rows, float_shared)
     rows = [*step.states, *step.rows, *of_rows]
-    back = Step(step.graph, of_states, rows, earlier, outputs, terms, is_reversed=not step.is_reversed)
+    back = ScanStep(step.graph, of_states, rows, earlier, outputs, terms, is_reversed=not step.is_reversed)
     _, sequences = parts(operation.inputs, step.states, step.rows)
     _, _, states = parts(operation.outputs, step.states, step.outputs[len(step.states) :], step.states)
     of_first, of_sequences, of_numbers = scan(back, of_last, [*states, *sequences, *of_used])
@@ -124,11 +133,11 @@ def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
     return [*of_first, *of_sequences, *of_shared]
 
 
-def _like(tensors: Tensors, first_axis: int = 0) -> list[Tensor]:
+def _placeholders_like(tensors: Tensors, first_axis: int = 0) -> list[Tensor]:
     return [tf.compat.v1.placeholder(tensor.dtype, tensor.shape[first_axis:]) for tensor in tensors]
 
 
-def _checksum(step: Step) -> str:
+def _checksum(step: ScanStep) -> str:
     """Return the SHA-256 of what a step computes.
 
     It is an attribute of the operator, so that a model's fingerprint covers it.

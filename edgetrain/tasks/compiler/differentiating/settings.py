@@ -1,4 +1,9 @@
-"""Change settings of Keras layers while a program is traced."""
+"""Change a Keras model's layers for as long as it is traced for a program.
+
+A program's batch has a fixed size, and a shorter one is padded. Layers that look at the whole batch, such as batch
+normalisation and activity regularizers, must not see this padding. Recurrent layers and the batch normalisations of
+deep networks also get forms that trace faster.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -86,9 +91,9 @@ def _masked(call: Callable[..., Tensor], examples: Tensor) -> Callable[..., Tens
 
     def masked(inputs: Tensor, training: bool | None = None, mask: Tensor | None = None) -> Tensor:
         batch, *others = inputs.shape[:-1]
-        own = tf.reshape(tf.cast(examples, tf.bool), [batch] + [1] * len(others))
-        own = tf.broadcast_to(own, [batch, *others])
-        return call(inputs, training=training, mask=own if mask is None else tf.logical_and(own, mask))
+        is_example = tf.reshape(tf.cast(examples, tf.bool), [batch] + [1] * len(others))
+        is_example = tf.broadcast_to(is_example, [batch, *others])
+        return call(inputs, training=training, mask=is_example if mask is None else tf.logical_and(is_example, mask))
 
     return masked
 
@@ -97,8 +102,8 @@ def _of_examples(penalty: Callable[[Tensor], Tensor], examples: Tensor) -> Calla
     """Exclude padding from a sum that Keras divides by the batch's size."""
 
     def masked(activity: Tensor) -> Tensor:
-        own = tf.repeat(examples, activity.shape[0] // examples.shape[0])  # steps may have become examples
-        shaped = tf.reshape(own, [-1] + [1] * (len(activity.shape) - 1))
+        is_example = tf.repeat(examples, activity.shape[0] // examples.shape[0])  # steps may have become examples
+        shaped = tf.reshape(is_example, [-1] + [1] * (len(activity.shape) - 1))
         return penalty(activity * shaped) * examples.shape[0] / tf.maximum(tf.reduce_sum(examples), 1.0)
 
     return masked
@@ -106,6 +111,7 @@ def _of_examples(penalty: Callable[[Tensor], Tensor], examples: Tensor) -> Calla
 
 @contextmanager
 def _set(layer: Any, name: str, value: Any) -> Iterator[None]:
+    """Set a layer's attribute during the block. The function itself is the sentinel for a missing attribute."""
     before = vars(layer).get(name, _set)
     setattr(layer, name, value)
     try:

@@ -1,4 +1,4 @@
-"""Trace Python functions with TensorFlow: operators with their inputs and outputs."""
+"""Trace a Python function into a TensorFlow graph that can be inspected, and copied with some operators replaced."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -35,7 +35,9 @@ class Traced:
 
     def repeated(self, arguments: Sequence[Tensor], replacements: Mapping[str, Replacement]) -> list[Tensor]:
         """Compute the outputs from other arguments in the current graph, with some operators replaced."""
-        tensors = {own.op.name: argument for own, argument in zip(self.arguments, arguments, strict=True)}
+        tensors = {
+            placeholder.op.name: argument for placeholder, argument in zip(self.arguments, arguments, strict=True)
+        }
         tensors |= {name: tf.constant(value.numpy()) for name, value in self.constants.items()}
         return copied(self.outputs, tensors, replacements)
 

@@ -13,15 +13,16 @@ def _projected(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tenso
     images, transforms, _, outside = inputs
     batch, height, width, channels = images.shape
     _, rows, columns, _ = operation.outputs[0].shape
+    # TensorFlow's eight parameters: the pixel (x, y) is read from ((a x + b y + c) / depth, (d x + e y + f) / depth).
     a, b, c, d, e, f, g, h = (tf.reshape(column, [-1, 1, 1]) for column in tf.unstack(transforms, axis=1))
     x = tf.reshape(tf.range(float(columns)), [1, 1, columns])
     y = tf.reshape(tf.range(float(rows)), [1, rows, 1])
     depth = g * x + h * y + 1.0
-    inside = INSIDE[operation.get_attr("fill_mode").decode()]
+    move_inside = INSIDE[operation.get_attr("fill_mode").decode()]
     # Along an axis that a transform does not change, the coordinates still have length 1.
-    every = tf.zeros([batch, rows, columns])
-    at_x = inside((a * x + b * y + c) / depth + every, width)
-    at_y = inside((d * x + e * y + f) / depth + every, height)
+    full_shape = tf.zeros([batch, rows, columns])
+    at_x = move_inside((a * x + b * y + c) / depth + full_shape, width)
+    at_y = move_inside((d * x + e * y + f) / depth + full_shape, height)
     pixels = tf.reshape(images, [batch * height * width, channels])
     first = tf.reshape(tf.range(batch) * (height * width), [batch, 1, 1])
 

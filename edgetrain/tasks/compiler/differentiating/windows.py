@@ -1,7 +1,7 @@
-"""A sliding window over the inner axes of a tensor [batch, ..., channels],
-from which convolutions and pooling are built.
+"""A sliding window over the inner axes of a tensor [batch, ..., channels].
 
-It uses only slices, pads, sums and reshapes, which LiteRT runs fast for any tensor.
+The replacements of convolutions and pooling are built on it. It uses only slices, pads, sums and reshapes, which LiteRT
+runs fast for any tensor.
 """
 
 from collections.abc import Sequence
@@ -21,9 +21,10 @@ Extents = tuple[int, ...]
 
 @dataclass(frozen=True)
 class Windows:
-    """The positions of a window with `size` elements on a tensor whose inner axes are `source`.
+    """The positions of a window with `size` elements on a tensor whose inner axes have the lengths `source`.
 
-    `before` is the padding at the beginning of each axis.
+    For each axis, `before` is the padding at its beginning, and `stops` the number of positions of the window, which is
+    the length of the output.
     """
 
     source: Extents
@@ -68,16 +69,17 @@ class Windows:
         return self.stops == self.source and prod(self.size) == 1
 
     def along(self, axis: int | None) -> Self:
-        """Return the windows that slide as these do along one axis, or none,
-        and have one element at each position of the others.
+        """Return the windows that slide like these along one axis, and have a single element along the others.
+
+        With None, they have a single element along all axes.
         """
 
-        def only(own: Extents, others: Extents) -> Extents:
-            return tuple(own[at] if at == axis else other for at, other in enumerate(others))
+        def only(extents: Extents, others: Extents) -> Extents:
+            return tuple(extents[index] if index == axis else other for index, other in enumerate(others))
 
         ones = (1,) * len(self.source)
         zeros = (0,) * len(self.source)
-        size, strides, dilations = (only(own, ones) for own in (self.size, self.strides, self.dilations))
+        size, strides, dilations = (only(extents, ones) for extents in (self.size, self.strides, self.dilations))
         return type(self)(
             self.source, size, strides, dilations, only(self.before, zeros), only(self.stops, self.source)
         )
@@ -101,10 +103,10 @@ class Windows:
         return [self._at(x, [place + low for place, low in zip(offset, lows, strict=True)]) for offset in self.offsets]
 
     def returned(self, parts: Sequence[Tensor], *, pads: bool = False) -> Tensor:
-        """Add each element's part to the position that it was read from: the transpose of `seen`, [batch,
-        *source, channels].
+        """Do the transpose of `seen`: add each element's part to the position that it was read from.
 
-        The zeros at positions that no element reads are constants of the file, unless an operator `pads` them in.
+        The result has the shape [batch, *source, channels]. Positions that no element reads get zeros. These are stored
+        as constants in the file, unless `pads` is set and an operator pads them in.
         """
         if self.is_pointwise:
             return parts[0]
@@ -119,9 +121,10 @@ class Windows:
         return tf.strided_slice(x, [0, *begin, 0], [x.shape[0], *ends, x.shape[-1]], [1, *self.strides, 1])
 
     def _woven(self, parts: list[tuple[Extents, Tensor]], axis: int, pads: bool) -> Tensor:
-        """Join the parts along `axis` and the following ones.
+        """Join the parts along `axis` and the following axes. Each part comes with its element's offset.
 
-        Positions that a stride skips are between those of other elements.
+        With a stride, an element reads only every stride-th position, which is its *phase*. The parts of one phase are
+        added, and the phases are then interleaved.
         """
         if axis == len(self.source):
             total = parts[0][1]
@@ -133,8 +136,10 @@ class Windows:
         length = -(-extent // stride)
         phases = list[Tensor]()
         for phase in range(stride):
-            own = [(offset, part) for offset, part in parts if offset[axis] % stride == phase]
-            groups = {offset[axis]: [entry for entry in own if entry[0][axis] == offset[axis]] for offset, _ in own}
+            in_phase = [(offset, part) for offset, part in parts if offset[axis] % stride == phase]
+            groups = {
+                offset[axis]: [entry for entry in in_phase if entry[0][axis] == offset[axis]] for offset, _ in in_phase
+            }
             moved = [
                 window(self._woven(group, axis + 1, pads), axis + 1, -(place // stride), length)
                 for place, group in groups.items()

@@ -1,4 +1,8 @@
-"""Blocks: pieces of a model with a forward and a backward pass."""
+"""The interface of blocks, which are the pieces of a lowered model, and the layout in which they store images.
+
+A block stands for one Keras layer, or for a few that are computed together. It has a forward pass, and a backward pass
+that is written by hand.
+"""
 
 from dataclasses import dataclass
 from typing import Protocol
@@ -19,6 +23,7 @@ class ImageShape:
 
     @property
     def rows(self) -> list[int]:
+        """Return the shape in which a batch of such images is stored."""
         return [self.height, self.width * self.batch, self.channels]
 
 
@@ -35,16 +40,18 @@ class Block(Protocol):
         ...
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
-        """Return the gradients of the input (None unless `need_input`) and of the weights,
-        given that of the activation.
+        """Return the gradients of the input and of the weights, given `d`, the gradient of the activation.
+
+        The input's gradient may be None unless `need_input` is set.
         """
         ...
 
 
 @dataclass
 class RowsBlock:
-    """Converts the input into rows: [batch, height, width, channels] -> [height, width * batch, channels].
-    Its gradient is not needed.
+    """Converts the model's input from [batch, height, width, channels] to [height, width * batch, channels].
+
+    The input needs no gradient.
     """
 
     shape: ImageShape

@@ -2,8 +2,8 @@
 
 X. Zhou, D. Wang, P. Krähenbühl: "Objects as Points" (2019): a map of centres for each class,
 trained with a focal loss whose penalty is smaller near a centre (equation 1), and a box at each centre,
-trained by its absolute error (equation 3). The bump around a centre has the proportions of its object: Z.
-Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection" (AAAI 2020), equation 2.
+trained by its absolute error (equation 3). The bump around a centre has the proportions of its object:
+Z. Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection" (AAAI 2020), equation 2.
 
 With Y the bumps, p = sigmoid(z) and b the predicted boxes,
 the loss of an image is the sum over all cells and classes of
@@ -34,10 +34,12 @@ MIN_EXTENT: Final = 1e-4
 
 @dataclass(frozen=True)
 class Targets:
-    """The target values for a network's output, [height, width, batch, ...].
+    """The target values for a network's output, each [height, width, batch, ...].
 
-    `heat`: the bumps, a map for each class; `boxes`: in the network's encoding, in cells with a centre; `centres`:
-    the weight of their errors, 1 in those cells; `counted`: 0 in cells of a crowd.
+    - `heat` has the bumps, as a map for each class.
+    - `boxes` has the boxes in the network's encoding, in the cells with a centre.
+    - `centres` is the weight of a box's error: 1 in those cells.
+    - `counted` is 0 in the cells of a crowd, and 1 elsewhere.
     """
 
     heat: Tensor
@@ -48,8 +50,10 @@ class Targets:
 
 @dataclass(frozen=True)
 class Axis:
-    """All objects along one axis, [extent, objects * batch], and the positions of their centres in their cells, [1,
-    objects * batch].
+    """All objects along one axis of the map. The first three tensors have the shape [extent, objects * batch].
+
+    `bumps` is each object's Gaussian, `cells` is 1 in the cell of its centre, and `inside` is 1 in the cells that it
+    covers. `offsets` [1, objects * batch] is the position of its centre relative to the middle of that cell.
     """
 
     bumps: Tensor
@@ -59,10 +63,10 @@ class Axis:
 
 
 def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Targets:
-    """Return the targets for `objects` [batch, most, 6] (see `edgetrain.models.detection.centres`) on a map of height
-    x width cells.
+    """Return the targets on a map of `height` x `width` cells for `objects` [batch, most, 6].
 
-    If two objects have their centres in one cell, the box of the first counts.
+    `edgetrain.models.detection.centres` describes an object's six numbers. If two objects have their centres in one
+    cell, the box of the first counts.
     """
     batch, most = objects.shape[:2]
     numbers = tf.reshape(tf.transpose(objects, [2, 1, 0]), [OBJECT_NUMBERS, most * batch])
@@ -124,27 +128,29 @@ def is_positive(t: Tensor) -> Tensor:
 
 
 def losses_and_gradient(z: Tensor, targets: Targets) -> tuple[Tensor, Tensor]:
-    """Return the loss of each image, [batch], and the gradient of their sum with respect to z [height, width,
-    batch, classes + 4].
+    """Return the loss of each image [batch], and the gradient of their sum with respect to `z`.
+
+    `z` is the network's output [height, width, batch, classes + 4].
     """
     classes = z.shape[-1] - BOX_NUMBERS
     shape = list(z.shape[:-1])
     logits = tf.slice(z, [0, 0, 0, 0], [*shape, classes])
-    apart = tf.slice(z, [0, 0, 0, classes], [*shape, BOX_NUMBERS]) - targets.boxes
+    box_errors = tf.slice(z, [0, 0, 0, classes], [*shape, BOX_NUMBERS]) - targets.boxes
     p = tf.sigmoid(logits)
     q = 1.0 - p
-    low = tf.math.log(1.0 + tf.exp(-tf.abs(logits)))
-    minus_log_p = tf.nn.relu(-logits) + low
-    minus_log_q = tf.nn.relu(logits) + low
+    # -log p and -log(1 - p) are computed from the logits in a form that cannot overflow.
+    softplus_tail = tf.math.log(1.0 + tf.exp(-tf.abs(logits)))
+    minus_log_p = tf.nn.relu(-logits) + softplus_tail
+    minus_log_q = tf.nn.relu(logits) + softplus_tail
     away = 1.0 - targets.heat
     peak = 1.0 - is_positive(away)
     share = away * away
     share = share * share * targets.counted
     heat = peak * q * q * minus_log_p + share * p * p * minus_log_q
     d_heat = share * p * p * (p + 2.0 * q * minus_log_q) - peak * q * q * (q + 2.0 * p * minus_log_p)
-    side = sign_of(apart)
+    side = sign_of(box_errors)
     weight = targets.centres * BOX_WEIGHT
-    boxes = tf.abs(apart) * weight
+    boxes = tf.abs(box_errors) * weight
     return tf.reduce_sum(heat, [0, 1, 3]) + tf.reduce_sum(boxes, [0, 1, 3]), concat([d_heat, side * weight])
 
 

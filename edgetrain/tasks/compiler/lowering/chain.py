@@ -1,4 +1,4 @@
-"""Sequences of blocks."""
+"""A chain: the blocks of one row of layers, which run one after the other."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -21,21 +21,22 @@ class Chain:
     def forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
         """Return the last block's activation."""
         a = x
-        for block, own in self._with_weights(weights):
-            a = block.forward(a, own)
+        for block, block_weights in self._with_weights(weights):
+            a = block.forward(a, block_weights)
         return a
 
     def backward(self, d: Tensor, weights: Sequence[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
-        """Return the gradients of x (None unless `need_input`) and of all weights,
-        given that of the last activation.
+        """Return the gradients of x and of all weights, given `d`, the gradient of the last activation.
+
+        Without `need_input`, the first is None, and the pass stops at the first block that has weights.
         """
         gradients: list[list[Tensor]] = []
         pairs = list(self._with_weights(weights))
-        for position, (block, own) in reversed(list(enumerate(pairs))):
-            needed = need_input or any(earlier.weight_names for earlier, _ in pairs[:position])
-            d, mine = block.backward(d, own, need_input=needed)
-            gradients.insert(0, mine)
-            if not needed:
+        for position, (block, block_weights) in reversed(list(enumerate(pairs))):
+            is_input_needed = need_input or any(earlier.weight_names for earlier, _ in pairs[:position])
+            d, block_gradients = block.backward(d, block_weights, need_input=is_input_needed)
+            gradients.insert(0, block_gradients)
+            if not is_input_needed:
                 break
         return (d if need_input else None), [gradient for group in gradients for gradient in group]
 

@@ -2,6 +2,10 @@
 
 Pooling is done before bias and relu: the three commute (a bias is constant over a window, relu is monotonic), so bias,
 relu and their gradients are computed only for the pooled part.
+
+In the shapes below, H and W are an image's height and width (W' after the convolution), B is the batch, kh and kw are
+the kernel's extents, and cin and cout the channels. Before a pool, the kernel is multiplied by `SCALE`, which `ops`
+explains.
 """
 
 from dataclasses import dataclass, field
@@ -68,6 +72,7 @@ class ConvBlock:
         return self._finish(z, weights, {"gathered": gathered})
 
     def _finish(self, z: Tensor, weights: list[Tensor], saved: dict[str, Tensor]) -> Tensor:
+        """Apply pool, bias and relu to the convolution's result `z`, and keep `saved` and more for `backward`."""
         if self.pool:
             peak, mask, share = pool_max(z, self.kernel.out, self.pool)
             z = peak * (1 / SCALE)
@@ -183,9 +188,7 @@ class FirstConvBlock(ConvBlock):
         return None, [tf.reshape(kernel, weights[0].shape), *bias]
 
     def _spread(self, size: tuple[int, int], step: tuple[int, int]) -> npt.NDArray[np.float32]:
-        """Return [taps * places, kh kw cin]: the kernel's element at each tap,
-        for each position in the pool's window.
-        """
+        """Return the matrix [taps * places, kh kw cin] that puts the kernel at each place of a pool's window."""
         k = self.kernel
         channels = self.kernel.source.channels
         spread = np.zeros((*size, channels, *step, k.height, k.width, channels), np.float32)

@@ -1,4 +1,4 @@
-"""Dense layers, flattening, and separate relu layers."""
+"""The blocks for dense layers, for flattening, and for a relu that is a layer of its own (see `blocks`)."""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -81,8 +81,10 @@ class FlattenBlock:
 
 @dataclass
 class FlattenDenseBlock:
-    """Flatten and Dense in one: the gradient of the large input is W d^T, with the large matrix on the left,
-    where it is not repacked.
+    """A Flatten and the Dense layer behind it, as one block.
+
+    Together they can compute the gradient of the large input as W d^T. That has the large matrix on the left, where it
+    is not repacked.
     """
 
     shape: ImageShape

@@ -20,8 +20,9 @@ class Loss(Protocol):
     """A loss over batches."""
 
     def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
-        """Return the masked mean over the examples, and learning_rate * its gradient with respect to `answer`,
-        the last block's output.
+        """Return the masked mean of the loss, and `learning_rate` times its gradient with respect to `answer`.
+
+        `answer` is the last block's output, and `mask` is 1 for an example and 0 for padding.
         """
         ...
 
@@ -34,6 +35,7 @@ def softmax_cross_entropy(answer: Tensor, y: Tensor, mask: Tensor, learning_rate
     total = tf.reduce_sum(e, 1, keepdims=True)
     m = tf.reshape(mask, [batch, 1])
     numbers = tf.constant([[float(c) for c in range(classes)]])
+    # This is a one-hot encoding without a comparison, which XNNPACK lacks.
     hot = m * tf.nn.relu(1.0 - tf.abs(tf.reshape(y, [batch, 1]) - numbers))
     share = 1.0 / tf.maximum(tf.reduce_sum(mask), 1.0)
     loss = tf.reduce_sum(hot * (tf.math.log(total) - z)) * share
@@ -41,8 +43,9 @@ def softmax_cross_entropy(answer: Tensor, y: Tensor, mask: Tensor, learning_rate
 
 
 class NumberLoss:
-    """A mean over the numbers of an output [batch, numbers].
-    `parts` returns the loss of each number and its derivative.
+    """A loss that is the mean over the numbers of an output [batch, numbers].
+
+    `parts` gets the output and the labels, and returns the loss of each number and its derivative.
     """
 
     def __init__(self, parts: Callable[[Tensor, Tensor], tuple[Tensor, Tensor]]) -> None:
@@ -118,9 +121,7 @@ DETECTOR_LOSSES: Final[Mapping[str, Callable[[Tensor, int, int, int], MapLoss]]]
 
 
 class CentreLoss:
-    """The loss for a map of centres and boxes, in rows, and objects [batch, most,
-    6] (`edgetrain.tasks.compiler.lowering.centres`).
-    """
+    """A detector's loss (`DETECTOR_LOSSES`), for an output in the layout of rows and objects [batch, most, 6]."""
 
     def __init__(self, shape: ImageShape, name: str) -> None:
         self._shape = shape

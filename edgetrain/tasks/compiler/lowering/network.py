@@ -1,4 +1,7 @@
-"""A lowered model: its rows, its loss, and the backward pass."""
+"""A lowered model: the chains of blocks for its rows of layers, its loss, and the backward pass through all of them.
+
+`walk.lower` makes one from a Keras model, and `exporting` traces its methods into a program's signatures.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -16,8 +19,9 @@ from edgetrain.tasks.compiler.lowering.rows import INPUT
 
 @dataclass
 class Part:
-    """A lowered row. `sources` are the numbers of earlier parts, or INPUT;
-    `chain` is applied to the sum of their outputs.
+    """One lowered row of layers: `chain` is applied to the sum of the outputs of its `sources`.
+
+    A source is the number of an earlier part, or `INPUT`.
     """
 
     sources: tuple[int, ...]
@@ -25,7 +29,7 @@ class Part:
 
 
 @dataclass
-class Network:
+class LoweredNetwork:
     """Parts for a fixed batch size, each after its sources; the input is [batch, ...], in its original layout.
 
     The parts store intermediate results of a pass: create a new network for each traced function.
@@ -53,9 +57,9 @@ class Network:
     def _forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
         """Return the last block's activation."""
         activations: list[Tensor] = []
-        for part, own in zip(self.parts, self._shares(weights), strict=True):
-            before = [x if source == INPUT else activations[source] for source in part.sources]
-            activations.append(part.chain.forward(reduce(add, before), own))
+        for part, part_weights in zip(self.parts, self._split_weights(weights), strict=True):
+            inputs = [x if source == INPUT else activations[source] for source in part.sources]
+            activations.append(part.chain.forward(reduce(add, inputs), part_weights))
         return activations[-1]
 
     def backward(self, d: Tensor, weights: Sequence[Tensor]) -> list[Tensor]:
@@ -63,18 +67,23 @@ class Network:
         learns: list[bool] = []  # whether there is a weight in a part or before it
         for part in self.parts:
             learns.append(bool(part.chain.weight_names) or any(s != INPUT and learns[s] for s in part.sources))
-        due: dict[int, Tensor] = {len(self.parts) - 1: d}
+        output_gradients: dict[int, Tensor] = {len(self.parts) - 1: d}
         gradients: list[list[Tensor]] = []
-        shares = self._shares(weights)
+        part_weights = self._split_weights(weights)
         for number in reversed(range(len(self.parts))):
             if not learns[number]:
                 continue
             part = self.parts[number]
-            wanted = [source for source in part.sources if source != INPUT and learns[source]]
-            before, own = part.chain.backward(due.pop(number), shares[number], need_input=bool(wanted))
-            gradients.insert(0, own)
-            for source in wanted:
-                due[source] = due[source] + before if source in due else before
+            learning_sources = [source for source in part.sources if source != INPUT and learns[source]]
+            input_gradient, part_gradients = part.chain.backward(
+                output_gradients.pop(number), part_weights[number], need_input=bool(learning_sources)
+            )
+            gradients.insert(0, part_gradients)
+            for source in learning_sources:
+                # A part whose output is used several times gets the sum of the gradients.
+                output_gradients[source] = (
+                    output_gradients[source] + input_gradient if source in output_gradients else input_gradient
+                )
         return [gradient for group in gradients for gradient in group]
 
     def loss_and_gradients(
@@ -84,12 +93,12 @@ class Network:
         loss, d = self.loss(self._forward(x, weights), y, mask, learning_rate)
         return loss, self.backward(d, weights)
 
-    def _shares(self, weights: Sequence[Tensor]) -> list[list[Tensor]]:
+    def _split_weights(self, weights: Sequence[Tensor]) -> list[list[Tensor]]:
         """Return the weights of each part."""
-        shares = []
+        by_part = []
         position = 0
         for part in self.parts:
             count = len(part.chain.weight_names)
-            shares.append(list(weights[position : position + count]))
+            by_part.append(list(weights[position : position + count]))
             position += count
-        return shares
+        return by_part

@@ -1,4 +1,8 @@
-"""The few operators that all blocks are built from."""
+"""The few operators that all blocks are built from.
+
+Each is written in the form for which the converter emits something that XNNPACK, LiteRT's fast backend, supports. The
+obvious form often gives an operator that runs ten times slower.
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -41,8 +45,9 @@ def matmul_apart(a: Tensor, b: Tensor) -> Tensor:
 
 
 def matmul_transposed(a: Tensor, b: Tensor) -> Tensor:
-    """Return the product of a [..., k] and the transpose of b [n, k];
-    in rank 3, so that the converter emits BATCH_MATMUL.
+    """Return the product of a [..., k] and the transpose of b [n, k].
+
+    It is computed in rank 3, so that the converter emits BATCH_MATMUL.
     """
     product = matmul(tf.reshape(a, [1, -1, a.shape[-1]]), tf.reshape(b, [1, *b.shape]), adjoint_b=True)
     return tf.reshape(product, [*a.shape[:-1], b.shape[0]])
@@ -58,11 +63,10 @@ def relu(t: Tensor, *, of_sum: bool) -> Tensor:
 
 
 def positive(a: Tensor) -> Tensor:
-    """Return 1 where a > 0, else 0, for an a that is never negative, without a comparison.
+    """Return 1 where a > 0, else 0, without a comparison. `a` must not be negative.
 
-    The clamp is fused into the product.
-
-    This is valid for a above 2^-120; a product that overflows is clamped as well.
+    It is scaled up and clamped, and the clamp is fused into the product. This is valid for a above 2^-120; a product
+    that overflows is clamped as well.
     """
     return tf.minimum(tf.maximum(a * SCALE**2, -1.0), 1.0)
 
@@ -77,8 +81,9 @@ def concat(parts: Sequence[Tensor], axis: int = -1) -> Tensor:
 
 
 def window(t: Tensor, axis: int, begin: int, length: int, channels: tuple[int, int] | None = None) -> Tensor:
-    """Return `length` rows of `axis` from `begin`, with all channels or some of them (first, count);
-    rows outside `t` are zero.
+    """Return `length` positions of `t` along `axis`, from `begin` on. Positions outside `t` are zero.
+
+    If `channels` is given as (first, count), only these channels are returned.
     """
     extent = t.shape[axis]
     low = max(begin, 0)

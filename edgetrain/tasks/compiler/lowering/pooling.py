@@ -10,8 +10,9 @@ from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, window
 
 @dataclass(frozen=True)
 class Pool:
-    """Windows of `height` x `width` that do not overlap; a remainder at the lower and right edge is dropped,
-    as with Keras's "valid".
+    """Pooling windows of `height` x `width` that do not overlap.
+
+    A remainder at the lower and right edge is dropped, as with Keras's "valid".
     """
 
     height: int
@@ -32,6 +33,7 @@ def pool_max(z: Tensor, shape: ImageShape, pool: Pool) -> tuple[Tensor, Tensor, 
     z = window(window(z, 0, 0, out.height * pool.height), 1, 0, out.width * pool.width * shape.batch)
     z = tf.reshape(z, [out.height, pool.height, out.width, pool.width, shape.batch * shape.channels])
     peak = tf.reduce_max(z, [1, 3], keepdims=True)
+    # Because z is scaled by SCALE, this is 1 at a maximum and 0 elsewhere.
     mask = tf.exp(z - peak)
     share = 1.0 / tf.reduce_sum(mask, [1, 3], keepdims=True)
     return tf.reshape(peak, out.rows), mask, share

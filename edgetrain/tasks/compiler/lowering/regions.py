@@ -33,11 +33,12 @@ PAIRS_AT_ONCE: Final = 256
 
 
 class Regions:
-    """The cells that belong to `objects` [batch, most, 6] (see `edgetrain.models.detection.centres`) on a map of height
-    x width cells.
+    """The cells that belong to each of `objects` [batch, most, 6] on a map of `height` x `width` cells.
 
-    `targets` have this `box_weight`. `bumps` and `owned` are [batch, cells, most], `is_of_class` is [batch, classes,
-    most], and `share` [1, batch * most] is the box weight divided by the sum of an object's bump.
+    - `targets` are the targets of the loss, with this `box_weight`.
+    - `bumps` [batch, cells, most] has each object's Gaussian, and `owned` is 1 in the cells that belong to it.
+    - `is_of_class` [batch, classes, most] is the one-hot encoding of the objects' classes.
+    - `share` [1, batch * most] is the box weight divided by the sum of an object's bump.
     """
 
     def __init__(self, objects: Tensor, height: int, width: int, classes: int, box_weight: float) -> None:

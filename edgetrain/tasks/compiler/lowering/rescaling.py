@@ -1,4 +1,4 @@
-"""Multiply by one number and add another: as a first layer this can invert a network's images, for example."""
+"""The block for Keras's `Rescaling`, which multiplies by one number and adds another (see `blocks`)."""
 
 from dataclasses import dataclass
 

@@ -1,5 +1,8 @@
-"""Divide a Keras model into rows of layers: a row ends where its output is used more than once,
-and where rows are joined.
+"""Divide a Keras model into *rows*: sequences of layers without branches.
+
+A row ends where its output is used more than once, and where rows are joined. A `Sequential` model is a single row; a
+residual block has one row for its branch, and the sum begins another. The order of the rows also defines the order of a
+program's weights.
 """
 
 from collections import Counter
@@ -59,9 +62,9 @@ def rows_of(model: Any) -> list[Row]:
         """Return the number of the row that ends in a tensor."""
         if id(tensor) not in ends:
             members = list[Any]()
-            at = tensor
+            current = tensor
             while True:
-                layer, sources = _made_by(at)
+                layer, sources = _made_by(current)
                 if len(sources) > 1:
                     if any(source.shape[-1:] in ((), (None,)) for source in sources):
                         raise refused(layer, "it joins tensors without an axis of channels")
@@ -71,9 +74,9 @@ def rows_of(model: Any) -> list[Row]:
                     )
                     break
                 members.insert(0, layer)
-                at = sources[0]
-                if id(at) in ends or uses[id(at)] > 1:
-                    row = Row((end_of(at),), tuple(members))
+                current = sources[0]
+                if id(current) in ends or uses[id(current)] > 1:
+                    row = Row((end_of(current),), tuple(members))
                     break
             rows.append(row)
             ends[id(tensor)] = len(rows) - 1
@@ -95,9 +98,12 @@ def layers_in_order(model: Any) -> list[Any]:
     Raises:
         NoFastForm: see `rows_of`.
     """
-    return [
-        layer for row in rows_of(model) for layer in ([row.meeting] if row.meeting is not None else []) + [*row.layers]
-    ]
+    ordered = list[Any]()
+    for row in rows_of(model):
+        if row.meeting is not None:
+            ordered.append(row.meeting)
+        ordered += row.layers
+    return ordered
 
 
 def refused(layer: Any, why: str) -> NoFastForm:
@@ -114,13 +120,13 @@ def title_of(layer: Any) -> str:
 def _place_of(layer: Any) -> int:
     """Return the position of a layer, not counting the input: 1 for the first."""
     counted = {id(layer)}
-    left = [layer]
-    while left:
-        for tensor in calls_of(left.pop())[0].input_tensors:
+    waiting = [layer]
+    while waiting:
+        for tensor in calls_of(waiting.pop())[0].input_tensors:
             source, _ = source_of(tensor)
             if calls_of(source)[0].input_tensors and id(source) not in counted:
                 counted.add(id(source))
-                left.append(source)
+                waiting.append(source)
     return len(counted)
 
 
@@ -134,9 +140,9 @@ def _uses(first: Any, last: Any) -> Counter[int]:
     """Return how many layers use each tensor, by its identity."""
     uses = Counter[int]()
     seen = dict[int, int]()
-    left = [last]
-    while left:
-        tensor = left.pop()
+    waiting = [last]
+    while waiting:
+        tensor = waiting.pop()
         if tensor is first:
             continue
         layer, sources = _made_by(tensor)
@@ -145,5 +151,5 @@ def _uses(first: Any, last: Any) -> Counter[int]:
         for source in sources:
             uses[id(source)] += 1
             if uses[id(source)] == 1:
-                left.append(source)
+                waiting.append(source)
     return uses

@@ -25,6 +25,7 @@ def weight_names(layer: Any) -> tuple[str, ...]:
 
 
 def require(layer: Any, holds: bool, otherwise: str) -> None:
+    """Raise `NoFastForm` for a layer, with the reason `otherwise`, unless the condition `holds`."""
     if not holds:
         raise refused(layer, otherwise)
 
@@ -47,13 +48,15 @@ def check_common(layer: Any) -> None:
 
 
 def check_kernel(layer: Any) -> None:
+    """Refuse a convolution with dilation, or with a padding other than same or valid."""
     require(layer, set(layer.dilation_rate) == {1}, f"dilation {tuple(layer.dilation_rate)}: expected 1")
     require(layer, layer.padding in ("same", "valid"), f"padding {layer.padding!r}: expected same or valid")
 
 
 def kernel_of(layer: Any, source: ImageShape, filters: int) -> Kernel:
-    """Return the kernel with TensorFlow's padding before an image:
-    if the total is odd, there is one more zero after it.
+    """Return the geometry of a convolution on images of the shape `source`.
+
+    The padding is TensorFlow's: if its total is odd, there is one more zero after the image than before it.
     """
     height, width = extents(layer.kernel_size)
     down, right = extents(layer.strides)
@@ -76,6 +79,7 @@ def taps_of(kernel: Kernel, pool: Pool | None) -> int:
 
 
 def pool_of(layer: Any) -> Pool:
+    """Return the windows of a pooling layer, and refuse those that overlap or are padded."""
     size = extents(layer.pool_size)
     strides = extents(layer.strides)
     require(layer, size == strides, f"windows {size} with strides {strides}: expected windows that do not overlap")
@@ -90,6 +94,7 @@ def extents(sizes: Sequence[int]) -> tuple[int, int]:
 
 
 def is_relu(layer: Any) -> bool:
+    """Return whether a layer is a plain relu, without a cap, a slope or a threshold."""
     if type(layer) is layers.Activation:
         return layer.activation is activations.relu
     plain = type(layer) is layers.ReLU and layer.max_value is None

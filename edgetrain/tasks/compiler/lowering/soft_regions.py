@@ -34,8 +34,9 @@ def regions_of(objects: Tensor, height: int, width: int, classes: int) -> Region
 
 
 def losses_and_gradient(z: Tensor, regions: Regions) -> tuple[Tensor, Tensor]:
-    """Return the loss of each image, [batch], and the gradient of their sum with respect to z [height, width,
-    batch, classes + 4].
+    """Return the loss of each image [batch], and the gradient of their sum with respect to `z`.
+
+    `z` is the network's output [height, width, batch, classes + 4].
     """
     height, width, batch, channels = z.shape
     classes = channels - BOX_NUMBERS
@@ -45,16 +46,16 @@ def losses_and_gradient(z: Tensor, regions: Regions) -> tuple[Tensor, Tensor]:
     def by_class(cells: Tensor) -> Tensor:
         return regions.by_place(matmul(cells, regions.is_of_class, adjoint_b=True))
 
-    own = by_class(regions.owned)
+    in_region = by_class(regions.owned)
     evened = by_class(regions.owned * tf.minimum(per_bump * FULL_CELLS, 1.0))
     logits = tf.slice(z, [0, 0, 0, 0], [height, width, batch, classes])
-    scores, d_scores = _quality_focal(logits, targets.heat, targets.counted - targets.counted * own + evened)
-    names, d_names = _cross_entropy(logits, by_class(regions.owned * regions.bumps * per_bump))
-    apart = tf.slice(z, [0, 0, 0, classes], [height, width, batch, BOX_NUMBERS]) - targets.boxes
-    boxes = tf.abs(apart) * targets.centres
-    d_boxes = sign_of(apart) * targets.centres
-    losses = tf.reduce_sum(scores + names, [0, 1, 3]) + tf.reduce_sum(boxes, [0, 1, 3])
-    return losses, concat([d_scores + d_names, d_boxes])
+    scores, d_scores = _quality_focal(logits, targets.heat, targets.counted - targets.counted * in_region + evened)
+    class_losses, d_classes = _cross_entropy(logits, by_class(regions.owned * regions.bumps * per_bump))
+    box_errors = tf.slice(z, [0, 0, 0, classes], [height, width, batch, BOX_NUMBERS]) - targets.boxes
+    boxes = tf.abs(box_errors) * targets.centres
+    d_boxes = sign_of(box_errors) * targets.centres
+    losses = tf.reduce_sum(scores + class_losses, [0, 1, 3]) + tf.reduce_sum(boxes, [0, 1, 3])
+    return losses, concat([d_scores + d_classes, d_boxes])
 
 
 def _quality_focal(logits: Tensor, wanted: Tensor, weights: Tensor) -> tuple[Tensor, Tensor]:

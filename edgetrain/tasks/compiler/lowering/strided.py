@@ -1,5 +1,8 @@
-"""Convolution with strides: rows and columns are separated by their position within a stride,
-so that nothing is computed in vain.
+"""The block for a convolution with strides.
+
+The input's rows and columns are separated by their *phase*, their position within a stride. Each phase then needs only
+a convolution with stride 1, and nothing is computed in vain. The shapes use the letters of `convolution`, with sh and
+sw for the strides.
 """
 
 from dataclasses import dataclass
@@ -36,7 +39,7 @@ class StridedConvBlock(ConvBlock):
         k = self.kernel
         out = self.kernel.out
         kernel = weights[0] * SCALE if self.pool else weights[0]
-        columns = _parted(x, 1, self.strides[1], out.batch)
+        columns = _split_phases(x, 1, self.strides[1], out.batch)
         gathered = concat(
             [
                 window(
@@ -48,10 +51,12 @@ class StridedConvBlock(ConvBlock):
                 for j in range(k.width)
             ]
         )
-        rows = _parted(gathered, 0, self.strides[0], 1)
+        rows = _split_phases(gathered, 0, self.strides[0], 1)
         z = None
         for phase, taps in self._taps_of_rows().items():
-            matrix = tf.reshape(tf.transpose(_chosen(kernel, taps), [1, 2, 0, 3]), [k.width * k.source.channels, -1])
+            matrix = tf.reshape(
+                tf.transpose(_select_rows(kernel, taps), [1, 2, 0, 3]), [k.width * k.source.channels, -1]
+            )
             shifts = [(i - k.top) // self.strides[0] for i in taps]
             part = shift_sum(_product(rows[phase], matrix), 0, shifts, out.height, out.channels)
             z = part if z is None else z + part
@@ -74,14 +79,14 @@ class StridedConvBlock(ConvBlock):
             for place, i in enumerate(taps):
                 of_kernel[i] = tf.slice(product, [0, place * out.channels], [product.shape[0], out.channels])
             if need_input:
-                of_rows[phase] = self._spread_phase(gathered, _chosen(kernel, taps))
+                of_rows[phase] = self._spread_phase(gathered, _select_rows(kernel, taps))
         joined = tf.reshape(
             concat([of_kernel[i] for i in range(k.height)]), [k.width, source.channels, k.height, out.channels]
         )
         gradients = [tf.transpose(joined, [2, 0, 1, 3]), *bias]
         if not need_input:
             return None, gradients
-        spread = window(_joined(of_rows, 0, self.strides[0], 1), 0, 0, source.height)
+        spread = window(_join_phases(of_rows, 0, self.strides[0], 1), 0, 0, source.height)
         columns: dict[int, Tensor] = {}
         length = -(-source.width // self.strides[1]) * source.batch
         for j in range(k.width):
@@ -91,7 +96,9 @@ class StridedConvBlock(ConvBlock):
             )
             phase = offset % self.strides[1]
             columns[phase] = columns[phase] + part if phase in columns else part
-        return window(_joined(columns, 1, self.strides[1], source.batch), 1, 0, source.width * source.batch), gradients
+        return window(
+            _join_phases(columns, 1, self.strides[1], source.batch), 1, 0, source.width * source.batch
+        ), gradients
 
     def _spread_phase(self, gathered: Tensor, kernel: Tensor) -> Tensor:
         """Multiply [rows, W' B, taps cout] by the taps' part of the kernel as [taps cout, kw cin]."""
@@ -101,7 +108,7 @@ class StridedConvBlock(ConvBlock):
         return _product(gathered, matrix)
 
     def _taps_of_rows(self) -> dict[int, list[int]]:
-        """Return phase of the input's rows -> the kernel's rows that use it."""
+        """Return the kernel's rows that use each phase of the input's rows."""
         taps: dict[int, list[int]] = {}
         for i in range(self.kernel.height):
             taps.setdefault((i - self.kernel.top) % self.strides[0], []).append(i)
@@ -112,14 +119,15 @@ def _product(a: Tensor, b: Tensor) -> Tensor:
     return matmul(a, b) if b.shape[1] > 1 and a.shape[0] > 1 else matmul_apart(a, b)
 
 
-def _chosen(kernel: Tensor, rows: list[int]) -> Tensor:
+def _select_rows(kernel: Tensor, rows: list[int]) -> Tensor:
     """Return some rows of a kernel [kh, kw, cin, cout]."""
     return concat([tf.slice(kernel, [i, 0, 0, 0], [1, *kernel.shape[1:]]) for i in rows], 0)
 
 
-def _parted(t: Tensor, axis: int, stride: int, group: int) -> list[Tensor]:
-    """Return for each phase the slices of `axis` (in groups of `group`) at a distance of `stride`,
-    with zeros at the end.
+def _split_phases(t: Tensor, axis: int, stride: int, group: int) -> list[Tensor]:
+    """Split `axis` into its phases: one tensor with every `stride`-th slice for each, padded with zeros at the end.
+
+    A slice has `group` positions, which for columns is the batch's size.
     """
     if stride == 1:
         return [t]
@@ -131,8 +139,8 @@ def _parted(t: Tensor, axis: int, stride: int, group: int) -> list[Tensor]:
     return [tf.reshape(window(parted, 1, phase, 1), [*before, length * group, *after]) for phase in range(stride)]
 
 
-def _joined(phases: dict[int, Tensor], axis: int, stride: int, group: int) -> Tensor:
-    """Reverse `_parted`; a missing phase is zero."""
+def _join_phases(phases: dict[int, Tensor], axis: int, stride: int, group: int) -> Tensor:
+    """Reverse `_split_phases`; a missing phase is zero."""
     if stride == 1:
         return phases[0]
     shape = next(iter(phases.values())).shape

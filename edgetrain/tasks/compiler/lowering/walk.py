@@ -1,4 +1,7 @@
-"""Choose a block for each layer of a Keras model, row by row, from the first layer to the last."""
+"""Lower a Keras model: choose a block for each of its layers, row by row, from the first layer to the last.
+
+Whatever no block supports raises `NoFastForm`, and TensorFlow then differentiates the model instead.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -18,7 +21,7 @@ from edgetrain.tasks.compiler.lowering.dense import (
     ReluBlock,
 )
 from edgetrain.tasks.compiler.lowering.losses import DETECTOR_LOSSES, FAST_LOSSES, CentreLoss
-from edgetrain.tasks.compiler.lowering.network import Network, Part
+from edgetrain.tasks.compiler.lowering.network import LoweredNetwork, Part
 from edgetrain.tasks.compiler.lowering.pooling import Pool, PoolBlock
 from edgetrain.tasks.compiler.lowering.rescaling import RescaleBlock
 from edgetrain.tasks.compiler.lowering.rows import INPUT, NoFastForm, Row, layers_in_order, refused, rows_of
@@ -44,7 +47,7 @@ RANK_OF_IMAGE: Final = 3
 MAX_TAPS: Final = 256
 
 
-def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> Network:
+def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> LoweredNetwork:
     """Lower a Keras model for batches of `batch` examples, with a loss by its name in `task.json`.
 
     Raises:
@@ -56,9 +59,9 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
         raise refused(
             layers_in_order(model)[0], f"its input is {list(shape)}: expected a shape without unknown dimensions"
         )
-    begin = _seen_first(shape, batch)
+    begin = _describe_model_input(shape, batch)
     parts = list[Part]()
-    ends = list[Seen]()
+    ends = list[LayerInput]()
     for row in rows:
         before = [begin if source == INPUT else ends[source] for source in row.sources]
         seen = before[0] if row.meeting is None else _sum(row, before)
@@ -70,20 +73,20 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
     if loss in DETECTOR_LOSSES:
         if image is None or not any(isinstance(block, ConvBlock) and not block.relu for block in last):
             raise refused(layers_in_order(model)[-1], "a detector must end in a Conv2D without activation")
-        return Network(parts, CentreLoss(image, loss), image)
+        return LoweredNetwork(parts, CentreLoss(image, loss), image)
     if not any(isinstance(block, DenseBlock | FlattenDenseBlock) for block in last):
         raise refused(layers_in_order(model)[-1], "the model must end in a Dense layer, which gives logits")
     if loss not in FAST_LOSSES:
         raise NoFastForm("its loss has no optimised implementation")
-    return Network(parts, FAST_LOSSES[loss])
+    return LoweredNetwork(parts, FAST_LOSSES[loss])
 
 
 @dataclass(frozen=True)
-class Seen:
-    """The input of the next layer: an image, or a vector for each example; if it is neither, it has another rank.
+class LayerInput:
+    """What the next layer gets: an `image`, a `flat` vector for each example, or if neither a tensor of another rank.
 
-    `pixel`: the vector was one pixel of an image. `raw`: it has the layout of the input, whatever its values,
-    and not that of rows.
+    `pixel` says that the vector was one pixel of an image. `raw` says that the values still have the layout of the
+    model's input, with the batch first, and not that of rows.
     """
 
     image: ImageShape | None
@@ -92,14 +95,14 @@ class Seen:
     raw: bool = False
 
 
-def _seen_first(shape: tuple[int, ...], batch: int) -> Seen:
+def _describe_model_input(shape: tuple[int, ...], batch: int) -> LayerInput:
     if len(shape) != RANK_OF_IMAGE:
-        return Seen(None, flat=len(shape) == 1, raw=True)
+        return LayerInput(None, flat=len(shape) == 1, raw=True)
     height, width, channels = shape
-    return Seen(ImageShape(height, width, channels, batch), flat=False, raw=True)
+    return LayerInput(ImageShape(height, width, channels, batch), flat=False, raw=True)
 
 
-def _sum(row: Row, before: Sequence[Seen]) -> Seen:
+def _sum(row: Row, before: Sequence[LayerInput]) -> LayerInput:
     """Return the input of a row that begins with the sum of others."""
     layer = row.meeting
     first = before[0]
@@ -114,7 +117,7 @@ def _sum(row: Row, before: Sequence[Seen]) -> Seen:
 class _Walk:
     """Visits the layers from first to last, and combines a layer with a relu and a pool that follow it."""
 
-    def __init__(self, row: Sequence[Any], seen: Seen, batch: int, *, is_last: bool) -> None:
+    def __init__(self, row: Sequence[Any], seen: LayerInput, batch: int, *, is_last: bool) -> None:
         self.layers = row
         self.batch = batch
         self.is_last = is_last
@@ -126,9 +129,9 @@ class _Walk:
         self.position = 0
 
     @property
-    def seen(self) -> Seen:
+    def seen(self) -> LayerInput:
         """Return the input of a layer after this row."""
-        return Seen(self.image, self.flat, self.pixel, self._at_input())
+        return LayerInput(self.image, self.flat, self.pixel, self._at_input())
 
     def blocks(self) -> list[Block]:
         rules: dict[Any, Callable[[Any], Block | None]] = {
@@ -166,17 +169,17 @@ class _Walk:
             relu = self._take_relu()
         kernel = kernel_of(layer, image, int(layer.filters))
         strides = extents(layer.strides)
-        plain = strides == (1, 1)
-        first = self._at_input() and (plain or pool is None) and taps_of(kernel, pool) <= MAX_TAPS
-        if not first:
+        has_stride_one = strides == (1, 1)
+        is_first = self._at_input() and (has_stride_one or pool is None) and taps_of(kernel, pool) <= MAX_TAPS
+        if not is_first:
             self._rows(image)
         self.image = pool.out(kernel.out) if pool else kernel.out
         block: ConvBlock
-        if first:
+        if is_first:
             block = FirstConvBlock(weight_names(layer), kernel, pool, relu, strides=strides)
-        elif plain and is_worth_it(kernel):
+        elif has_stride_one and is_worth_it(kernel):
             block = WinogradConvBlock(weight_names(layer), kernel, pool, relu)
-        elif plain:
+        elif has_stride_one:
             block = ConvBlock(weight_names(layer), kernel, pool, relu)
         else:
             block = StridedConvBlock(weight_names(layer), kernel, pool, relu, strides=strides)

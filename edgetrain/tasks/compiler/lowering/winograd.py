@@ -1,8 +1,8 @@
-"""Convolutions of 3x3 and 5x5 at stride 1 by minimal filtering:
-a third of the multiplications (`models/runtime/native/matrices.py`).
+"""The block for convolutions of 3x3 and 5x5 at stride 1 by Winograd's minimal filtering.
 
-An image is cut into tiles that overlap; tile and kernel are transformed, multiplied point by point,
-and transformed back. The matrices include cutting, padding and joining, so that only products remain.
+This needs a third of the multiplications. An image is cut into tiles that overlap; tile and kernel are transformed,
+multiplied point by point, and transformed back. The matrices (`models/runtime/native/matrices.py`) are extended to
+include cutting, padding and joining, so that only products remain.
 """
 
 from dataclasses import dataclass
@@ -28,8 +28,10 @@ MAX_FILTERS: Final = 128 * 128
 
 @dataclass(frozen=True)
 class Axis:
-    """The matrices along one axis: image to tiles [points * tiles, extent], tiles to result,
-    and of the kernel [points, extent].
+    """The matrices along one axis of an image.
+
+    `cut` [points * tiles, extent] turns the image into transformed tiles, `join` turns the tiles into the result, and
+    `filters` [points, extent] transforms the kernel.
     """
 
     tiles: int
@@ -53,33 +55,41 @@ def is_worth_it(kernel: Kernel) -> bool:
 
 @dataclass
 class WinogradConvBlock(ConvBlock):
-    """See `ConvBlock`.
+    """A `ConvBlock` that multiplies transformed tiles by a transformed kernel.
 
-    tiles v  [points, tiles, points, tiles * batch, cin] kernel u [points, 1, points, cin, cout]
+    The tiles have the shape [points, tiles, points, tiles * batch, cin], and the kernel [points, 1, points, cin, cout].
     """
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
         """See `Block`."""
-        k, out, down, right = self.kernel, self.kernel.out, *self._axes()
-        tiles = _both(down.cut, right.cut, tf.reshape(x, [k.source.height, k.source.width, -1]))
+        k = self.kernel
+        out = k.out
+        down, right = self._axes()
+        tiles = _transform_both_axes(down.cut, right.cut, tf.reshape(x, [k.source.height, k.source.width, -1]))
         tiles = tf.reshape(tiles, [TILE, down.tiles, TILE, right.tiles * out.batch, k.source.channels])
         filters = self._filters(weights[0] * (SCALE if self.pool else 1.0))
         z = tf.reshape(matmul(tiles, filters), [TILE * down.tiles, TILE * right.tiles, -1])
-        return self._finish(tf.reshape(_both(down.join, right.join, z), out.rows), weights, {"tiles": tiles})
+        return self._finish(
+            tf.reshape(_transform_both_axes(down.join, right.join, z), out.rows), weights, {"tiles": tiles}
+        )
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
         """Compute the gradients: reverse the order of the products, and transpose each matrix."""
-        k, out, down, right = self.kernel, self.kernel.out, *self._axes()
+        k = self.kernel
+        out = k.out
+        down, right = self._axes()
         d, bias = self._begin(d, weights)
-        d = _both(down.join.T, right.join.T, tf.reshape(d, [out.height, out.width, -1]))
+        d = _transform_both_axes(down.join.T, right.join.T, tf.reshape(d, [out.height, out.width, -1]))
         d = tf.reshape(d, [TILE, down.tiles, TILE, right.tiles * out.batch, out.channels])
         product = tf.reduce_sum(matmul(self.saved["tiles"], d, adjoint_a=True), 1)
-        kernel = _both(down.filters.T, right.filters.T, tf.reshape(product, [TILE, TILE, -1]))
+        kernel = _transform_both_axes(down.filters.T, right.filters.T, tf.reshape(product, [TILE, TILE, -1]))
         gradients = [tf.reshape(kernel, weights[0].shape), *bias]
         if not need_input:
             return None, gradients
         spread = matmul(d, self._filters(weights[0]), adjoint_b=True)
-        spread = _both(down.cut.T, right.cut.T, tf.reshape(spread, [TILE * down.tiles, TILE * right.tiles, -1]))
+        spread = _transform_both_axes(
+            down.cut.T, right.cut.T, tf.reshape(spread, [TILE * down.tiles, TILE * right.tiles, -1])
+        )
         return tf.reshape(spread, k.source.rows), gradients
 
     def _axes(self) -> tuple[Axis, Axis]:
@@ -92,7 +102,7 @@ class WinogradConvBlock(ConvBlock):
     def _filters(self, kernel: Tensor) -> Tensor:
         k = self.kernel
         down, right = self._axes()
-        transformed = _both(down.filters, right.filters, tf.reshape(kernel, [k.height, k.width, -1]))
+        transformed = _transform_both_axes(down.filters, right.filters, tf.reshape(kernel, [k.height, k.width, -1]))
         return tf.reshape(transformed, [TILE, 1, TILE, k.source.channels, k.out.channels])
 
 
@@ -118,7 +128,7 @@ def _axis(source: int, out: int, kernel: int, before: int) -> Axis:
     return Axis(tiles, *(np.ascontiguousarray(matrix, np.float32) for matrix in rows))
 
 
-def _both(down: Matrix, right: Matrix, x: Tensor) -> Tensor:
+def _transform_both_axes(down: Matrix, right: Matrix, x: Tensor) -> Tensor:
     """Multiply by `down` along the first axis of x [rows, columns, numbers], and by `right` along the second."""
     rows, columns, numbers = x.shape
     x = matmul(tf.constant(np.ascontiguousarray(down)), tf.reshape(x, [rows, columns * numbers]))

@@ -1,4 +1,9 @@
-"""The steps of a plan so far, and the symbolic tensors that stand for their results."""
+"""Collect the steps of a plan for the engine in C, while `walk` calls a model with symbolic tensors.
+
+A plan is a list of steps. Results are numbered: 0 is the input, and n is the result of the n-th step. The engine treats
+every result as an image [height, width, channels], so a vector or a series gets leading axes of length 1. Keras's code
+sees a `KerasTensor` for each result, and `Builder` keeps track of which is which.
+"""
 
 from collections.abc import Sequence
 from math import prod
@@ -30,8 +35,8 @@ def expect(layer: Any, **usual: Any) -> None:
         NoPlan: one differs from its `usual` value.
     """
     for name, value in usual.items():
-        if (own := getattr(layer, name, value)) != value:
-            raise NoPlan(f"it has {name.lstrip('_')}={own!r}")
+        if (actual := getattr(layer, name, value)) != value:
+            raise NoPlan(f"it has {name.lstrip('_')}={actual!r}")
 
 
 def is_batch(value: Any) -> bool:
@@ -77,7 +82,7 @@ class Builder:
         return self._tensor(number, (None, *self.images[number][RANK_OF_IMAGE - rank :]))
 
     def number(self, tensor: Tensor) -> int:
-        """Return the number of a result with the tensor's shape."""
+        """Return the number of a tensor's result, after adding a reshape if the tensor has another shape than that."""
         number = self._numbers[id(tensor)][1]
         image = image_of(shape_of(tensor))
         return number if self.images[number] == image else self._step("reshape", [number], shape=tuple(image))
@@ -89,7 +94,7 @@ class Builder:
         return self._tensor(number, (None, *whole) if as_batch else whole)
 
     def repeated(self, value: Any, shape: Dimensions) -> Tensor:
-        """Return a batch that has a weight, a constant, or a result of those for each example."""
+        """Return a batch in which every example is the same value: a weight, a constant, or a result of those."""
         if isinstance(value, KerasTensor):
             return self.reshaped(value, shape)
         image = tuple(image_of(shape))
@@ -122,22 +127,24 @@ class Builder:
     def _step(
         self, operator: PlannedOperator, sources: Sequence[int], variables: Sequence[Any] = (), **settings: Any
     ) -> int:
-        own = [variable for variable in variables if variable is not None]
-        if any(id(variable) not in self._places for variable in own):
+        """Append a step that reads the results with these numbers, and return the number of its own result."""
+        weights = [variable for variable in variables if variable is not None]
+        if any(id(variable) not in self._places for variable in weights):
             raise NoPlan("it is frozen, and comes after a layer that learns or is random")
-        if self._used & {*map(id, own)}:
+        # The engine updates a weight as soon as it has computed its gradient, so a second use would be wrong (ADR 23).
+        if self._used & {*map(id, weights)}:
             raise NoPlan("its weights are used twice")
-        self._used |= {*map(id, own)}
-        penalties = tuple(_penalty(variable.regularizer) for variable in own)
+        self._used |= {*map(id, weights)}
+        penalties = tuple(_penalty(variable.regularizer) for variable in weights)
         step = PlanStep(
             operator=operator,
             sources=tuple(sources),
-            weights=tuple(self._places[id(variable)] for variable in own),
+            weights=tuple(self._places[id(variable)] for variable in weights),
             penalties=penalties if any(map(any, penalties)) else (),
             **settings,
         )
         images = [self.images[source] for source in sources]
-        shapes = [tuple(variable.shape) for variable in own]
+        shapes = [tuple(variable.shape) for variable in weights]
         self.images.append(Image(*KINDS[operator].shapes(step, images, shapes).result))
         self.steps.append(step)
         return len(self.steps)

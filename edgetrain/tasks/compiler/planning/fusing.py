@@ -1,4 +1,8 @@
-"""Join a step with the one before it if the engine computes both in one pass, and nothing else reads the first."""
+"""Shorten a plan for the engine in C by joining steps that the engine computes in one pass (ADR 23).
+
+A relu, an activation, a max-pool or a sum joins the step that computes its input, if nothing else reads that input.
+Steps are known by the numbers of their results, from 1; 0 is the model's input.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -21,10 +25,10 @@ def fused(steps: Sequence[PlanStep], images: Sequence[Image]) -> tuple[PlanStep,
             del kept[number]
     for number in list(kept):
         step = kept[number]
-        is_even = len({images[source] for source in step.sources}) == 1
+        has_equal_shapes = len({images[source] for source in step.sources}) == 1
         for source in sorted(step.sources, reverse=True):
-            if source and readers[source] == 1 and is_even and (both := _joined(kept[source], step, source)):
-                kept[number] = both
+            if source and readers[source] == 1 and has_equal_shapes and (joined := _joined(kept[source], step, source)):
+                kept[number] = joined
                 del kept[source]
                 break
     numbers = {old: new for new, old in enumerate([0, *kept])}

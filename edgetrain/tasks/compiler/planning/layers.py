@@ -1,6 +1,8 @@
-"""Steps for Keras's own layers.
+"""Add the steps for Keras's own layers to a plan for the engine in C.
 
-Each function takes the plan, the layer, and the arguments of its `call` without `training`.
+`LAYERS` has a function for each class of layer, which `walk` calls in place of the layer. It takes the plan
+(`Builder`), the layer, and the arguments of its `call` without `training`, and returns the symbolic result. A setting
+that the engine lacks raises `NoPlan`, and the model then trains in LiteRT.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -19,33 +21,40 @@ from edgetrain.tasks.compiler.planning.recurrent import RECURRENT, bidirectional
 from edgetrain.tasks.keras_internals import USUAL_ATTENTION, get_keras_mask, set_keras_mask
 
 
-def _two(extents: Sequence[int]) -> tuple[int, ...]:
+def _as_height_width(extents: Sequence[int]) -> tuple[int, ...]:
     """Return the extents of a series as those of an image."""
     return (1, *extents)[-2:]
 
 
-def _windows(plan: Builder, layer: Any, x: Tensor, operator: PlannedOperator, kernel: Any, bias: Any) -> Tensor:
+def _add_convolution(plan: Builder, layer: Any, x: Tensor, operator: PlannedOperator, kernel: Any, bias: Any) -> Tensor:
+    """Add the step of a convolution or a depthwise one, without its activation."""
     padding = layer.padding
     *pixels, channels = shape_of(x)
     if getattr(layer, "groups", 1) > 1:
         expect(layer, groups=channels)
         operator = "depthwise"
     if operator == "depthwise" and (times := prod(kernel.shape[-2:]) // channels) > 1:
+        # A depthwise step has one filter for each channel, so a depth multiplier repeats the channels first.
         x = plan.reshaped(plan.add("upsampling", [plan.reshaped(x, (-1, 1))], size=(1, times)), (*pixels, -1))
     if padding == "causal":
         x = bordered(plan, x, [(layer.dilation_rate[0] * (layer.kernel_size[0] - 1), 0)])
         padding = "valid"
     return plan.add(
-        operator, [x], [kernel, bias], padding=padding, strides=_two(layer.strides), dilation=_two(layer.dilation_rate)
+        operator,
+        [x],
+        [kernel, bias],
+        padding=padding,
+        strides=_as_height_width(layer.strides),
+        dilation=_as_height_width(layer.dilation_rate),
     )
 
 
 def _convolution(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
-    return activated(plan, _windows(plan, layer, inputs, operator, layer.kernel, layer.bias), layer.activation)
+    return activated(plan, _add_convolution(plan, layer, inputs, operator, layer.kernel, layer.bias), layer.activation)
 
 
 def _separable(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
-    each = _windows(plan, layer, inputs, "depthwise", layer.depthwise_kernel, None)
+    each = _add_convolution(plan, layer, inputs, "depthwise", layer.depthwise_kernel, None)
     return activated(plan, plan.add("pointwise", [each], [layer.pointwise_kernel, layer.bias]), layer.activation)
 
 
@@ -55,8 +64,8 @@ def _dense(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 
 def _pooling(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
-    size = _two(layer.pool_size)
-    strides = _two(layer.strides)
+    size = _as_height_width(layer.pool_size)
+    strides = _as_height_width(layer.strides)
     return plan.add(
         operator, [inputs], size=size, pool_strides=None if strides == size else strides, padding=layer.padding
     )
@@ -79,7 +88,7 @@ def _dropout(plan: Builder, layer: Any, inputs: Tensor, spatial: tuple[int | Non
     batch, *extents = noise_shape
     if batch is not None:
         raise NoPlan("its noise_shape has a number for the batch's axis: expected None")
-    shape = tuple(own or whole for own, whole in zip(extents, shape_of(inputs), strict=True))
+    shape = tuple(noise_extent or extent for noise_extent, extent in zip(extents, shape_of(inputs), strict=True))
     return combined(plan, "multiply", [inputs, plan.add("dropout", [plan.repeated(1, shape)], rate=layer.rate)])
 
 
@@ -157,7 +166,7 @@ def _standardised(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 def _upsampling(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
     expect(layer, interpolation="nearest")
-    return plan.add("upsampling", [inputs], size=_two(np.ravel(layer.size).tolist()))
+    return plan.add("upsampling", [inputs], size=_as_height_width(np.ravel(layer.size).tolist()))
 
 
 def _borders(sign: int, setting: str, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
@@ -190,21 +199,21 @@ def _repeated(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
     return plan.add("upsampling", [plan.reshaped(inputs, (1, -1))], size=(1, layer.n))
 
 
-def _each(names: str, function: Callable[..., Tensor]) -> dict[type, Callable[..., Tensor]]:
+def _for_1d_and_2d(names: str, function: Callable[..., Tensor]) -> dict[type, Callable[..., Tensor]]:
     return {getattr(layers, f"{name}{rank}D"): function for name in names.split() for rank in (1, 2)}
 
 
 LAYERS: Final[Mapping[type, Callable[..., Tensor]]] = {
-    **_each("Conv", partial(_convolution, "convolution")),
-    **_each("DepthwiseConv", partial(_convolution, "depthwise")),
-    **_each("SeparableConv", _separable),
-    **_each("MaxPooling", partial(_pooling, "max_pooling")),
-    **_each("AveragePooling", partial(_pooling, "average_pooling")),
-    **_each("GlobalMaxPooling", partial(_global, "max_pooling")),
-    **_each("GlobalAveragePooling", partial(_global, "average_pooling")),
-    **_each("UpSampling", _upsampling),
-    **_each("ZeroPadding", partial(_borders, 1, "padding")),
-    **_each("Cropping", partial(_borders, -1, "cropping")),
+    **_for_1d_and_2d("Conv", partial(_convolution, "convolution")),
+    **_for_1d_and_2d("DepthwiseConv", partial(_convolution, "depthwise")),
+    **_for_1d_and_2d("SeparableConv", _separable),
+    **_for_1d_and_2d("MaxPooling", partial(_pooling, "max_pooling")),
+    **_for_1d_and_2d("AveragePooling", partial(_pooling, "average_pooling")),
+    **_for_1d_and_2d("GlobalMaxPooling", partial(_global, "max_pooling")),
+    **_for_1d_and_2d("GlobalAveragePooling", partial(_global, "average_pooling")),
+    **_for_1d_and_2d("UpSampling", _upsampling),
+    **_for_1d_and_2d("ZeroPadding", partial(_borders, 1, "padding")),
+    **_for_1d_and_2d("Cropping", partial(_borders, -1, "cropping")),
     layers.Dense: _dense,
     layers.Dropout: _dropout,
     layers.SpatialDropout1D: partial(_dropout, spatial=(None, 1, None)),
@@ -239,8 +248,9 @@ CALLED: Final = (layers.Lambda, layers.ReLU, layers.LeakyReLU, layers.ELU)
 
 
 def differs_in_training(layer: Any) -> bool:
-    """Return whether a layer computes something else in training,
-    which the engine does in all of its training passes and only there.
+    """Return whether a layer computes something else in training.
+
+    The engine does so in all of its training passes, and only there.
     """
     return isinstance(layer, layers.Dropout | layers.BatchNormalization | layers.MultiHeadAttention) or has_dropout(
         layer

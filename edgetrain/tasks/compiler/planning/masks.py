@@ -1,6 +1,7 @@
-"""Keras's masks of padding, passed from layer to layer as Keras does.
+"""Pass Keras's masks of padding from layer to layer while a plan for the engine in C is made.
 
-In a plan a mask is a result with the numbers 0 and 1.
+Keras does this in `Layer.__call__`, which `walk` replaces. In a plan, a mask is an ordinary result with the numbers 0
+and 1.
 """
 
 from functools import reduce
@@ -27,8 +28,8 @@ def fill_in_masks(call: BoundArguments) -> Any:
         argument = "mask" if len(tensors) == 1 else f"{name}_mask"
         if argument in call.signature.parameters and call.arguments.get(argument) is None:
             call.arguments[argument] = tree.map_structure(get_keras_mask, value)
-    given = call.arguments.get("mask")
-    return tree.map_structure(get_keras_mask, call.args[0]) if given is None else given
+    mask = call.arguments.get("mask")
+    return tree.map_structure(get_keras_mask, call.args[0]) if mask is None else mask
 
 
 def nonzero(plan: Builder, x: Tensor) -> Tensor:
@@ -38,7 +39,7 @@ def nonzero(plan: Builder, x: Tensor) -> Tensor:
 
 def all_of(plan: Builder, masks: list[Tensor | None], steps: int) -> Tensor:
     """Return the mask of the steps that no mask excludes."""
-    given = [mask for mask in masks if mask is not None]
-    if any(not is_batch(mask) or shape_of(mask) != (steps,) for mask in given):
+    present = [mask for mask in masks if mask is not None]
+    if any(not is_batch(mask) or shape_of(mask) != (steps,) for mask in present):
         raise NoPlan("its mask is not one number for each step of an example")
-    return reduce(lambda a, b: plan.add("multiply", [a, b]), given) if given else plan.repeated(1, (steps,))
+    return reduce(lambda a, b: plan.add("multiply", [a, b]), present) if present else plan.repeated(1, (steps,))

@@ -1,4 +1,9 @@
-"""Steps for the functions of `keras.ops` and `keras.activations`. Layers use them too."""
+"""Add the steps for the functions of `keras.ops` and `keras.activations` to a plan for the engine in C.
+
+`OPERATIONS` has a function for each, which `walk` calls in place of the operation; the layers' functions use them too.
+The engine has few operators, so most are expressed by others: a sum is a mean times a count, and a slice is a crop. A
+*batch* is a tensor that depends on the examples, unlike a weight or a constant.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial, reduce
@@ -43,16 +48,18 @@ def combined(plan: Builder, operator: PlannedOperator, operands: Sequence[Any]) 
 
 
 def _pair(plan: Builder, operator: PlannedOperator, first: Any, second: Any) -> Tensor:
+    """Add or multiply two operands, of which at least one is a batch."""
+    # The larger batch comes first, and the other operand is broadcast to it.
     first, second = sorted((first, second), key=lambda x: prod(shape_of(x)) if is_batch(x) else 0, reverse=True)
     shape = shape_of(first)
     if not isinstance(second, KerasTensor | Variable) and np.ndim(second) == 0:
         scale, offset = (1.0, float(second)) if operator == "add" else (float(second), 0.0)
         return plan.add("rescaling", [first], scale=scale, offset=offset)
-    given = tuple(second.shape if hasattr(second, "shape") else np.shape(second))
-    batch, *own = (1,) * (1 + len(shape) - len(given)) + given
-    if batch != (None if is_batch(second) else 1) or len(own) != len(shape):
-        raise NoPlan(f"it joins the shapes {list(first.shape)} and {list(given)}")
-    return plan.add(operator, [first, plan.repeated(second, tuple(own))])
+    second_shape = tuple(second.shape if hasattr(second, "shape") else np.shape(second))
+    batch, *example_shape = (1,) * (1 + len(shape) - len(second_shape)) + second_shape
+    if batch != (None if is_batch(second) else 1) or len(example_shape) != len(shape):
+        raise NoPlan(f"it joins the shapes {list(first.shape)} and {list(second_shape)}")
+    return plan.add(operator, [first, plan.repeated(second, tuple(example_shape))])
 
 
 def _subtract(plan: Builder, _: Any, x1: Any, x2: Any) -> Tensor:
@@ -77,12 +84,14 @@ def _axes(x: Tensor, axis: int | Sequence[int] | None) -> list[int]:
 
 def concatenated(plan: Builder, parts: Sequence[Tensor], axis: int) -> Tensor:
     """Join batches along any axis of their examples."""
-    (own,) = _axes(parts[0], axis)
+    (example_axis,) = _axes(parts[0], axis)
     shape = shape_of(parts[0])
-    rows = list(parts) if own == len(shape) - 1 else [plan.reshaped(x, (prod(shape[:own]), -1)) for x in parts]
+    rows = list(parts)
+    if example_axis != len(shape) - 1:  # the engine joins only along the last axis
+        rows = [plan.reshaped(x, (prod(shape[:example_axis]), -1)) for x in parts]
     while len(rows) > 1:
         rows[:MAX_SOURCES] = [plan.add("concatenate", rows[:MAX_SOURCES])]
-    return plan.reshaped(rows[0], (*shape[:own], -1, *shape[own + 1 :]))
+    return plan.reshaped(rows[0], (*shape[:example_axis], -1, *shape[example_axis + 1 :]))
 
 
 def reduced(plan: Builder, operator: PlannedOperator, x: Tensor, axis: Any, *, keepdims: bool) -> Tensor:
@@ -120,14 +129,16 @@ def _get_item(plan: Builder, _: Any, x: Tensor, key: Any) -> Tensor:
     """Plan `x[key]`, for whole numbers, slices without a step, an ellipsis and new axes."""
     shape = shape_of(x)
     keys = list(key) if isinstance(key, tuple) else [key]
-    if not all(one is None or one is ... or isinstance(one, int | slice) for one in keys):
+    if not all(index is None or index is ... or isinstance(index, int | slice) for index in keys):
         raise NoPlan("its index is computed")
-    at = keys.index(...) if ... in keys else len(keys)
-    keys[at : at + 1] = [slice(None)] * (1 + len(shape) - sum(one is not None and one is not ... for one in keys))
+    ellipsis_at = keys.index(...) if ... in keys else len(keys)
+    indexed_axes = sum(index is not None and index is not ... for index in keys)
+    keys[ellipsis_at : ellipsis_at + 1] = [slice(None)] * (1 + len(shape) - indexed_axes)
     ranges = [
-        range(extent)[one] for extent, one in zip(shape, (one for one in keys[1:] if one is not None), strict=False)
+        range(extent)[index]
+        for extent, index in zip(shape, (index for index in keys[1:] if index is not None), strict=False)
     ]
-    spans = [range(one, one + 1) if isinstance(one, int) else one for one in ranges]
+    spans = [range(index, index + 1) if isinstance(index, int) else index for index in ranges]
     if keys[0] != slice(None) or any(span.step != 1 for span in spans):
         raise NoPlan("it takes a part of the batch, or a slice with a step")
     cut = bordered(plan, x, [(-span.start, span.stop - extent) for span, extent in zip(spans, shape, strict=True)])

@@ -19,7 +19,7 @@ CELLS: Final[dict[type, CellKind]] = {layers.SimpleRNNCell: "simple", layers.LST
 
 def has_dropout(layer: Any) -> bool:
     """Return whether a layer has a recurrent cell that drops inputs or states."""
-    return any(type(one) in CELLS and (one.dropout or one.recurrent_dropout) for one in layers_within(layer))
+    return any(type(inner) in CELLS and (inner.dropout or inner.recurrent_dropout) for inner in layers_within(layer))
 
 
 def recurrent(

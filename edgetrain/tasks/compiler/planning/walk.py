@@ -1,6 +1,7 @@
-"""Call a Keras model with symbolic tensors, and plan each layer and operation in the order in which Keras runs them.
+"""Make a model's plan for the engine in C, by calling the model with symbolic tensors (ADR 23).
 
-A layer that a user wrote is planned by running its `call`.
+During that call, Keras's `Layer.__call__` and `Operation.symbolic_call` are replaced, so each layer and operation adds
+its steps to the plan in the order in which Keras runs them. A layer that a user wrote is planned by running its `call`.
 If that reads a tensor's values, or uses TensorFlow's own functions, it fails, and the model has no plan.
 """
 
@@ -67,8 +68,9 @@ def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanS
 
 
 class _Unread(StatelessScope):  # type: ignore[misc]
-    """A scope in which no variable changes, and those of the program cannot be read:
-    a plan would keep their values as constants.
+    """A scope in which no variable changes, and the program's variables cannot be read.
+
+    A plan would keep the values that were read as constants, although training changes them.
     """
 
     def __init__(self, variables: Sequence[Any]) -> None:
@@ -109,14 +111,15 @@ class _Walk:
         kind = type(operation)
         if kind.__name__ not in OPERATIONS or not kind.__module__.startswith("keras."):
             raise NoPlan(f"it uses the operation {kind.__name__}")
-        self._check_company(kind)
+        self._refuse_outside_recurrent(kind)
         return OPERATIONS[kind.__name__](self._plan, operation, *args, **kwargs)
 
-    def _check_company(self, kind: type) -> None:
+    def _refuse_outside_recurrent(self, kind: type) -> None:
         if kind.__name__ in WITH_RECURRENT and not self._is_recurrent:
             raise NoPlan(f"the engine has {kind.__name__} only in recurrent networks")
 
     def _layer(self, layer: Any, /, *args: Any, training: bool | None = None, **kwargs: Any) -> Any:
+        """Stand in for `Layer.__call__`. Any error becomes a `NoPlan` that names the innermost layer."""
         self._trainings.append(self._trainings[-1] if training is None else training)
         try:
             return self._called(layer, args, kwargs)
@@ -147,22 +150,31 @@ class _Walk:
         return results
 
     def _results(self, layer: Any, call: inspect.BoundArguments) -> Any:
+        """Plan a layer's call: as a nested model, by its function in `LAYERS`, or by running its own `call`."""
         kind = type(layer)
-        graph = graph_of(layer) if kind.call is Sequential.call else layer if kind.call is Functional.call else None
+        graph = None
+        if kind.call is Sequential.call:
+            graph = graph_of(layer)
+        elif kind.call is Functional.call:
+            graph = layer
         if graph is not None:
             return self._graph(graph, call.args[0], call.arguments.get("mask"))
         training = self._modes.get(id(layer), call.arguments.get("training"))
-        training = self._trainings[-1] = self._trainings[-1] if training is None else training
+        if training is None:
+            training = self._trainings[-1]
+        self._trainings[-1] = training
         if kind in LAYERS:
-            self._check_company(kind)
+            self._refuse_outside_recurrent(kind)
             if isinstance(layer, Dropout) and self._modes.get(id(layer)) is False:
                 return call.args[0]
             if differs_in_training(layer) and bool(training) != self._mode:
                 raise NoPlan(f"it is always called with training={training}")
-            given = {name: value for name, value in call.arguments.items() if value is not None and name != "training"}
-            if "mask" in given and "mask" not in inspect.signature(LAYERS[kind]).parameters:
+            arguments = {
+                name: value for name, value in call.arguments.items() if value is not None and name != "training"
+            }
+            if "mask" in arguments and "mask" not in inspect.signature(LAYERS[kind]).parameters:
                 raise NoPlan("its input has a mask")
-            return LAYERS[kind](self._plan, layer, **given)
+            return LAYERS[kind](self._plan, layer, **arguments)
         if is_keras_layer(kind) and kind not in CALLED:
             raise NoPlan("the engine does not have this layer")
         if "training" in call.signature.parameters:
@@ -180,8 +192,9 @@ class _Walk:
         return unpack_singleton(run_graph(model, fitted, self._in_graph))
 
     def _as_input(self, x: Tensor, wanted: Tensor) -> Tensor:
-        """Return a tensor as a model's `Input` takes it: Keras adds or removes a last axis of length 1,
-        and converts the numbers.
+        """Return a tensor as a model's `Input` takes it, for which Keras adds or removes a last axis of length 1.
+
+        Keras would also convert the numbers' type, which a plan allows only for a part of the example itself.
         """
         if wanted.dtype != "float32" and not self._plan.is_given(x):
             raise NoPlan(f"it converts computed numbers to {wanted.dtype}")
@@ -190,9 +203,7 @@ class _Walk:
         return self._plan.reshaped(x, (*shape_of(x), 1)[: len(wanted.shape) - 1])
 
     def _in_graph(self, operation: Any) -> Callable[..., Any]:
-        """Return an operation as a model's graph calls it: with the model's `training`,
-        unless the layer has a fixed mode.
-        """
+        """Return an operation as a model's graph calls it: with the model's `training`, unless its mode is fixed."""
         if not isinstance(operation, Layer):
             return operation  # type: ignore[no-any-return]
         return lambda *args, **kwargs: operation(*args, **{**kwargs, "training": None})

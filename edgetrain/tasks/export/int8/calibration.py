@@ -10,7 +10,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.model_writer import ModelWriter
 from edgetrain.errors import ModelDiverged
 from edgetrain.models.runtime.frozen_model import FrozenModel
-from edgetrain.tasks.export.int8.network import Network
+from edgetrain.tasks.export.int8.network import DetectorGraph
 
 #: The logits' lowest level, a score of 0.001. Weaker cells are not objects, so no levels are spent on them.
 MIN_LOGIT: Final = -7.0
@@ -29,17 +29,17 @@ class Observed:
     means: Array
 
 
-def observe(network: Network, images: Iterable[Array]) -> dict[int, Observed]:
-    """Return what all computed tensors of a rewritten network hold.
+def observe(network: DetectorGraph, images: Iterable[Array]) -> dict[int, Observed]:
+    """Run a rewritten network on images, and return the range and the channel means of each tensor, by its number.
 
-    Ranges include the extremes: in a detector, those are the objects.
+    Ranges include the extreme values, because in a detector those are the objects.
 
     Raises:
         ModelDiverged: an output is not finite.
     """
     seen: dict[int, list[tuple[float, float, Array]]] = {}
     logits, boxes = network.outputs
-    for tensors in _computed(network, images):
+    for tensors in _compute_all_tensors(network, images):
         best = tensors[logits].max(axis=-1)
         tensors[boxes] = tensors[boxes][best >= min(OBJECT_LOGIT, best.max())]
         for number, values in tensors.items():
@@ -47,14 +47,18 @@ def observe(network: Network, images: Iterable[Array]) -> dict[int, Observed]:
             means = np.full(len(cells), 1 / len(cells), np.float32) @ cells  # much faster than `mean` along an axis
             seen.setdefault(number, []).append((float(cells.min()), float(cells.max()), means))
     observed = {}
-    for number, own in seen.items():
-        lows, highs, each = zip(*own, strict=True)
-        low, high = (MIN_LOGIT, max(highs) + HEADROOM) if number == logits else (min(lows), max(highs))
-        observed[number] = Observed(low, high, np.mean(each, axis=0))
+    for number, per_image in seen.items():
+        lows, highs, image_means = zip(*per_image, strict=True)
+        low = min(lows)
+        high = max(highs)
+        if number == logits:
+            low = MIN_LOGIT
+            high += HEADROOM
+        observed[number] = Observed(low, high, np.mean(image_means, axis=0))
     return observed
 
 
-def _computed(network: Network, images: Iterable[Array]) -> Iterator[dict[int, Array]]:
+def _compute_all_tensors(network: DetectorGraph, images: Iterable[Array]) -> Iterator[dict[int, Array]]:
     """Yield all computed tensors for each image."""
     writer = ModelWriter(str(network.input), network.shapes[network.input])
     written = {network.input: writer.input}

@@ -1,8 +1,11 @@
-"""Write a detector in LiteRT's scheme for int8: a scale for each output channel of a kernel,
-and a scale and a zero for each tensor.
+"""Write a detector as a LiteRT file that computes only with int8.
 
-B. Jacob et al.: "Quantization and Training of Neural Networks for Efficient Integer-Arithmetic-Only
-Inference" (CVPR 2018).
+`convertible` reads and rewrites the float network, and `to_int8` calibrates it on images and writes the file. In
+LiteRT's scheme, each tensor has a scale and a zero point, here called its `Levels`, and each output channel of a kernel
+has a scale.
+
+B. Jacob et al.: "Quantization and Training of Neural Networks for Efficient Integer-Arithmetic-Only Inference" (CVPR
+2018).
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -18,7 +21,7 @@ from edgetrain.errors import UsageError
 from edgetrain.models.detection.centres import BOXES, LOGITS
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS
 from edgetrain.tasks.export.int8.calibration import Observed, observe
-from edgetrain.tasks.export.int8.network import Network, Step, read_network
+from edgetrain.tasks.export.int8.network import DetectorGraph, Node, read_network
 from edgetrain.tasks.export.int8.rewriting import channel_axis, is_convolution, rewrite, weights_of
 
 #: The operators that are written, each with its first version for int8. The Edge TPU's documentation lists all of them.
@@ -88,7 +91,7 @@ PIXELS: Final = Levels(1.0, MIN_LEVEL)
 FIXED: Final = {Operator.LOGISTIC: Levels(1 / 256, MIN_LEVEL), Operator.TANH: Levels(1 / 128, 0)}
 
 
-def convertible(file: bytes) -> Network:
+def convertible(file: bytes) -> DetectorGraph:
     """Return the network of a detector's `model.tflite`, ready for `to_int8`.
 
     Raises:
@@ -105,7 +108,7 @@ def convertible(file: bytes) -> Network:
     return network
 
 
-def to_int8(network: Network, images: Iterable[Array]) -> bytes:
+def to_int8(network: DetectorGraph, images: Iterable[Array]) -> bytes:
     """Return a file with the inputs and outputs of `model.tflite`, in int8.
 
     `images` are for calibration, in the model's size.
@@ -116,7 +119,7 @@ def to_int8(network: Network, images: Iterable[Array]) -> bytes:
     return _Int8Writer(network, observe(network, images)).detector()
 
 
-def _is_known(network: Network, step: Step) -> bool:
+def _is_known(network: DetectorGraph, step: Node) -> bool:
     if step.code == Operator.LEAKY_RELU:
         return bool(0 <= step.options.alpha <= 1)
     return is_convolution(network, step) if step.code in CONVOLUTIONS else step.code in VERSIONS
@@ -125,7 +128,7 @@ def _is_known(network: Network, step: Step) -> bool:
 class _Int8Writer(ModelWriter):
     """Writes a calibrated network."""
 
-    def __init__(self, network: Network, observed: dict[int, Observed]) -> None:
+    def __init__(self, network: DetectorGraph, observed: dict[int, Observed]) -> None:
         super().__init__("input", network.shapes[network.input], "int8", VERSIONS)
         self._network = network
         self._observed = observed
@@ -142,7 +145,7 @@ class _Int8Writer(ModelWriter):
             logits = self._peaks(logits)
         return self.model({BOXES: rows, LOGITS: self._rows(logits)})
 
-    def _step(self, step: Step) -> Tensor:
+    def _step(self, step: Node) -> Tensor:
         shape = self._network.shapes[step.output]
         levels = self._levels_of(step.output)
         inputs = self._with_weights(step) if step.code in CONVOLUTIONS else [*map(self._operand, step.inputs)]
@@ -156,27 +159,31 @@ class _Int8Writer(ModelWriter):
         return self._result(step.code, inputs, shape, levels, step.options)
 
     def _levels_of(self, number: int) -> Levels:
-        """Return the levels of a tensor's range; those of a concatenation for a tensor that nothing else reads."""
+        """Return the levels that cover a tensor's observed range.
+
+        A tensor that only a concatenation reads gets the concatenation's levels, so that it need not be requantised.
+        """
         readers = self._network.readers(number)
         if len(readers) == 1 and readers[0].code == Operator.CONCATENATION:
             number = readers[0].output
         return Levels.between(self._observed[number].low, self._observed[number].high)
 
-    def _with_weights(self, step: Step) -> list[Tensor]:
+    def _with_weights(self, step: Node) -> list[Tensor]:
         """Return the inputs of a convolution. Its bias makes up for the mean error of the rounded kernel."""
         x = self._written[step.inputs[0]]
         axis = channel_axis(step)
         kernel, bias = weights_of(self._network, step)
-        step_of_x = self._levels[x].scale
+        input_scale = self._levels[x].scale
         scales = channel_scales(kernel, axis)
-        scales = np.maximum(scales, np.abs(bias).reshape(scales.shape) / (MAX_BIAS * step_of_x))
+        # A channel with a tiny kernel gets a coarser scale, or else its bias would overflow.
+        scales = np.maximum(scales, np.abs(bias).reshape(scales.shape) / (MAX_BIAS * input_scale))
         error = np.rint(kernel / scales) * scales - kernel
         mean = self._observed[step.inputs[0]].means
         error = error.sum(axis=(1, 2))
         shift = error[0] * mean.repeat(len(bias) // len(mean)) if axis else error @ np.resize(mean, error.shape[1])
-        steps = scales.ravel() * np.float32(step_of_x)
-        offsets = self.integers(np.rint((bias - shift) / steps))
-        return [x, self.quantised(kernel, scales, axis), self.scaled(offsets, steps)]
+        bias_scales = scales.ravel() * np.float32(input_scale)
+        offsets = self.integers(np.rint((bias - shift) / bias_scales))
+        return [x, self.quantised(kernel, scales, axis), self.scaled(offsets, bias_scales)]
 
     def _operand(self, number: int) -> Tensor:
         values = self._network.constants.get(number)

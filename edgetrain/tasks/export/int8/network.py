@@ -1,5 +1,7 @@
-"""Read the network of a detector's `model.tflite` as a list of steps: from the image to the map,
-without the search for peaks.
+"""Read a detector's `model.tflite` into a graph that is easy to rewrite.
+
+The graph leads from the image to the *map*, which has the logits and a box for each cell. It leaves out the search for
+peaks that follows in the file; `conversion` writes its own. Tensors are known by their numbers.
 """
 
 from collections.abc import Iterable
@@ -22,8 +24,8 @@ BELOW_ALL: Final = -1e29
 
 
 @dataclass
-class Step:
-    """An operator with the numbers of its tensors, and its options in LiteRT's schema."""
+class Node:
+    """One operator: its `BuiltinOperator` code, the numbers of its tensors, and its options in LiteRT's schema."""
 
     code: int
     inputs: list[int]
@@ -37,15 +39,17 @@ class Step:
 
 
 @dataclass
-class Network:
-    """Steps in the order of their computation, the `shapes` of all tensors,
-    and the values of those that are `constants`.
+class DetectorGraph:
+    """A detector's operators (`steps`) in the order of their computation.
+
+    `shapes` has the shape of every tensor by its number, and `constants` the values of those that do not depend on the
+    image.
     """
 
     input: int
     outputs: list[int]
     shapes: list[tuple[int, ...]]
-    steps: list[Step] = field(default_factory=list)
+    steps: list[Node] = field(default_factory=list)
     constants: dict[int, Array] = field(default_factory=dict)
     #: Whether the file searches the map for peaks.
     only_peaks: bool = True
@@ -61,11 +65,11 @@ class Network:
         self.constants[number] = values
         return number
 
-    def source(self, tensor: int) -> Step | None:
+    def source(self, tensor: int) -> Node | None:
         """Return the step that computes a tensor."""
         return next((step for step in self.steps if step.output == tensor), None)
 
-    def readers(self, tensor: int) -> list[Step]:
+    def readers(self, tensor: int) -> list[Node]:
         """Return the steps that take a tensor."""
         return [step for step in self.steps if tensor in step.inputs]
 
@@ -80,7 +84,7 @@ class Network:
         self.steps = kept[::-1]
 
 
-def read_network(file: bytes) -> Network:
+def read_network(file: bytes) -> DetectorGraph:
     """Return the network of a file that `edgetrain.tasks.compiler.freezing` has made, in any release.
 
     Its only output is the map.
@@ -93,30 +97,31 @@ def read_network(file: bytes) -> Network:
     model = schema.ModelT.InitFromPackedBuf(file, 0)
     _refuse_attention(model)
     graph = model.subgraphs[0]
-    values = _run_once(file)
+    interpreter = _run_once(file)
     shapes = [() if tensor.shape is None else tuple(map(int, tensor.shape)) for tensor in graph.tensors]
-    network = Network(int(graph.inputs[0]), [], shapes)
+    network = DetectorGraph(int(graph.inputs[0]), [], shapes)
     constants = network.constants
-    same = dict[int, int]()
+    aliases = dict[int, int]()
     for number, tensor in enumerate(graph.tensors):
         if 0 in shapes[number]:  # such as the shape of a scalar, which LiteRT does not return
             constants[number] = np.zeros(shapes[number], np.int32)
         elif model.buffers[tensor.buffer].data is not None:
-            constants[number] = values.get_tensor(number)
+            constants[number] = interpreter.get_tensor(number)
     for operator in graph.operators:
         code = operator_of(model, operator)
         outputs = [*map(int, operator.outputs)]
-        inputs = [same.get(number, number) for number in map(int, operator.inputs) if number >= 0]
+        inputs = [aliases.get(number, number) for number in map(int, operator.inputs) if number >= 0]
         varying = [number for number in inputs if number not in constants]
+        # A guard is a minimum or a maximum that changes nothing (see `BELOW_ALL`), and is left out.
         is_guard = code in (Operator.MAXIMUM, Operator.MINIMUM) and any(
             number in constants and (constants[number] < BELOW_ALL).all() for number in inputs
         )
         if not varying or (is_guard and code == Operator.MINIMUM):
-            constants.update((number, values.get_tensor(number)) for number in outputs)
+            constants.update((number, interpreter.get_tensor(number)) for number in outputs)
         elif is_guard:
-            same[outputs[0]] = varying[0]
+            aliases[outputs[0]] = varying[0]
         else:
-            network.steps += [Step(code, inputs, number, operator.builtinOptions) for number in outputs]
+            network.steps += [Node(code, inputs, number, operator.builtinOptions) for number in outputs]
     named = {graph.tensors[number].name.decode(): int(number) for number in graph.outputs}
     sources = {step.output: step.inputs[0] for step in network.steps}
     network.outputs = [sources[sources[named[BOXES]]]]  # the boxes are a reshaped slice of the map

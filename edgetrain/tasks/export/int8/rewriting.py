@@ -1,4 +1,8 @@
-"""Rewrite a network, without changing its results, into fewer steps and into operators that accelerators have."""
+"""Rewrite a network, without changing its results, into fewer steps and into operators that accelerators have.
+
+A detector's graph is changed in place, before it is calibrated. Dense layers become convolutions, gains and offsets are
+merged into the convolution before them, upsampling becomes one resize, and the last convolution is split in two.
+"""
 
 from copy import copy
 from typing import Final
@@ -10,7 +14,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.model_writer import Operator
 from edgetrain.models.detection.centres import BOX_NUMBERS
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS
-from edgetrain.tasks.export.int8.network import Network, Step
+from edgetrain.tasks.export.int8.network import DetectorGraph, Node
 
 #: Axes of a map: batch, height, width, channels.
 MAP: Final = 4
@@ -18,7 +22,7 @@ MAP: Final = 4
 UPSAMPLING: Final = (Operator.RESHAPE, Operator.TILE, Operator.RESHAPE, Operator.TILE, Operator.RESHAPE)
 
 
-def rewrite(network: Network) -> None:
+def rewrite(network: DetectorGraph) -> None:
     """Rewrite a network whose output is the map.
 
     Afterwards its outputs are the logits and the boxes, each from its own convolution.
@@ -34,23 +38,23 @@ def rewrite(network: Network) -> None:
     network.prune()
 
 
-def channel_axis(step: Step) -> int:
+def channel_axis(step: Node) -> int:
     """Return the axis of a convolution's kernel that has its output channels."""
     return 0 if step.code == Operator.CONV_2D else MAP - 1
 
 
-def weights_of(network: Network, step: Step) -> tuple[Array, Array]:
+def weights_of(network: DetectorGraph, step: Node) -> tuple[Array, Array]:
     """Return the kernel and the bias of a convolution."""
     kernel, *bias = (network.constants[number] for number in step.inputs[1:])
     return kernel, bias[0] if bias else np.zeros(kernel.shape[channel_axis(step)], np.float32)
 
 
-def _set_weights(network: Network, step: Step, kernel: Array, bias: Array) -> None:
+def _set_weights(network: DetectorGraph, step: Node, kernel: Array, bias: Array) -> None:
     """Give a convolution new constants: the converter shares equal ones between steps."""
     step.inputs = [step.inputs[0], *(network.constant(values.astype(np.float32)) for values in (kernel, bias))]
 
 
-def _scale_channels(network: Network, step: Step, factors: Array) -> None:
+def _scale_channels(network: DetectorGraph, step: Node, factors: Array) -> None:
     """Multiply each output channel of a convolution, before its activation."""
     kernel, bias = weights_of(network, step)
     _set_weights(
@@ -58,7 +62,7 @@ def _scale_channels(network: Network, step: Step, factors: Array) -> None:
     )
 
 
-def is_convolution(network: Network, step: Step) -> bool:
+def is_convolution(network: DetectorGraph, step: Node) -> bool:
     """Return whether a step is a convolution with constant weights."""
     return step.code in CONVOLUTIONS and all(number in network.constants for number in step.inputs[1:])
 
@@ -67,7 +71,7 @@ def _pointwise() -> schema.Conv2DOptionsT:
     return schema.Conv2DOptionsT(padding=schema.Padding.VALID, strideH=1, strideW=1)
 
 
-def _dense_as_convolution(network: Network, step: Step) -> None:
+def _dense_as_convolution(network: DetectorGraph, step: Node) -> None:
     kernel = network.constants.get(step.inputs[1])
     options = _pointwise()
     if kernel is not None and len(network.shapes[step.inputs[0]]) == len(network.shapes[step.output]) == MAP:
@@ -77,10 +81,12 @@ def _dense_as_convolution(network: Network, step: Step) -> None:
         step.inputs[1] = network.constant(kernel[:, None, None])
 
 
-def _fold_into_convolution(network: Network, step: Step) -> None:
-    """Merge a gain or an offset for each channel, as of `Rescaling` and `BatchNormalization`,
-    into the convolution before it.
+def _fold_into_convolution(network: DetectorGraph, step: Node) -> None:
+    """Merge a gain or an offset for each channel into the convolution before it.
+
+    Such steps come from `Rescaling` and `BatchNormalization`.
     """
+    # The computed input comes first, and the constant one second.
     x, other = sorted(step.inputs, key=network.constants.__contains__)
     before = network.source(x)
     values = network.constants.get(other)
@@ -91,17 +97,17 @@ def _fold_into_convolution(network: Network, step: Step) -> None:
     if network.shapes[x] != network.shapes[step.output]:
         return
     kernel, bias = weights_of(network, before)
-    each = np.broadcast_to(values.ravel(), bias.shape)
+    per_channel = np.broadcast_to(values.ravel(), bias.shape)
     if step.code == Operator.MUL:
-        _scale_channels(network, before, each)
+        _scale_channels(network, before, per_channel)
     else:
-        _set_weights(network, before, kernel, bias + each)
+        _set_weights(network, before, kernel, bias + per_channel)
     before.output = step.output
     before.options.fusedActivationFunction = step.activation
     network.steps.remove(step)
 
 
-def _upsampling_as_resize(network: Network, last: Step) -> None:
+def _upsampling_as_resize(network: DetectorGraph, last: Node) -> None:
     """Replace the repetition of rows and columns by a resize to the nearest neighbour."""
     x = last.output
     shapes = []
@@ -126,21 +132,21 @@ def _upsampling_as_resize(network: Network, last: Step) -> None:
         last.inputs = [x, network.constant(np.array([rows, columns], np.int32))]
 
 
-def _split_map(network: Network) -> None:
-    """Compute logits and boxes separately, so that each gets its own scale.
+def _split_map(network: DetectorGraph) -> None:
+    """Compute logits and boxes by separate convolutions, so that each gets its own scale in int8.
 
-    A map that is not a convolution's result gets one.
+    If the map is not the result of a convolution, an identity convolution is appended first.
     """
     (whole,) = network.outputs
     last = network.source(whole)
     *cells, channels = network.shapes[whole]
     if last is None or last.code != Operator.CONV_2D or not is_convolution(network, last):
         identity = network.constant(np.eye(channels, dtype=np.float32)[:, None, None])
-        last = Step(Operator.CONV_2D, [whole, identity], whole, _pointwise())
+        last = Node(Operator.CONV_2D, [whole, identity], whole, _pointwise())
     kernel, bias = weights_of(network, last)
     network.outputs = []
     for part in (slice(-BOX_NUMBERS), slice(-BOX_NUMBERS, None)):
-        step = Step(Operator.CONV_2D, last.inputs, network.tensor((*cells, len(bias[part]))), copy(last.options))
+        step = Node(Operator.CONV_2D, last.inputs, network.tensor((*cells, len(bias[part]))), copy(last.options))
         _set_weights(network, step, kernel[part], bias[part])
         network.steps.append(step)
         network.outputs.append(step.output)

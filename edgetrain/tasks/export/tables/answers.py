@@ -13,12 +13,16 @@ DOUBLE: Final = np.float64
 
 
 def add_answer(graph: GraphWriter, output: Tensor, part: AnswerPart, names: Mapping[str, str]) -> None:
-    """Add the outputs for a part of a model's `output` [rows, numbers], under their `names`.
+    """Add the graph's outputs for one part of an answer: its probabilities or numbers, and its classes if it has any.
 
-    A row of NaN gets an empty class.
+    Args:
+        graph: The graph that is being written.
+        output: The model's whole output [rows, numbers]. A row of NaN gets an empty class.
+        part: Which of these numbers to use, and what they mean.
+        names: The name in the graph of each output.
     """
-    own = graph.apply("Gather", output, graph.store(range(part.first, part.first + part.count), np.int64), axis=1)
-    values = _compute_values(graph, graph.cast(graph.reshape(own, -1, *part.steps, part.width), DOUBLE), part)
+    numbers = graph.apply("Gather", output, graph.store(range(part.first, part.first + part.count), np.int64), axis=1)
+    values = _compute_values(graph, graph.cast(graph.reshape(numbers, -1, *part.steps, part.width), DOUBLE), part)
     for content in part.contents:
         name = names[part.prefix + content]
         if content == CLASSES:
@@ -31,6 +35,7 @@ def _compute_values(graph: GraphWriter, numbers: Tensor, part: AnswerPart) -> Te
     """Return the probabilities or predicted numbers [rows, *steps, labels], as `convert_outputs` does."""
     if part.kind != "classification":
         return _apply_sigmoid(graph, numbers) if part.are_logits else numbers
+    # Unlike a constant, these zeros have the batch's size, and keep the NaN of a refused row.
     zeros = graph.apply("Sub", numbers, numbers)
     if len(part.labels) == 1:
         return graph.apply("Add", zeros, graph.store(1, DOUBLE))
@@ -41,9 +46,7 @@ def _compute_values(graph: GraphWriter, numbers: Tensor, part: AnswerPart) -> Te
 
 
 def _apply_sigmoid(graph: GraphWriter, logits: Tensor) -> Tensor:
-    """Return 1 / (1 + exp(-logits)), which keeps the digits of small probabilities,
-    as the operator `Sigmoid` does not.
-    """
+    """Return 1 / (1 + exp(-logits)). Unlike the operator `Sigmoid`, this keeps the digits of small probabilities."""
     one = graph.store(1, DOUBLE)
     return graph.apply("Div", one, graph.apply("Add", one, graph.apply("Exp", graph.apply("Neg", logits))))
 

@@ -64,7 +64,12 @@ def _choose_code(graph: GraphWriter, texts: Tensor, patterns: Mapping[int, Seque
     bits = len(patterns).bit_length()
     position = graph.store(0, np.int64)
     for bit in (2**exponent for exponent in range(bits)):
-        with_bit = [one for at, own in enumerate(patterns.values(), 1) if at & bit for one in own]
+        with_bit = [
+            pattern
+            for number, code_patterns in enumerate(patterns.values(), 1)
+            if number & bit
+            for pattern in code_patterns
+        ]
         is_set = graph.cast(_match(graph, texts, with_bit), np.int64)
         position = graph.apply("Add", position, graph.apply("Mul", is_set, graph.store(bit, np.int64)))
     table = np.pad([*patterns], (1, 2**bits - len(patterns) - 1), constant_values=UNKNOWN)
@@ -86,8 +91,9 @@ def _list_word_patterns(values: Sequence[str], missing: Collection[str]) -> dict
 
 
 def _write_word_pattern(word: str) -> str:
-    """Return the pattern of a word in lower case, with any spaces between its parts,
-    composed or separate accents, and ß for ss.
+    """Return the pattern of a word in lower case.
+
+    It accepts any spaces between the word's parts, composed or separate accents, and ß for ss.
     """
     parts = []
     for letter in re.findall("ss|.", " ".join(word.split())):
@@ -113,9 +119,7 @@ def _list_number_patterns(values: Sequence[str], missing: Collection[str]) -> di
 
 
 def _write_number_pattern(number: float) -> str:
-    """Return the pattern of a number with any leading and trailing zeros and either decimal mark,
-    or as Python prints it.
-    """
+    """Return the pattern of a number: with any padding zeros and either decimal mark, or as Python prints it."""
     whole, fraction = np.format_float_positional(abs(number)).split(".")
     if number == 0:
         return "[-+]?(?:0+(?:[.,]0*)?|[.,]0+)"

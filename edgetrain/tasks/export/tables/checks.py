@@ -45,9 +45,9 @@ def check_encoded_graph(body: bytes, spec: TaskSpec, reference: FrozenModel, for
     """
     columns = find_columns(spec) or Columns(*(Number(str(at)) for at in range(spec.x.size)))
     x = _make_up_examples(columns, spec, forest)
-    (found,) = _run(body, {"input": x}).values()
+    (actual,) = _run(body, {"input": x}).values()
     wanted = _run_reference(reference, x)
-    _compare(found, wanted, TREE_TOLERANCE * _find_largest(wanted))
+    _compare(actual, wanted, TREE_TOLERANCE * _find_largest(wanted))
 
 
 def check_column_graph(
@@ -58,7 +58,7 @@ def check_column_graph(
 
     def predict(x: Array) -> list[Array]:
         values = convert_outputs(interface, _run_reference(reference, x).reshape(len(x), *interface.steps, -1))
-        return [own for _, own in split_head_values(spec.heads, spec.kind, values)] or [values]
+        return [expected for _, expected in split_head_values(spec.heads, spec.kind, values)] or [values]
 
     x = _make_up_examples(columns, spec, forest)
     try:
@@ -70,17 +70,17 @@ def check_column_graph(
     wanted = predict(x)
     # Trees have to take the same side of every split.
     nudged = predict(np.where(np.abs(x) > LARGE_NUMBER, np.nextafter(x, np.inf), x)) if forest is None else wanted
-    found = _run(body, inputs)
+    outputs = _run(body, inputs)
     parts = list_answer_parts(spec, reference)
     names = name_outputs(parts, inputs)
-    for part, own, moved in zip(parts, wanted, nudged, strict=True):
+    for part, expected, after_nudge in zip(parts, wanted, nudged, strict=True):
         tolerance = NETWORK_TOLERANCE if forest is None else TREE_TOLERANCE
-        allowed = tolerance * _find_largest(own) + LAST_BITS * _find_largest(moved - own)
-        values = found[names[part.prefix + part.contents[-1]]]
-        _compare(values, own, allowed)
+        allowed = tolerance * _find_largest(expected) + LAST_BITS * _find_largest(after_nudge - expected)
+        values = outputs[names[part.prefix + part.contents[-1]]]
+        _compare(values, expected, allowed)
         if CLASSES in part.contents:
             classes = np.array(part.labels, object)[decide_classes(values, part.thresholds)]
-            if (found[names[part.prefix + CLASSES]] != classes)[np.isfinite(values).all(-1)].any():
+            if (outputs[names[part.prefix + CLASSES]] != classes)[np.isfinite(values).all(-1)].any():
                 raise ProgramInvalid(f"{keys.ONNX_FILE} is not written, because it would choose other classes")
 
 
@@ -93,11 +93,11 @@ def _encode_inputs(columns: Columns, inputs: Mapping[str, Array]) -> Array:
     """Return the examples that a prediction makes of a graph's inputs."""
     missing = {text.lower() for text in columns.missing}
     parts = []
-    for one in list_inputs(columns):
-        cells = inputs[one.name]
-        if not one.is_encoded:
-            table = Table("made-up rows", "", (one.name,), [cells], np.arange(ROWS), missing=missing)
-            cells = Columns(one.column).encode(table, [0], alone=True)
+    for column_input in list_inputs(columns):
+        cells = inputs[column_input.name]
+        if not column_input.is_encoded:
+            table = Table("made-up rows", "", (column_input.name,), [cells], np.arange(ROWS), missing=missing)
+            cells = Columns(column_input.column).encode(table, [0], alone=True)
         parts.append(cells)
     return np.hstack(parts)
 
@@ -111,32 +111,32 @@ def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -
     x = rng.normal(columns.means, np.sqrt(columns.variances), (ROWS, columns.width))
     x = x.clip(-MAX_FLOAT, MAX_FLOAT).astype(np.float32)
     if forest is not None:
-        for at, feature in enumerate(list_features(spec)):
-            thresholds = forest.threshold[(forest.feature == at) & (forest.threshold < MAX_FLOAT)]
+        for index, feature in enumerate(list_features(spec)):
+            thresholds = forest.threshold[(forest.feature == index) & (forest.threshold < MAX_FLOAT)]
             if len(thresholds):
                 above = np.nextafter(thresholds, np.inf)
                 above[np.abs(above) < MIN_NORMAL] = MIN_NORMAL  # LiteRT may read a subnormal number as 0
                 candidates = np.concatenate([thresholds, above])
                 x[::2, feature.input] = rng.choice(candidates, len(x[::2]))
-    for one in list_inputs(columns):
-        _shape_column(rng, one, x[:, one.begin : one.begin + one.width], columns)
+    for column_input in list_inputs(columns):
+        _shape_column(rng, column_input, x[:, column_input.begin : column_input.begin + column_input.width], columns)
     return x
 
 
-def _shape_column(rng: np.random.Generator, wanted: ColumnInput, own: Array, columns: Columns) -> None:
-    """Change a column's random numbers, `own`, into ones that its encoding can give."""
+def _shape_column(rng: np.random.Generator, wanted: ColumnInput, numbers: Array, columns: Columns) -> None:
+    """Change a column's random numbers, `numbers`, into ones that its encoding can give."""
     column = wanted.column
     if isinstance(column, Category):
-        own[:] = rng.integers(-1, wanted.width, ROWS)[:, None] == np.arange(wanted.width)
+        numbers[:] = rng.integers(-1, wanted.width, ROWS)[:, None] == np.arange(wanted.width)
         return
     if isinstance(column, Text):
-        own[:] = (rng.random(own.shape) < WORD_SHARE) / np.sqrt(WORD_SHARE * wanted.width)
+        numbers[:] = (rng.random(numbers.shape) < WORD_SHARE) / np.sqrt(WORD_SHARE * wanted.width)
     is_gap = rng.random(ROWS) < GAP_SHARE
     if isinstance(column, Number) and column.mean is None:  # it takes no gaps
         is_gap[:] = False
-    own[is_gap] = columns.means[wanted.begin : wanted.begin + wanted.width]
+    numbers[is_gap] = columns.means[wanted.begin : wanted.begin + wanted.width]
     if column.gaps:
-        own[:, -1] = is_gap
+        numbers[:, -1] = is_gap
 
 
 def _run_reference(reference: FrozenModel, x: Array) -> Array:
@@ -157,16 +157,16 @@ def _run(body: bytes, inputs: Mapping[str, Array]) -> dict[str, Any]:
         raise ProgramInvalid(f"{keys.ONNX_FILE} is not written, because it would not run: {error}") from error
 
 
-def _compare(found: Array, wanted: Array, allowed: float) -> None:
+def _compare(actual: Array, wanted: Array, allowed: float) -> None:
     """Raise `ProgramInvalid` if an answer differs by more than is `allowed`, where the model has a finite one."""
-    if found.shape != wanted.shape:
+    if actual.shape != wanted.shape:
         raise ProgramInvalid(
-            f"{keys.ONNX_FILE} is not written, because it answers a row with {[*found.shape[1:]]} numbers: "
+            f"{keys.ONNX_FILE} is not written, because it answers a row with {[*actual.shape[1:]]} numbers: "
             f"expected {[*wanted.shape[1:]]}"
         )
-    differs = np.isfinite(wanted) & ~(np.abs(found - wanted) <= allowed)
+    differs = np.isfinite(wanted) & ~(np.abs(actual - wanted) <= allowed)
     if differs.any():
         raise ProgramInvalid(
             f"{keys.ONNX_FILE} is not written, because it differs from {keys.MODEL_FILE}: for a made-up row it gives "
-            f"{found[differs][0]:.7g} instead of {wanted[differs][0]:.7g}"
+            f"{actual[differs][0]:.7g} instead of {wanted[differs][0]:.7g}"
         )

@@ -20,8 +20,10 @@ FLOAT: Final = np.float32
 
 @dataclass(frozen=True)
 class ReadColumn:
-    """A column in the graph. Its `values` are float32 [rows] with filled gaps, the codes of `read_codes`,
-    or an encoded input.
+    """A table's column after the graph has read it.
+
+    For a number, `values` are float32 [rows] with the gaps filled. For a category, they are the codes of `read_codes`.
+    Any other column arrives already encoded, and `values` is that input.
     """
 
     input: ColumnInput
@@ -33,24 +35,25 @@ class ReadColumn:
 def read_column(graph: GraphWriter, wanted: ColumnInput, missing: Collection[str]) -> ReadColumn:
     """Add a column's input to the graph, and read it. `missing` are the task's texts for gaps."""
     column = wanted.column
-    given = graph.add_input(wanted.name, wanted.dtype, wanted.shape)
+    cells = graph.add_input(wanted.name, wanted.dtype, wanted.shape)
     if isinstance(column, Category):
-        return ReadColumn(wanted, read_codes(graph, given, [*map(str, column.values)], missing))
+        return ReadColumn(wanted, read_codes(graph, cells, [*map(str, column.values)], missing))
     if not isinstance(column, Number):
-        return ReadColumn(wanted, given)
-    is_gap = graph.apply("IsNaN", given)
+        return ReadColumn(wanted, cells)
+    is_gap = graph.apply("IsNaN", cells)
     for code in gap_numbers(missing):
-        is_gap = graph.apply("Or", is_gap, graph.apply("Equal", given, graph.store(code, np.float64)))
+        is_gap = graph.apply("Or", is_gap, graph.apply("Equal", cells, graph.store(code, np.float64)))
     filling = graph.store(np.nan if column.mean is None else column.mean, FLOAT)
-    return ReadColumn(wanted, graph.apply("Where", is_gap, filling, graph.cast(given, FLOAT)), is_gap)
+    return ReadColumn(wanted, graph.apply("Where", is_gap, filling, graph.cast(cells, FLOAT)), is_gap)
 
 
 def blank_refused_rows(graph: GraphWriter, output: Tensor, columns: Sequence[ReadColumn]) -> Tensor:
-    """Return an `output` [rows, numbers] with NaN in the rows that have a gap which cannot be filled,
-    or a number beyond float32.
+    """Return `output` [rows, numbers] with NaN in the rows that a prediction would refuse.
+
+    These have a gap that cannot be filled, or a number beyond float32.
     """
     # The difference is 0 for a finite number, and otherwise NaN.
-    marks = [graph.apply("Sub", one.values, one.values) for one in columns if one.is_gap]
+    marks = [graph.apply("Sub", read.values, read.values) for read in columns if read.is_gap]
     if not marks:
         return output
     return graph.apply("Add", output, graph.reshape(reduce(partial(graph.apply, "Add"), marks), -1, 1))
@@ -59,32 +62,32 @@ def blank_refused_rows(graph: GraphWriter, output: Tensor, columns: Sequence[Rea
 def encode_examples(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor:
     """Return float32 [rows, width], as `Columns.encode` does."""
     parts = []
-    for one in columns:
-        column = one.input.column
+    for read in columns:
+        column = read.input.column
         if isinstance(column, Category):
             # The mark of gaps follows the categories, as the code of gaps follows theirs.
-            codes = graph.store(np.arange(1, one.input.width + 1), np.int64)
-            parts.append(graph.cast(graph.apply("Equal", graph.reshape(one.values, -1, 1), codes), FLOAT))
+            codes = graph.store(np.arange(1, read.input.width + 1), np.int64)
+            parts.append(graph.cast(graph.apply("Equal", graph.reshape(read.values, -1, 1), codes), FLOAT))
         elif isinstance(column, Number):
-            parts.append(graph.reshape(one.values, -1, 1))
+            parts.append(graph.reshape(read.values, -1, 1))
             if column.gaps:
-                parts.append(graph.reshape(graph.cast(one.is_gap, FLOAT), -1, 1))
+                parts.append(graph.reshape(graph.cast(read.is_gap, FLOAT), -1, 1))
         else:
-            parts.append(one.values)
+            parts.append(read.values)
     return graph.apply("Concat", *parts, axis=1)
 
 
 def read_column_feature(graph: GraphWriter, columns: Sequence[ReadColumn], feature: Feature) -> Tensor:
     """Return float32 [rows], as `encode_features` does for one feature."""
-    one = next(one for one in columns if feature.input < one.input.begin + one.input.width)
-    if isinstance(one.input.column, Category):
+    read = next(read for read in columns if feature.input < read.input.begin + read.input.width)
+    if isinstance(read.input.column, Category):
         gap = feature.categories + 1 if feature.mark >= 0 else UNKNOWN
-        return graph.look_up([*range(feature.categories + 1), gap], FLOAT, one.values)
-    if not isinstance(one.input.column, Number):
-        return read_encoded_feature(graph, one.values, feature, one.input.begin)
+        return graph.look_up([*range(feature.categories + 1), gap], FLOAT, read.values)
+    if not isinstance(read.input.column, Number):
+        return read_encoded_feature(graph, read.values, feature, read.input.begin)
     if feature.mark < 0:
-        return one.values
-    return graph.apply("Where", one.is_gap, graph.store(np.nan, FLOAT), one.values)
+        return read.values
+    return graph.apply("Where", read.is_gap, graph.store(np.nan, FLOAT), read.values)
 
 
 def read_encoded_feature(graph: GraphWriter, x: Tensor, feature: Feature, begin: int = 0) -> Tensor:

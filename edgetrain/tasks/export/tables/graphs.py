@@ -1,4 +1,9 @@
-"""Make a table's `model.onnx`, and check it against the version's `model.tflite`, which `predict` runs."""
+"""Make a table's `model.onnx`, and check it against the version's `model.tflite`, which `predict` runs.
+
+There are two forms. `export_trees` writes trees that take encoded examples, as their `model.tflite` does.
+`export_by_column` writes trees or a network with one input for each column of the table, and does the encoding and the
+choice of classes inside the graph.
+"""
 
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -37,8 +42,9 @@ NUMBERS: Final = "numbers"
 
 
 def export_trees(spec: TaskSpec, weights: Mapping[str, Array], frozen: bytes) -> bytes:
-    """Return the graph of trees with the input and the output of their `model.tflite`, `frozen`,
-    for any number of rows.
+    """Return an ONNX graph of trees with the same input and output as their `model.tflite`, for any number of rows.
+
+    `frozen` is that file, with which the graph is compared.
 
     Raises:
         ProgramInvalid: it would not run, or give other results.
@@ -67,9 +73,9 @@ def export_by_column(spec: TaskSpec, columns: Columns, model: Mapping[str, Array
     reference = _load(frozen)
     inputs = list_inputs(columns)
     parts = list_answer_parts(spec, reference)
-    outputs = name_outputs(parts, [one.name for one in inputs])
-    graph = GraphWriter([*(one.name for one in inputs), *outputs.values()])
-    read = [read_column(graph, one, columns.missing) for one in inputs]
+    outputs = name_outputs(parts, [column_input.name for column_input in inputs])
+    graph = GraphWriter([*(column_input.name for column_input in inputs), *outputs.values()])
+    read = [read_column(graph, column_input, columns.missing) for column_input in inputs]
     forest = None
     if isinstance(model, bytes):
         output = graph.apply("Flatten", _embed_network(graph, model, encode_examples(graph, read)))

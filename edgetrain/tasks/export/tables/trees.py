@@ -42,33 +42,35 @@ def _weigh_terms(
     addends = []
     looked_up = set[int]()
     factors = part.compute_factors()
-    for term, (at, code) in enumerate(zip(part.feature.tolist(), part.code.tolist(), strict=True)):
+    for term, (feature, code) in enumerate(zip(part.feature.tolist(), part.code.tolist(), strict=True)):
         if code == CONSTANT:
             addends.append(graph.store(part.weight[term], FLOAT))
         elif code in (NUMBER, GAP):
-            is_gap = graph.apply("IsNaN", read(at))
+            is_gap = graph.apply("IsNaN", read(feature))
             if code == GAP:
                 values = graph.cast(is_gap, FLOAT)
             else:
                 low, centre, high, factor = (
-                    graph.store(one[term], FLOAT) for one in (part.low, part.centre, part.high, factors)
+                    graph.store(parameter[term], FLOAT) for parameter in (part.low, part.centre, part.high, factors)
                 )
-                limited = graph.apply("Clip", graph.apply("Where", is_gap, centre, read(at)), low, high)
+                limited = graph.apply("Clip", graph.apply("Where", is_gap, centre, read(feature)), low, high)
                 values = graph.apply("Mul", graph.apply("Sub", limited, centre), factor)
             addends.append(graph.apply("Mul", graph.reshape(values, -1, 1), graph.store(part.weight[term], FLOAT)))
-        elif at not in looked_up:
-            looked_up.add(at)
-            own = (part.feature == at) & (part.code > GAP)
-            table = np.zeros((features[at].categories + 2, part.weight.shape[1]), FLOAT)
-            np.add.at(table, part.code[own], part.weight[own])
-            addends.append(graph.look_up(table, FLOAT, graph.cast(read(at), np.int64)))
+        elif feature not in looked_up:
+            looked_up.add(feature)
+            is_of_feature = (part.feature == feature) & (part.code > GAP)
+            table = np.zeros((features[feature].categories + 2, part.weight.shape[1]), FLOAT)
+            np.add.at(table, part.code[is_of_feature], part.weight[is_of_feature])
+            addends.append(graph.look_up(table, FLOAT, graph.cast(read(feature), np.int64)))
     return addends
 
 
 @dataclass
 class _Node:
-    """A row goes to `below` if its feature is at most the threshold, and otherwise to `above`.
-    A leaf has `scores` instead.
+    """A node of a tree in ONNX's form.
+
+    A row goes to `below` if its feature is at most the threshold, and otherwise to `above`. A leaf has `scores`
+    instead.
     """
 
     feature: int = 0
@@ -110,7 +112,7 @@ def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], plac
     tree = _Tree([_Node(scores=forest.value[node]) for node in span])
     unreached = _Node(scores=np.zeros_like(forest.bias))
     thresholds = forest.threshold[span.start : span.stop].tolist()
-    for at, node in enumerate(span):
+    for index, node in enumerate(span):
         left = int(forest.left[node]) - span.start
         feature = int(forest.feature[node])
         if forest.subset[node]:
@@ -119,9 +121,11 @@ def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], plac
                 goes_right = np.append(goes_right, 1 - goes_right[0])
             firsts = np.flatnonzero(np.diff(goes_right, prepend=-1))
             targets = left + goes_right[firsts]
-            tree.nodes[at] = tree.search_codes(places[feature], firsts.tolist(), targets.tolist(), unreached)
-        elif left != at:
-            tree.nodes[at] = _Node(places[feature], thresholds[at], left, left + 1, not forest.missing_right[node])
+            tree.nodes[index] = tree.search_codes(places[feature], firsts.tolist(), targets.tolist(), unreached)
+        elif left != index:
+            tree.nodes[index] = _Node(
+                places[feature], thresholds[index], left, left + 1, not forest.missing_right[node]
+            )
     return tree.nodes
 
 
@@ -129,13 +133,13 @@ def _describe_trees(forest: Forest, features: Sequence[Feature], places: Mapping
     """Return the attributes of the operator, whose input has each feature at one of the `places`."""
     spans = map(range, forest.roots, forest.roots + forest.count_nodes())
     nodes = [
-        (tree, at, node)
+        (tree, index, node)
         for tree, span in enumerate(spans)
-        for at, node in enumerate(_convert_tree(forest, span, features, places))
+        for index, node in enumerate(_convert_tree(forest, span, features, places))
     ]
     weights = [
-        (tree, at, score, weight)
-        for tree, at, node in nodes
+        (tree, index, score, weight)
+        for tree, index, node in nodes
         if node.scores is not None
         for score, weight in enumerate(node.scores.tolist())
     ]
@@ -143,7 +147,7 @@ def _describe_trees(forest: Forest, features: Sequence[Feature], places: Mapping
     return {
         "n_targets": len(forest.bias),
         "nodes_treeids": [tree for tree, _, _ in nodes],
-        "nodes_nodeids": [at for _, at, _ in nodes],
+        "nodes_nodeids": [index for _, index, _ in nodes],
         "nodes_modes": ["BRANCH_LEQ" if node.scores is None else "LEAF" for _, _, node in nodes],
         "nodes_featureids": [node.feature for _, _, node in nodes],
         "nodes_values": [node.threshold for _, _, node in nodes],

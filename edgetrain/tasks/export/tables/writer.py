@@ -23,8 +23,10 @@ ROWS: Final = "rows"
 
 
 class GraphWriter:
-    """Collects operators and constants.
-    Their names differ from all `reserved` ones, which are for inputs and outputs.
+    """Collects the operators and constants of an ONNX graph.
+
+    They get generated names, which differ from all `reserved` ones. Those are for inputs and outputs, which may be
+    named after a user's columns.
     """
 
     def __init__(self, reserved: Collection[str]) -> None:
@@ -85,11 +87,11 @@ class GraphWriter:
 
         No later operator may need a newer operator set than the earlier ones.
         """
-        own = max(one.version for one in model.opset_import if not one.domain)
-        if own < self._opsets[""]:
+        version = max(opset.version for opset in model.opset_import if not opset.domain)
+        if version < self._opsets[""]:
             model = version_converter.convert_version(model, self._opsets[""])
-        for one in model.opset_import:
-            self._opsets[one.domain] = max(one.version, self._opsets.get(one.domain, 0))
+        for opset in model.opset_import:
+            self._opsets[opset.domain] = max(opset.version, self._opsets.get(opset.domain, 0))
         inner = compose.add_prefix(model, f"{self._make_name()}/").graph
         self._graph.node.append(helper.make_node("Identity", [x], [inner.input[0].name]))
         self._graph.node.extend(inner.node)

@@ -11,7 +11,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.model_writer import Tensor
 from edgetrain.contracts import DetectorInput, SsdAnchors, SsdDecoder
 from edgetrain.tasks.pretrained.detr.graph import Graph
-from edgetrain.tasks.pretrained.detr.network import Network
+from edgetrain.tasks.pretrained.detr.network import DetrBuilder
 
 BOXES: Final = "boxes"
 LOGITS: Final = "logits"
@@ -22,15 +22,17 @@ TINY: Final = 1e-7
 def convert(
     weights: Mapping[str, Array], wanted: DetectorInput, categories: Sequence[int], *, compact: bool = True
 ) -> bytes:
-    """Return `model.tflite`.
+    """Return DETR as a `model.tflite`.
 
-    Its class i is DETR's category `categories[i]`; `wanted` must scale pixels to the range 0 to 1.
-
-    Without `compact` (see `Graph`), all weights stay float32,
-    and the outputs can be compared with those of other implementations.
+    Args:
+        weights: The published weights, by their names.
+        wanted: The size of the input. It must scale pixels to the range 0 to 1.
+        categories: DETR's category for each class of the result.
+        compact: Whether to store the weights in int8 and float16 (see `Graph`). Otherwise they stay float32, and the
+            outputs can be compared with those of other implementations.
     """
     graph = Graph("picture", (1, wanted.height, wanted.width, 3), compact=compact)
-    logits, boxes = Network(graph, weights).predictions()
+    logits, boxes = DetrBuilder(graph, weights).predictions()
     outputs = {BOXES: _encodings(graph, boxes), LOGITS: _log_odds(graph, logits, categories)}
     return graph.model({name: graph.reshape(output, (1, *output.shape)) for name, output in outputs.items()})
 

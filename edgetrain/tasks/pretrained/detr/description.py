@@ -1,5 +1,6 @@
-"""The facts about `facebook/detr-resnet-50`: origin, licence, classes,
-and the settings of its conversion (docs/predictions.md).
+"""The facts about `facebook/detr-resnet-50`: its origin, licence and classes, and the settings of its conversion.
+
+docs/predictions.md describes how it is used.
 """
 
 from typing import Final

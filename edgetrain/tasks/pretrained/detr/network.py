@@ -1,8 +1,7 @@
-"""DETR's network as a LiteRT graph: a ResNet, a transformer, and the heads for classes and boxes (Carion et al.
-2020, appendix A.3).
+"""DETR's network as a LiteRT graph: a ResNet, a transformer, and the heads for classes and boxes.
 
-The weights have the names that they have in `facebook/detr-resnet-50`.
-The numbers of blocks, layers and channels follow from them.
+See Carion et al. (2020), appendix A.3. The weights have the names that they have in `facebook/detr-resnet-50`, and the
+numbers of blocks, layers and channels follow from them.
 """
 
 from collections.abc import Iterator, Mapping
@@ -29,10 +28,8 @@ DEVIATION: Final = (0.229, 0.224, 0.225)
 
 
 @dataclass(frozen=True)
-class Network:
-    """Adds DETR with these weights to a graph, whose input is an image [1, height, width,
-    3] with values from 0 to 1.
-    """
+class DetrBuilder:
+    """Adds DETR with these weights to a graph whose input is an image [1, height, width, 3] with values from 0 to 1."""
 
     graph: Graph
     weights: Mapping[str, Array]
