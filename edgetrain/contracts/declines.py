@@ -1,4 +1,8 @@
-"""Why a device takes no part in a round. No cause says anything about its examples."""
+"""The reasons for which a device declines a round, as codes that the operator can read.
+
+A device that is offered a ticket which its owner does not allow reports a code in its next request, so that the round
+need not wait for it. No code says anything about the device's examples.
+"""
 
 from typing import Final, NamedTuple
 
@@ -6,7 +10,7 @@ from edgetrain.contracts.base import Contract, RoundNumber
 
 #: This code replaces any cause that a device keeps private, or that the server does not know.
 OTHER_CAUSE: Final = "failed"
-#: By the codes of a policy's refusals, and of what a device lacks. Each follows "because".
+#: Each code, with the words that follow "because" in a message to the operator.
 DECLINE_CAUSES: Final = {
     "paused": "the owner has paused it",
     "program": "the owner has not approved this program with `edgetrain site approve`",

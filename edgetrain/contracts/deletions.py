@@ -1,4 +1,4 @@
-"""Records of what is deleted on purpose."""
+"""Records of what was deleted on purpose, so that a missing object can be told from a lost one."""
 
 from pydantic import Field
 
@@ -7,8 +7,9 @@ from edgetrain.contracts.base import Contract, Identifier, RoundNumber
 
 
 class Deletion(Contract):
-    """The record of deleted updates of a round: that of an erased `client`, or without one all of them,
-    which expired.
+    """The record that updates of a round were deleted.
+
+    With a `client`, that client was erased. Without one, all updates of the round have expired.
     """
 
     round: RoundNumber

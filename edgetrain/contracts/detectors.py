@@ -1,4 +1,8 @@
-"""The input format of a detector, and the interpretation of its output."""
+"""`detector.json`: how a host prepares an image for a detector, and turns the model's raw output into boxes.
+
+With it, an endpoint, a device and a browser all detect in the same way (docs/adr/0010-one-detection-everywhere.md). The
+functions that the docstrings name as `detection...` are in `edgetrain.models.detection`.
+"""
 
 from typing import Annotated, Final, Literal
 
@@ -21,7 +25,7 @@ COCO_TASK: Final = "coco"
 
 
 class DetectorInput(Contract):
-    """The input format of a detector: the whole image, resized to `height` x `width` (`detection.images.resize`).
+    """The input format of a detector: the whole image, resized to `height` x `width`.
 
     RGB, float32, each pixel value p in 0..255 as p * `scale` + `offset`.
     """

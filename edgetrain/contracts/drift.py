@@ -1,4 +1,14 @@
-"""Histograms of a version's input and answers, and what their comparison shows (ADR 84)."""
+"""The records with which Edgetrain notices that a model's input or answers change while it is in use (*drift*).
+
+There are no labels in use, so only distributions can be compared (docs/adr/0084-histograms.md):
+
+1. A *source*, which is a device or the endpoint, counts its input and answers in histograms (`Counts`), and hands them
+over in parts (`CountsPart`).
+2. The function WatchFleet adds the parts to that source's `Watch`.
+3. Each day is judged (`Drift`) against the version's `Reference`, and against the source's own first days. A mere
+change differs from a `Fault`, such as a stuck sensor.
+4. What an operator should look at becomes a row of `Attention`.
+"""
 
 from typing import Annotated, Final, Literal, Self, get_args
 
@@ -42,8 +52,9 @@ ENDPOINT: Final = "/endpoint"
 
 
 class Steps(Contract):
-    """How a number of the input has gone from each example to the next.
-    In a part, each count is 0 or that of all values.
+    """How a number of the input has changed from each example to the next.
+
+    In a part, each count is either 0 or the number of all values.
     """
 
     repeats: int = Field(default=0, ge=0, lt=2**53, description="How often it has stayed exactly the same.")
@@ -90,11 +101,10 @@ class Counts(Contract):
 
 
 class Reference(Contract):
-    """`reference.json`: a version's counts on test examples,
-    or else on the rows that devices and sites have trained on.
+    """`reference.json`: the counts with which a version's use is compared.
 
-    `ranges` follow from them, for browsers and earlier devices.
-    Nothing is known of the training data in a column that it lacks.
+    They are of its test examples, or else of the rows that devices and sites have trained on. `ranges` follow from
+    them, for browsers and earlier devices. If it lacks a column, nothing is known of the training data in that column.
     """
 
     format: Literal[1] = 1
@@ -149,13 +159,14 @@ class Fault(Contract):
 
     @property
     def cause(self) -> str:
-        """Return what tells it from other faults. That stays the same while the column is faulty in any way."""
+        """Return the key by which this fault is recognised. It stays the same whatever is wrong with the column."""
         return f"input {self.name}"
 
 
 class StepHistory(Contract):
     """The sizes of one number's steps on a source's latest days, oldest first.
-    0 is a day on which it has hardly moved.
+
+    0 stands for a day on which the number has hardly moved.
     """
 
     usual: tuple[float, ...] = ()
@@ -277,9 +288,7 @@ class Attention(Contract):
 
 
 class KnownFindings(Contract):
-    """The state table's row of the findings that WatchFleet has announced:
-    for one device, or for all of `Attention`.
-    """
+    """The state table's row of the findings that WatchFleet has announced, for one device or for all of `Attention`."""
 
     causes: tuple[str, ...]
 

@@ -26,8 +26,8 @@ EARLIER_SITE_NAMES: Final = r"was trained at the sites [^.]*"
 def recognise_earlier_note(sentence: str) -> str:
     """Return a stored note or caveat with the code that it would get today; unchanged if it would get none."""
     for pattern, code in EARLIER_NOTES:
-        if found := re.search(pattern, sentence, re.DOTALL):
-            return Note(sentence, code, subject=found.groupdict().get("subject", ""))
+        if match := re.search(pattern, sentence, re.DOTALL):
+            return Note(sentence, code, subject=match.groupdict().get("subject", ""))
     return sentence
 
 

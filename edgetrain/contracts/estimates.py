@@ -9,6 +9,7 @@ from edgetrain.contracts.sites.run_needs import SiteNeeds
 from edgetrain.contracts.tasks import Carried
 from edgetrain.contracts.trainers import TrainerSettings
 
+#: The description of the fields `concurrency_quota`.
 CONCURRENCY_QUOTA: Final = "The account's unreserved concurrent Lambda executions; null if they may not be read."
 
 

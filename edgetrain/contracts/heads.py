@@ -1,6 +1,7 @@
-"""The heads of a model with several outputs.
+"""The *heads* of a model with several outputs: one for each output, with its own kind, labels and metrics.
 
-Its program has one row of outputs and one of labels, of which each head has a part.
+The compiled program knows only one flat row of outputs and one of labels for each example. The heads follow each other
+in these rows, and `locate_heads` finds each one's part.
 """
 
 from collections.abc import Iterator, Sequence
@@ -51,8 +52,9 @@ class Head(Contract):
 
 
 def are_alike(kind: str, heads: Sequence[Head]) -> bool:
-    """Return whether the heads of a task of this kind can also be measured together:
-    all are learned, and all are numbers or all binary.
+    """Return whether the heads of a task of this kind can also be measured together, as one output.
+
+    That needs a loss for each head, and either numbers in all of them or binary labels in all.
     """
     return all(head.has_loss and (kind == "multilabel" or head.kind == "regression") for head in heads)
 

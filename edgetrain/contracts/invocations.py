@@ -1,4 +1,4 @@
-"""The errors of Lambda's Invoke that end by themselves within minutes."""
+"""The errors of Lambda's Invoke that end by themselves within minutes, and so are worth retrying."""
 
 from typing import Final
 

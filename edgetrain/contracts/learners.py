@@ -1,5 +1,9 @@
-"""Learners, which compute a model from sums over the examples (docs/adr/0074):
-their settings, and their entry in `task.json`.
+"""The settings of learners, and their entry in `task.json`.
+
+A *learner* computes a model from sums over the examples, without gradient steps: boosted trees (`Trees`), or a last
+layer that is solved (`Linear`). A client's update is then one vector of integers, and a round adds these vectors. A
+task's file sets the `LearnerSettings`, from which a build derives the `LearnerSpec`
+(docs/adr/0074-learning-from-sums.md).
 """
 
 from typing import ClassVar, Final, Literal
@@ -79,9 +83,7 @@ class Linear(LearnerSettings):
 
 
 class RescaledLinear(Linear):
-    """`Linear` for a model in which a build has found a `Rescaling` behind the layer,
-    or the end of `backbones.forecast`.
-    """
+    """`Linear` for a model in which a build has found a `Rescaling` behind the layer, or `backbones.forecast`."""
 
     scale: float = 1.0
     offset: float = 0.0
@@ -111,7 +113,7 @@ class LearnerSpec(Contract):
         return (2**63 - 1) // self.max_term
 
     def count_masked_bytes(self, examples: int) -> int:
-        """Return the bytes of a masked sum in a round with at most this many examples."""
+        """Return the bytes that a masked sum needs in a round with at most this many examples: 6 if it fits, or 8."""
         return 6 if examples * self.max_term < 2**47 else 8
 
 

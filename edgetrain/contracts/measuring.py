@@ -1,4 +1,8 @@
-"""How devices measure a run's models on their own test sets (docs/adr/0043)."""
+"""The part of a ticket that asks a device to measure a run's model on its own test examples.
+
+The device answers with a *tally*: counts and sums from which the metrics of all devices together follow
+(docs/adr/0043-one-client.md).
+"""
 
 from typing import Literal
 

@@ -1,4 +1,10 @@
-"""Metrics by their names: the direction in which each gets better, and how its values are shown."""
+"""What Edgetrain knows about a metric from its name: whether higher is better, and how its values are shown.
+
+Keras's metrics are in `METRICS`. A task's own metric declares its nature by the end of its name (`ENDINGS`).
+
+One of a task's metrics is its *score*, which decides whether a model is better than another (`choose_score`). It must
+be one that a constant answer cannot make perfect: recall, for example, is 100 % for a model that always says yes.
+"""
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -8,7 +14,13 @@ from typing import Final
 
 @dataclass(frozen=True)
 class Metric:
-    """One metric. Of an error, lower values are better. A share is from 0 to 1, and shown in percent."""
+    """The nature of a metric.
+
+    Attributes:
+        title: Its name for readers.
+        is_error: Lower values are better.
+        is_share: Its values are from 0 to 1, and are shown in percent.
+    """
 
     title: str
     is_error: bool = False
@@ -29,10 +41,13 @@ class Metric:
         """
         if not self.is_error:
             return old - new
-        return new - old if self.is_share or not old else (new - old) / abs(old)
+        if self.is_share or not old:
+            return new - old
+        return (new - old) / abs(old)
 
 
 def _titled(names: str, *, is_error: bool = False, is_share: bool = False) -> dict[str, Metric]:
+    """Return metrics whose titles follow from their names, which are separated by spaces."""
     return {
         name: Metric(name.replace("_", " ").capitalize(), is_error=is_error, is_share=is_share)
         for name in names.split()
@@ -143,10 +158,13 @@ def _title_own_metric(name: str) -> str:
 
 
 def is_score(name: str, *, value: float | None = None, classes: int | None = None) -> bool:
-    """Return whether a metric may decide between models, which it may not if a constant answer can make it perfect.
+    """Return whether a metric may decide between models. It may not if a constant answer can make it perfect.
 
-    That holds for a top-k accuracy if the task has at most k `classes`.
-    If either number is unknown, a perfect `value` counts as the sign.
+    Args:
+        name: The metric's name.
+        value: A measured value. It matters only for a top-k accuracy whose k or `classes` are unknown: a perfect value
+            is then taken as the sign that the metric is trivial.
+        classes: The task's number of classes. A top-k accuracy is always perfect with at most k classes.
     """
     if (top := TOP_K.search(name)) is None:
         return ONE_SIDED.search(name) is None or TWO_SIDED.search(name) is not None
@@ -158,20 +176,21 @@ def is_score(name: str, *, value: float | None = None, classes: int | None = Non
 
 
 def choose_score(metrics: Iterable[str], classes: int | None = None) -> str:
-    """Return the metric that decides which model is better: the first that `is_score`,
-    or else the loss (docs/adr/0053).
+    """Return the metric that decides which model is better: the first that `is_score`, or else the loss.
 
-    `metrics` are names in the task's order, or a mapping with their values. They may lack the loss.
+    Args:
+        metrics: The names in the task's order, or a mapping with their values. They may lack the loss.
+        classes: The task's number of classes, if it is known.
     """
     values = metrics if isinstance(metrics, Mapping) else {}
-    own = (name for name in metrics if name != "loss" and name not in BASELINES)
-    return next((name for name in own if is_score(name, value=values.get(name), classes=classes)), "loss")
+    candidates = (name for name in metrics if name != "loss" and name not in BASELINES)
+    return next((name for name in candidates if is_score(name, value=values.get(name), classes=classes)), "loss")
 
 
 def choose_shared_score(*results: Mapping[str, float]) -> str | None:
     """Return the metric that decides between the results of several models. None: they have no score in common."""
-    shared = [name for name in results[0] if all(name in one for one in results)]
-    score = choose_score({name: min(one[name] for one in results) for name in shared})
+    shared = [name for name in results[0] if all(name in result for result in results)]
+    score = choose_score({name: min(result[name] for result in results) for name in shared})
     return score if score in shared else None
 
 
@@ -192,8 +211,12 @@ def noise_words(deviation: float | None) -> str:
 
 
 def means_words(shown: Iterable[str], means: Collection[str], form: str = " ({})") -> str:
-    """Return what follows the values of the `shown` metrics, in this `form`, if some are `means` over clients;
-    otherwise nothing.
+    """Return a remark such as " (mean over clients)" to follow some metrics, or "" if none of them is such a mean.
+
+    Args:
+        shown: The names of the metrics that the text shows.
+        means: The names of all metrics that are means of the clients' own values.
+        form: The remark's frame, with `{}` for its words.
     """
     names = list(shown)
     among = [name for name in names if name in means]

@@ -1,4 +1,8 @@
-"""What sites or devices have left out of their data (docs/runs.md#left-out-examples)."""
+"""Counts of the examples that sites or devices have left out, such as those of a class that the task lacks.
+
+The operator cannot see their data, and would not know otherwise that a result covers only a part of them
+(docs/runs.md#left-out-examples).
+"""
 
 from typing import Literal
 
@@ -11,8 +15,9 @@ OmissionUnit = Literal["examples", "rows", "recordings", "objects"]
 
 
 class Omissions(Contract):
-    """The sums over the owners that have told their counts.
-    A count of too few examples is 0 (the rule of small groups).
+    """What owners have left out, summed over those that have reported it.
+
+    A count of too few examples is 0, so that it reveals no small group.
     """
 
     owners: int = Field(ge=1, description="The sites or devices that have told their counts.")

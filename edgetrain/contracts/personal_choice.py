@@ -1,4 +1,8 @@
-"""The codes for what a client's local step has chosen as its personal model, and why (docs/adr/0033)."""
+"""The codes for which model a client has chosen as its personal one, and why.
+
+After a run with `personal`, each client takes a *local step*: it compares the shared model with models that it trains
+on its own examples, and keeps the best (docs/adr/0033-client-state.md).
+"""
 
 from collections.abc import Mapping
 from typing import Final, Literal

@@ -85,10 +85,10 @@ def _usually(default: Any, description: str | None = None, **bounds: Any) -> Any
 
 
 class PlannedCell(Contract):
-    """A recurrent step's cell.
-    The step's sources are a series, its mask, and dropout's factors for the inputs and for the state.
+    """The cell of a recurrent step.
 
-    The factors have one row for all gates, or one for each. Where the mask is 0, the state stays as it is.
+    The step's sources are a series, its mask, and dropout's factors for the inputs and for the state. The factors have
+    one row for all gates, or one for each. Where the mask is 0, the state stays as it is.
     """
 
     kind: CellKind
@@ -139,7 +139,7 @@ class PlanStep(Contract):
 
 def with_plan_stowed(written: dict[str, Any]) -> dict[str, Any]:
     """Return the fields of a `task.json`, with its plan in `preprocessing` if earlier versions cannot read it."""
-    if all(map(_is_first, written.get("plan", ()))):
+    if all(map(_is_known_to_all_releases, written.get("plan", ()))):
         return written
     others = {name: value for name, value in written.items() if name != "plan"}
     return others | {"preprocessing": {**written.get("preprocessing", {}), LATER_PLAN: written["plan"]}}
@@ -147,13 +147,17 @@ def with_plan_stowed(written: dict[str, Any]) -> dict[str, Any]:
 
 def with_plan_unpacked(given: dict[str, Any]) -> dict[str, Any]:
     """Undo `with_plan_stowed`, unless the plan is from a later version and cannot be read."""
-    known = given.get("preprocessing")
-    if given.get("plan") or not isinstance(known, dict) or not (plan := _readable(known.get(LATER_PLAN))):
+    preprocessing = given.get("preprocessing")
+    if given.get("plan") or not isinstance(preprocessing, dict):
         return given
-    return given | {"plan": plan, "preprocessing": {name: known[name] for name in known if name != LATER_PLAN}}
+    plan = _parse_steps(preprocessing.get(LATER_PLAN))
+    if not plan:
+        return given
+    others = {name: value for name, value in preprocessing.items() if name != LATER_PLAN}
+    return given | {"plan": plan, "preprocessing": others}
 
 
-def _is_first(step: Mapping[str, Any]) -> bool:
+def _is_known_to_all_releases(step: Mapping[str, Any]) -> bool:
     return (
         step["operator"] in get_args(FirstOperator)
         and step.get("activation") in (None, *get_args(FirstActivation))
@@ -161,7 +165,7 @@ def _is_first(step: Mapping[str, Any]) -> bool:
     )
 
 
-def _readable(steps: Any) -> Sequence[PlanStep]:
+def _parse_steps(steps: Any) -> Sequence[PlanStep]:
     """Return the steps of a plan; none if this version does not know all of their parts."""
     try:
         return tuple(map(PlanStep.model_validate, steps)) if isinstance(steps, list | tuple) else ()

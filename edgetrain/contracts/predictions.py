@@ -1,4 +1,8 @@
-"""What a published model takes and answers, and the test that it has to pass before it is used."""
+"""What a published model takes and answers, and the test that it has to pass before it is used.
+
+`ModelInterface` tells a caller how to write an *instance*, which is one input such as a row or an image, and
+`PredictionsReply` has the answers. `OnnxSpec` adds what is needed to run a trainer's `model.onnx`.
+"""
 
 from typing import Annotated, Any, Final, Literal
 
@@ -30,8 +34,9 @@ class ImageFit(Contract):
 
 
 class ImageInput(ImageFit):
-    """A trainer's `image_input`: its graph takes an image of `size` (height, width),
-    with each pixel p as (p / 255 - mean) / std.
+    """A trainer's `image_input`.
+
+    Its graph takes an image of `size` (height, width), with each pixel p as (p / 255 - mean) / std.
     """
 
     size: tuple[Side, Side]
@@ -119,7 +124,8 @@ class FoundObject(Contract):
 
 class HeadPrediction(Contract):
     """The answer of one of a model's several outputs.
-    Its fields depend on the kind of the head, and are those of an instance's.
+
+    Its fields depend on the kind of the head, and mean the same as in the answer for an instance.
     """
 
     label: str | None = optional()
@@ -165,12 +171,10 @@ class PredictionsReply(Contract):
 
 
 class SelfTest(Contract):
-    """`self_test.json`: a made-up input of a version's model,
-    and the answer that it gave when the version was published.
+    """`self_test.json`: a made-up input of a version's model, and its answer when the version was published.
 
     `input` is repeated until it fills the model's input. `answer` has every `every`-th number of the model's `output`,
-    from the first.
-    Machines round differently, so each may be off by `tolerance`.
+    from the first. Machines round differently, so each may be off by `tolerance`.
     """
 
     format: Literal[1] = 1

@@ -1,5 +1,9 @@
-"""The records of a classifier's thresholds, of what other ones would find,
-and of probabilities that are clearly off (ADR 53).
+"""The records of a classifier's thresholds and probabilities (docs/adr/0053-judging-every-model.md).
+
+A classifier answers the class with the largest probability / threshold, so a lower threshold finds more of a rare
+class, at the price of false alarms. A `Trade` tabulates that for one class, and a `Miscalibration` records
+probabilities that are clearly off. Most constants name entries of a version's *lineage*, the free dictionary in its
+manifest.
 """
 
 import math
@@ -69,9 +73,9 @@ def normalize_thresholds(thresholds: Sequence[float] | None, classes: int) -> tu
 
 
 def name_thresholds(labels: Sequence[str], thresholds: Sequence[float] | None) -> dict[str, float]:
-    """Return the lowest thresholds by class, from the lowest on, as parts of 1.
+    """Return the thresholds by class name, the lowest first, scaled to add up to 1.
 
-    Empty if the most likely class is predicted.
+    Only `MAX_NAMED_THRESHOLDS` are returned. The result is empty if the most likely class is predicted.
     """
     if thresholds is None or len(set(thresholds)) == 1:
         return {}

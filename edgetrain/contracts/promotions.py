@@ -1,4 +1,4 @@
-"""The state of the state machine `Promotion`."""
+"""The document that the state machine `Promotion` passes from step to step, while it makes a version live."""
 
 from pydantic import Field
 
@@ -6,8 +6,9 @@ from edgetrain.contracts.base import Contract, Identifier
 
 
 class VersionPromotion(Contract):
-    """A promotion that the API has started. `before` is the content of `served.json` at that time.
-    Only earlier releases set `config`.
+    """A promotion that the API has started.
+
+    `before` is the content of `served.json` at that time. Only earlier releases set `config`.
     """
 
     id: Identifier

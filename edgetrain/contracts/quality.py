@@ -26,8 +26,9 @@ Unmeasured = Literal["remote", "private", "earlier"]
 
 
 class BoxCounts(Contract):
-    """Objects, and the `right` and `wrong` boxes at a threshold.
-    A right box has its object's class and overlaps it by one half.
+    """The number of objects, and of the `right` and the `wrong` boxes at a threshold.
+
+    A right box has its object's class, and overlaps it by at least one half.
     """
 
     objects: int = Field(ge=0)
@@ -119,10 +120,9 @@ class Quality(Contract):
 
 
 class SeenPicture(Contract):
-    """An image with its true and its detected objects: rows [class, score, xmin, ymin, xmax, ymax].
-    True objects have the score 1.
+    """An image with its true and its detected objects, as rows [class, score, xmin, ymin, xmax, ymax].
 
-    `missed` objects and `wrong` boxes were not counted by earlier releases.
+    True objects have the score 1. Earlier releases did not count the `missed` objects and the `wrong` boxes.
     """
 
     row: int = Field(ge=0)

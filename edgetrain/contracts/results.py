@@ -28,9 +28,7 @@ ShownPart = Literal["validation", "test"]
 
 
 class RunQuality(Contract):
-    """`quality.json`: the results of a run's published model, and a detector's worst images,
-    if the run may show any.
-    """
+    """`quality.json`: the results of a run's published model, and a detector's worst images if they may be shown."""
 
     quality: ModelResults
     pictures: Annotated[tuple[SeenPicture, ...], SINGLE_EXAMPLES] = ()

@@ -1,4 +1,9 @@
-"""The metrics of a round's model: `evaluated.json` from the cloud, and `reported.json` from sites or devices."""
+"""The metrics of a round's model.
+
+EvaluateModel measures it on the imported test set, and writes `evaluated.json` (`EvaluatedRound`). Sites and devices
+measure it on their own test examples when they get it for the next round, or in a final evaluation. Their results come
+later, so they have their own record, `reported.json` (`ReportedRound`).
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple, Self
@@ -20,8 +25,9 @@ STOPPED_BY_PATIENCE: Final = "stopped_by_patience"
 
 
 class ClientEvaluation(Contract):
-    """The metrics of the round's model on one client's own test data,
-    and in a personalised run those of the client's own model.
+    """The metrics of a round's model on one client's own test data.
+
+    In a personalised run, `personal` has those of the client's own model.
     """
 
     client: Identifier
@@ -76,8 +82,9 @@ class BestRound(Contract):
 
 
 class RoundChoice(NamedTuple):
-    """The `round` that a run has published after `rounds` rounds, as the best by `metric`.
-    Earlier versions do not name that.
+    """The `round` that a run has published after `rounds` rounds, because it was the best by `metric`.
+
+    Versions of earlier releases do not name the metric.
     """
 
     round: int
@@ -127,8 +134,9 @@ class EvaluatedRound(Contract):
 
 
 class ReportedRound(Contract):
-    """`reported.json`: the metrics of a round's model on the test sets of sites or devices, as reported.
-    Nobody can recompute them.
+    """`reported.json`: the metrics of a round's model on the test sets of sites or devices, as they were reported.
+
+    The operator lacks these examples, and so cannot recompute them.
 
     `metrics` are those of all `examples` of these `sites` or `devices` together.
     If there are none, `why` has the reason. `left_out` says by client why its tally is not in the sum.
@@ -162,9 +170,7 @@ class ReportedRound(Contract):
     omissions: Omissions | None = optional("What sites or devices have left out. Missing if that is unknown.")
 
     def remarks(self) -> list[str]:
-        """Return a line for each reason why clients were left out of the metrics,
-        and one that explains missing metrics.
-        """
+        """Return a line for each reason why clients were left out of the metrics, and one if there are no metrics."""
         clients: dict[str, list[str]] = {}
         for client, reason in self.left_out.items():
             clients.setdefault(reason, []).append(client)

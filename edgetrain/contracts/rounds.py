@@ -1,7 +1,13 @@
-"""The records of a round's training.
+"""The records of one round's training, in the order in which the round writes them.
 
-It writes `cohort.json` (the clients that train), `sealed.json` (the updates that count) and `closed.json`
-(the new model).
+1. SelectClients writes `cohort.json` (`Cohort`): the clients that train, and the format of the sums.
+2. Each client stores its update and a `Receipt`, or gets a `Refusal`.
+3. SealRound writes `sealed.json` (`SealedRound`): the updates that count, divided into *tiles*.
+4. AggregateTile sums each tile (`TileResult`).
+5. CloseRound writes `closed.json` (`ClosedRound`), which points to the new global model.
+
+Each file is written only once, so a step that runs twice continues with the first result. `round_metrics.py` has the
+records of measuring the model.
 """
 
 from typing import Final, Literal, Self
@@ -29,8 +35,9 @@ def is_remote(kind: ClientKind) -> bool:
 
 
 class NumberFormat(Contract):
-    """The fixed-point format of a round's sums, set before the training.
-    `masked_bytes` is only present if updates are masked.
+    """The fixed-point format of a round's sums, which is set before the training.
+
+    `masked_bytes` is present only if updates are masked.
     """
 
     cohort_size: int = Field(ge=1, le=limits.MAX_COHORT)
@@ -100,8 +107,9 @@ class Cohort(Contract):
 
     @property
     def seeded_privacy(self) -> RoundPrivacy | None:
-        """Return the privacy settings if the round needs the run's secret:
-        not if clients or the mask keeper add the noise.
+        """Return the privacy settings if the round's noise is drawn from the run's secret seed, and otherwise None.
+
+        It is not if the clients or the mask keeper add the noise.
         """
         if self.privacy is None or self.privacy.where == "client" or self.number_format.masked_noise is not None:
             return None
@@ -116,9 +124,7 @@ class Cohort(Contract):
 
 
 class Receipt(Contract):
-    """The state table's row that confirms a client's stored update,
-    or its evaluation counts in the final evaluation.
-    """
+    """The state table's row that confirms a client's stored update, or its counts in the final evaluation."""
 
     run_id: Identifier
     round: RoundNumber
@@ -163,11 +169,10 @@ class Refusal(Contract):
 
 
 class Tile(Contract):
-    """The part of a round's aggregation that one function computes: the accepted updates from `start` up to,
-    but excluding, `stop`.
+    """The part of a round's aggregation that one function computes.
 
-    A robust rule, such as the median, needs all updates at once,
-    so its tile covers the corresponding fraction of the parameters.
+    It has the accepted updates from `start` up to, but excluding, `stop`. A robust rule, such as the median, needs all
+    updates at once, so its tile covers the corresponding fraction of the parameters.
     """
 
     index: int = Field(ge=0)
@@ -177,6 +182,7 @@ class Tile(Contract):
 
 class PricedFunctions(Contract):
     """The architecture and memory of a round's Lambda functions, which determine their price.
+
     Defaults are not stored.
     """
 
@@ -190,6 +196,7 @@ class PricedFunctions(Contract):
 
 class SealedRound(PricedFunctions):
     """`sealed.json`: the final list of the updates that count in a round.
+
     It is written once, so later updates are ignored.
     """
 
@@ -213,8 +220,10 @@ class SealedRound(PricedFunctions):
 
 
 class TileResult(Contract):
-    """One tile's partial sum: raw little-endian int64, tensors in the global model's order, then the wholes of
-    statistics (`edgetrain.federated.sums.large_numbers`). Earlier versions wrote no wholes, and no `size`.
+    """The record of one tile's partial sum, which is the object at `key`.
+
+    That object is raw little-endian int64: the tensors in the global model's order, then the whole parts of statistics
+    (`edgetrain.federated.sums.large_numbers`). Earlier releases wrote no whole parts, and no `size`.
 
     For a robust rule it is the combination of all updates for the tile's parameters, as raw little-endian float64.
     The other fields describe the tile's own updates in either case.

@@ -10,4 +10,5 @@ SAMPLE_TASK: Final = "digits"
 
 def sample_input(kind: type[Contract]) -> dict[str, Any]:
     """Return an input for a short run or central training on the sample data."""
-    return {"task": SAMPLE_TASK, "rounds" if "rounds" in kind.model_fields else "epochs": 3}
+    length = "rounds" if "rounds" in kind.model_fields else "epochs"
+    return {"task": SAMPLE_TASK, length: 3}

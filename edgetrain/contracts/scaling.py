@@ -1,5 +1,8 @@
-"""The scale of a regression's labels, and the scaling that a private run measures in its first rounds
-(docs/adr/0096).
+"""Two ways in which training gets numbers of a useful size.
+
+`LabelScale` is a task's fixed scale for a regression's labels. `Scaling` is for a run with DP-SGD, which may not look
+at the data without noise: its first rounds measure the centres and scales of inputs and labels with noise, and these
+then travel with the model as an auxiliary tensor (docs/adr/0096-one-private-recipe.md).
 """
 
 from typing import Final
@@ -30,8 +33,9 @@ class LabelScale(Contract):
 
 
 class Scaling(Contract):
-    """Clients train on centred and scaled numbers. In the first `rounds` they send noisy moments of those,
-    and do not train.
+    """Clients train on centred and scaled numbers.
+
+    In the first `rounds` they do not train, but send noisy moments of these numbers.
     """
 
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)

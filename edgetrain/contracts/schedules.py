@@ -1,4 +1,9 @@
-"""Schedules that retrain or measure a task, and their outcomes (ADR 86)."""
+"""The rows of schedules, which retrain or measure a task unattended.
+
+Each due time of a `TaskSchedule` is an `Attempt`, which passes through the `Phase`s until it has an `Outcome`. The
+function RunSchedules advances it once a minute, and keeps all its state in these rows. An attempt reserves dollars and
+epsilon from the schedule's budgets when it starts (docs/adr/0086-one-tick-one-signal.md#schedules).
+"""
 
 from datetime import UTC, datetime
 from typing import Any, Literal, Self
@@ -36,7 +41,8 @@ def format_time(moment: datetime) -> str:
 
 class Attempt(Contract):
     """The state table's row of one due time of a schedule.
-    `id` follows from the task and that time, and is that of its run.
+
+    `id` follows from the task and that time, and is also the id of its run.
     """
 
     id: Identifier
@@ -71,8 +77,10 @@ class Attempt(Contract):
 
     def explain(self, why: str) -> Self:
         """Return a copy whose explanation begins with `why`."""
+        if not why:
+            return self
         earlier = self.why[:1].upper() + self.why[1:]
-        return self.replace(why=". ".join(filter(None, [why.removesuffix("."), earlier]))) if why else self
+        return self.replace(why=". ".join(filter(None, [why.removesuffix("."), earlier])))
 
     def end(self, outcome: Outcome, why: str = "") -> Self:
         """Return the attempt as it has ended. After a failure, the same data count as new."""
@@ -127,12 +135,15 @@ class TaskSchedule(Contract):
 
     @property
     def name(self) -> ScheduleName:
-        """Return what tells the schedule from the task's others."""
+        """Return the name that distinguishes the schedule from the task's others."""
         return "deployed" if self.every_seconds is None else self.purpose
 
     @property
     def next_architecture(self) -> Literal["federated", "central"]:
-        """Return whose function takes its next step. Only that of federated runs starts roll-outs and promotions."""
+        """Return which architecture's function takes the schedule's next step.
+
+        Only the function of federated runs starts roll-outs and promotions, also for a central training.
+        """
         if self.current is None:
             return self.architecture
         if self.current.phase == "promoting" or (self.current.phase == "rolling_out" and self.rollout):

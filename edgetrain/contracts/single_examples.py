@@ -1,5 +1,7 @@
-"""Mark the fields of records that describe single examples,
-so that one function can remove them all (docs/adr/0069).
+"""Mark the fields of records that describe single examples, so that one function can remove them all.
+
+A record may have a test image with its boxes, or the worst rows. These must not be where more people can read them, as
+in a manifest that every device downloads (docs/adr/0069-single-examples.md).
 """
 
 from typing import Any, Final, TypeVar
@@ -15,12 +17,12 @@ Record = TypeVar("Record", bound=Contract)
 
 def drop_examples(record: Record) -> Record:
     """Return a record in which every marked field has its default, at any depth."""
-    fields = {
-        name: field.get_default(call_default_factory=True)
-        if SINGLE_EXAMPLES in field.metadata
-        else _drop_within(getattr(record, name))
-        for name, field in type(record).model_fields.items()
-    }
+    fields = {}
+    for name, field in type(record).model_fields.items():
+        if SINGLE_EXAMPLES in field.metadata:
+            fields[name] = field.get_default(call_default_factory=True)
+        else:
+            fields[name] = _drop_within(getattr(record, name))
     return record.model_copy(update=fields)
 
 

@@ -1,4 +1,8 @@
-"""Messages between the steps of the state machine: ids, keys and counts, but never weights."""
+"""The requests and replies of the steps of the state machine `FederatedTraining`, in their order.
+
+They have only ids, keys and counts, and never weights: a state's payload is small, and is kept in the execution's
+history. Each step reads everything else from the run's stored records (`records.py`, `rounds.py`).
+"""
 
 from typing import Any, Final, Literal
 
@@ -9,7 +13,7 @@ from edgetrain.contracts.rounds import ClientBatch
 
 
 class StartRunRequest(Contract):
-    """`input` is the execution's own, unchecked."""
+    """The request of StartRun. `input` is the execution's own, unchecked."""
 
     execution_arn: str
     execution_name: str
@@ -48,7 +52,8 @@ class RunPosition(Contract):
 
 class RoundRequest(Contract):
     """The request of SelectClients, SealRound, CloseRound and EvaluateModel.
-    `is_last`: it is about the last evaluation.
+
+    With `is_last`, it is about the evaluation by sites or devices at the end of the run.
     """
 
     run_id: Identifier
@@ -86,8 +91,9 @@ class SelectedCohort(Contract):
 
 
 class InviteDevicesRequest(RoundRequest):
-    """Opens the round to devices or sites.
-    The task's token allows its holder to report that there are enough updates.
+    """The request to open a round to devices or sites.
+
+    With `task_token`, its holder tells Step Functions that there are enough updates.
     """
 
     task_token: str
@@ -118,9 +124,7 @@ class SealRoundRequest(RoundRequest):
     @field_validator("batches", mode="before")
     @classmethod
     def _outcomes(cls, outputs: Any) -> Any:
-        """Keep only the fields of outcomes:
-        Step Functions describes an item in its own way if that failed or was stopped.
-        """
+        """Keep only the fields of `BatchOutcome`. Step Functions has its own for a failed or stopped item."""
         if not isinstance(outputs, list):
             return outputs
         described = (output for output in outputs if isinstance(output, dict))

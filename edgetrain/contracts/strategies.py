@@ -1,4 +1,8 @@
-"""The strategy in a run's input: the names of the built-in ones, their settings and their defaults."""
+"""The strategy in a run's input: the names of the built-in ones, their settings and their defaults.
+
+A *strategy* combines the updates of a round into the next global model. `edgetrain.federated.strategies` has the
+mathematics.
+"""
 
 from typing import Any, Final, Literal, Self
 
@@ -98,21 +102,19 @@ class StrategySettings(Contract):
     @model_validator(mode="before")
     @classmethod
     def _with_defaults(cls, given: Any) -> Any:
+        """Fill in the defaults of the named strategy, also for its own settings that are null."""
         if not isinstance(given, dict):
             return given
         # Without a name, the fields keep their own defaults, so that a task's defaults can replace them.
         name = given.get("name")
         defaults: dict[str, Any] = STRATEGY_DEFAULTS.get(name, {}) if isinstance(name, str) else {}
-        defaults = defaults | ({"schedule": MUON_SCHEDULE} if name == "fedmuon" else {})
-        own = {field for settings in STRATEGY_DEFAULTS.values() for field in settings} - {"server_learning_rate"}
-        weighting = (
-            {"weighting": "uniform"} if (isinstance(name, str) and name in ROBUST_RULES) or given.get("rule") else {}
-        )
-        return {
-            **defaults,
-            **weighting,
-            **{field: value for field, value in given.items() if value is not None or field not in own},
-        }
+        if name == "fedmuon":
+            defaults = defaults | {"schedule": MUON_SCHEDULE}
+        is_robust = (isinstance(name, str) and name in ROBUST_RULES) or given.get("rule")
+        if is_robust:  # a malicious client could claim many examples
+            defaults = defaults | {"weighting": "uniform"}
+        specific = {field for settings in STRATEGY_DEFAULTS.values() for field in settings} - {"server_learning_rate"}
+        return defaults | {field: value for field, value in given.items() if value is not None or field not in specific}
 
     @model_validator(mode="after")
     def _fits_its_name(self, info: ValidationInfo) -> Self:
@@ -149,9 +151,7 @@ class StrategySettings(Contract):
 
     @property
     def has_server_optimizer(self) -> bool:
-        """Return True if the server decides the size of each step,
-        so that the clients' settings alone may train nothing.
-        """
+        """Return whether the server sets the size of each step, so that the client settings alone may train nothing."""
         return self.name in ("fedadagrad", "fedadam", "fedyogi", "fedmuon")
 
     @property

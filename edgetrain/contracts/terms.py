@@ -1,6 +1,4 @@
-"""The terms of a round: everything that a client must know to make its update,
-and that the update is checked against.
-"""
+"""The *terms* of a round: everything that a client must know to make its update, which is checked against them."""
 
 from typing import Any
 
@@ -18,7 +16,10 @@ from edgetrain.contracts.training_settings import ClientSettings, NormStatistics
 
 
 class RoundTerms(Contract):
-    """The same for functions, devices, browsers and simulations. `settings` have the round's own learning rate."""
+    """The terms of a round, which are the same for functions, devices, browsers and simulations.
+
+    `settings` have the round's own learning rate.
+    """
 
     run_id: Identifier
     round: RoundNumber

@@ -1,5 +1,8 @@
-"""The entry of `task.json` for a trainer: a task's own Python code,
-which replaces a Keras model (docs/own_trainer.md).
+"""The entry of `task.json` for a *trainer*: a task's own Python code, which replaces a Keras model.
+
+A trainer's function `train` receives only the settings that it names as parameters (`PARAMETERS`), so a run can be told
+when a setting would have no effect. The functions `without_...` word the refusals of what a trainer cannot do
+(docs/own_trainer.md).
 """
 
 from typing import Annotated, Any, Final
@@ -56,9 +59,7 @@ class TrainerFile(Contract):
 
 
 class FrozenPart(Contract):
-    """A trainer's frozen weights: their safetensors `file`,
-    and their `positions` among all that `initial_weights` returns.
-    """
+    """A trainer's frozen weights: their safetensors `file`, and their `positions` among all of `initial_weights`."""
 
     file: TrainerFile
     positions: dict[str, int]
@@ -93,16 +94,16 @@ class TrainerSpec(Contract):
 
     @property
     def has_own_order(self) -> bool:
-        """Return whether only the code decides the order of the examples and the steps:
-        it reads them, and takes no `batches`.
-        """
+        """Return whether the code alone decides the order of the examples: it reads them, and takes no `batches`."""
         return self.reads and "batches" not in self.takes
 
 
 def contents_of(trainer: TrainerSpec | None) -> dict[str, TrainerFile]:
-    """Return each content that is delivered with a program once, by one of its names."""
-    names = {} if trainer is None else {file: name for name, file in trainer.files.items()}
-    if trainer is not None and trainer.frozen is not None:
+    """Return the files that are delivered with a program, by name. Files with equal content appear only once."""
+    if trainer is None:
+        return {}
+    names = {file: name for name, file in trainer.files.items()}
+    if trainer.frozen is not None:
         names.setdefault(trainer.frozen.file, "the file of the frozen weights")
     return {name: file for file, name in names.items()}
 
@@ -148,9 +149,7 @@ def without_arrays(task: str, what: str) -> str:
 
 
 def remark_on_statistics(statistics: tuple[str, ...]) -> str:
-    """Return a sentence if weights that have only numbers as names are taken for statistics,
-    and else an empty string.
-    """
+    """Return a warning if the weights that are taken for statistics have only numbers as names, or else ""."""
     if not statistics or not all(map(str.isdecimal, statistics)):
         return ""
     shown = ", ".join(statistics[:SHOWN]) + (", ..." if len(statistics) > SHOWN else "")

@@ -1,4 +1,11 @@
-"""How a task trains: the settings of its clients, and its defaults for runs and central trainings."""
+"""How a task trains: the settings of its clients, and its defaults for runs and central trainings.
+
+`ClientSettings` describe a client's training in one round. A task has its own, which a run's input may override.
+
+`RunDefaults` are a task's defaults for the rest of a run. They may include two *recipes*, each of which sets the
+clients and the server together: `FedSgd` for clients whose data differ (docs/adr/0071-one-step-for-real-clients.md),
+and `DpSgd` for runs that protect single examples (docs/adr/0096-one-private-recipe.md).
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, Literal, Self, TypeVar
@@ -60,7 +67,8 @@ SCHEDULE_FIELDS: Final = {"final": ("cosine",), "gamma": ("exponential", "step")
 
 
 class OptimizerSettings(Contract):
-    """Settings of some optimisers (`edgetrain.models.runtime.optimizers`).
+    """Settings that only some optimisers have (`edgetrain.models.runtime.optimizers`).
+
     Without a value, the optimiser's default applies.
     """
 
@@ -170,16 +178,18 @@ class ClientSettings(OptimizerSettings):
         Args:
             given: The new values by the names of their fields, such as `{"epochs": 2}`.
         """
-        own = OPTIMIZERS[given.get("optimizer", self.optimizer)]
-        removed: dict[str, Any] = dict.fromkeys(OptimizerSettings.model_fields.keys() - own.keys())
+        optimizer_defaults = OPTIMIZERS[given.get("optimizer", self.optimizer)]
+        removed: dict[str, Any] = dict.fromkeys(OptimizerSettings.model_fields.keys() - optimizer_defaults.keys())
         if given.get("momentum") == 0:
             removed["nesterov"] = None
         if "epochs" in given:
             removed["steps"] = None
         if given.keys() & {"epochs", "steps", "batch_size"}:
             removed["full_batch"] = False
-        own_values = {"tunable": {**(self.tunable or {}), **given["tunable"]} or None} if "tunable" in given else {}
-        return self.model_copy(update={**removed, **given, **own_values})
+        update = {**removed, **given}
+        if "tunable" in given:  # a trainer's settings are merged one by one
+            update["tunable"] = {**(self.tunable or {}), **given["tunable"]} or None
+        return self.model_copy(update=update)
 
     @property
     def of_optimizer(self) -> dict[str, float]:
@@ -193,7 +203,7 @@ class ClientSettings(OptimizerSettings):
         """Return an error message if the optimiser would ignore one of the settings, and otherwise None."""
         for name in OptimizerSettings.model_fields:
             if getattr(self, name) is not None and name not in OPTIMIZERS[self.optimizer]:
-                owners = " or ".join(optimizer for optimizer, own in OPTIMIZERS.items() if name in own)
+                owners = " or ".join(optimizer for optimizer, settings in OPTIMIZERS.items() if name in settings)
                 return f"{name} is set, and the optimizer is {self.optimizer}: expected the optimizer {owners}"
         if self.nesterov and not self.momentum:
             return "nesterov is true: expected a momentum, too"
@@ -218,8 +228,9 @@ class ClientSettings(OptimizerSettings):
 
 
 class FedSgd(Contract):
-    """Defaults for clients that differ: each takes one step on all its examples,
-    and the server applies Muon to their mean.
+    """Defaults for clients whose data differ.
+
+    Each client takes one step on all its examples, and the server applies Muon to their mean.
     """
 
     rounds: int = Field(default=100, ge=1, le=limits.MAX_ROUNDS)
@@ -233,8 +244,9 @@ class FedSgd(Contract):
     )
 
     def make_client_settings(self) -> dict[str, Any]:
-        """Return settings with which an update is -0.04 (g + weight_decay w),
-        for the gradient g on labels with a deviation of 1.
+        """Return client settings with which an update is nearly proportional to the gradient.
+
+        The update is -0.04 (g + weight_decay w), for the gradient g on labels with a deviation of 1.
 
         Adam's first step is g / (|g| + epsilon / sqrt(1 - beta_2)), here g / (|g| + 100).
         That is nearly linear, so the clients' mean is the gradient of all examples.
@@ -253,8 +265,9 @@ class FedSgd(Contract):
 
 
 class DpSgd(Contract):
-    """Defaults for runs that protect single examples: rounds that centre and scale,
-    then DP-SGD on all examples with FedAdam.
+    """Defaults for runs that protect single examples.
+
+    The first rounds centre and scale the data. The others train by DP-SGD on all examples, with FedAdam.
     """
 
     rounds: int = Field(default=60, ge=1, le=limits.MAX_ROUNDS)
@@ -280,14 +293,14 @@ class DpSgd(Contract):
 
     def fill_privacy(self, given: ExamplePrivacySettings) -> ExamplePrivacySettings:
         """Return a run's privacy settings with these defaults in the fields that were not given."""
-        own = {"sampling_rate": 1.0, "clip_norm": self.clip_norm, "scaling_rounds": self.scaling_rounds or None}
-        return given.model_copy(update=own | given.model_dump(exclude_unset=True, exclude_none=True))
+        defaults = {"sampling_rate": 1.0, "clip_norm": self.clip_norm, "scaling_rounds": self.scaling_rounds or None}
+        return given.model_copy(update=defaults | given.model_dump(exclude_unset=True, exclude_none=True))
 
     def make_client_settings(self) -> dict[str, Any]:
-        """Return settings with which an update is nearly proportional to the noisy gradient,
-        whichever examples a client has.
+        """Return client settings with which an update is nearly proportional to the noisy gradient.
 
-        Two steps are the fewest that a site accepts by default. They have as much noise as one at the same epsilon.
+        That holds whichever examples a client has. Two steps are the fewest that a site accepts by default, and have as
+        much noise as one at the same epsilon.
         """
         return {
             "steps": 2,
@@ -298,8 +311,9 @@ class DpSgd(Contract):
         }
 
     def make_strategy(self) -> dict[str, Any]:
-        """Return the settings of FedAdam, whose steps adapt to the noise,
-        so that one rate suits any epsilon and number of examples.
+        """Return the settings of FedAdam.
+
+        Its steps adapt to the noise, so that one rate suits any epsilon and any number of examples.
         """
         return {
             "name": "fedadam",
@@ -312,8 +326,9 @@ class DpSgd(Contract):
 
 
 class RunDefaults(Contract):
-    """A task's own defaults for a run: its rounds, and instead of FedAvg a `strategy`,
-    or FedAvgM with at most this `momentum`.
+    """A task's own defaults for a run.
+
+    Instead of FedAvg, it may name a `strategy`, or FedAvgM with at most this `momentum`.
     """
 
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)

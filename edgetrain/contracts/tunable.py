@@ -1,4 +1,8 @@
-"""A trainer's own settings, which a run may change within the bounds that its file declares, and its own figures."""
+"""A trainer's own settings, and the figures that it reports.
+
+A *trainer* is a task's own Python code, which owners approve by its hash. Its file may declare settings in `tunable`,
+with their bounds or choices. A run can change these with `--set`, without a new approval.
+"""
 
 import math
 from collections.abc import Mapping
@@ -53,7 +57,9 @@ class Tunable(Contract):
                 return choice
         if number is None or self.low is None or self.high is None or not self.low <= number <= self.high:
             return None
-        return float(number) if not self._is_whole else None if number % 1 else int(number)
+        if not self._is_whole:
+            return float(number)
+        return None if number % 1 else int(number)
 
 
 def convert_values(values: Mapping[str, Any], declared: Mapping[str, Tunable]) -> dict[str, OwnValue]:
@@ -69,16 +75,16 @@ def convert_values(values: Mapping[str, Any], declared: Mapping[str, Tunable]) -
             raise ValueError(
                 f"{name} is not among the settings that the task's trainer declares in `{TUNABLE}`: {known}"
             )
-        if (own := declared[name].convert(value)) is None:
+        if (allowed := declared[name].convert(value)) is None:
             raise ValueError(f"{name} is {value!r}: expected {declared[name].words}")
-        converted[name] = own
+        converted[name] = allowed
     return converted
 
 
 def describe_tunable(declared: Mapping[str, Tunable]) -> str:
     """Return a sentence for the owner who approves a trainer; empty if it declares no setting."""
     settings = "; ".join(f"{name} to {tunable.words}" for name, tunable in declared.items())
-    return settings and f"Without a new approval, a run may set {settings}"
+    return f"Without a new approval, a run may set {settings}" if settings else ""
 
 
 def _parse_number(value: Any) -> int | float | None:

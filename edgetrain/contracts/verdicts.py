@@ -1,4 +1,8 @@
-"""What users are told about a version: how good it is, and how it compares with the one in use."""
+"""What users are told about a version: how good it is, and how it compares with the one in use.
+
+These documents hold finished sentences, so that commands, Python, reports and the console all say the same. The figures
+behind them are in `assessment.py` and `quality.py`.
+"""
 
 from html import escape
 
@@ -70,9 +74,9 @@ class Verdict(Document):
         return None if self.assessment is None else self.assessment.new_clients
 
     def sentences(self, *, is_promoted: bool = False) -> list[str]:
-        """Return what is said at the end of a training or a run.
+        """Return the sentences that are shown at the end of a training or a run.
 
-        A detector's summary calls it poor, so a warning needs a promotion.
+        A detector's summary already calls it poor, so its warning is added only if it `is_promoted`.
         """
         warning = self.warning if is_promoted or self.assessment is not None else None
         heads = [head.summary for head in self.heads.values()]
@@ -80,8 +84,9 @@ class Verdict(Document):
 
 
 class InterfaceChange(Document):
-    """The differences in input and answers between a version and the one in use
-    (docs/predictions.md#a-change-of-interface).
+    """The differences in input and answers between a version and the one in use.
+
+    See docs/predictions.md#a-change-of-interface.
     """
 
     other_version: int
@@ -102,8 +107,9 @@ class MeasuredPair(Contract):
 
 
 class Comparison(Document):
-    """A version's result beside that of another one,
-    such as the one in use (docs/predictions.md#before-a-version-goes-live).
+    """A version's result next to that of another one, such as the one in use.
+
+    See docs/predictions.md#before-a-version-goes-live.
     """
 
     version: int

@@ -1,4 +1,8 @@
-"""The records of a published version: its manifest, who may download it, and whether it is live."""
+"""The records of a published version: its manifest, who may download it, and whether it is live.
+
+A manifest's `lineage` is a free dictionary of facts about the version's origin, such as its run. New facts go there,
+because devices of earlier releases refuse a manifest with a field that they do not know.
+"""
 
 from typing import Any, Final, Literal
 
@@ -16,8 +20,7 @@ SIMULATED_PRIVACY: Final = "simulated_privacy"
 
 
 class GoldenTest(Contract):
-    """The expected detections in a test image among a version's files.
-    Devices test a version with it before they use it.
+    """The expected detections in a test image among a version's files, with which devices test it before use.
 
     Rows [class, score, xmin, ymin, xmax, ymax]. A score may be off by `score_tolerance`, an edge by `box_tolerance`:
     machines round differently.

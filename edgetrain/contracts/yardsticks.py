@@ -1,4 +1,8 @@
-"""What a schedule expects of a new version (ADR 86)."""
+"""What a schedule expects of a new version before it lets it go live (docs/adr/0086-one-tick-one-signal.md).
+
+Comparing each version only with the live one would let a series of small losses add up. So a schedule also keeps a
+*yardstick*: the results that earlier versions have reached, and the data from which they have learned.
+"""
 
 from pydantic import Field
 

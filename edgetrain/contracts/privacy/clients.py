@@ -1,4 +1,8 @@
-"""Differential privacy: settings of a run, and parameters of a round."""
+"""Differential privacy for whole clients: the settings of a run, and the parameters of each round (docs/privacy.md).
+
+Each update is clipped to a norm, and Gaussian noise is added, so that the model reveals little about any one client.
+`examples.py` has the weaker guarantee for single examples, and `uses.py` the accounting over several runs.
+"""
 
 from typing import Annotated, Any, Final, Literal, Self
 
@@ -13,7 +17,7 @@ MAX_CLIP_NORM: Final = 10_000.0
 NoisePlace = Literal["server", "client"]
 
 
-def _clip_norm(given: Any) -> Any:
+def _check_clip_norm(given: Any) -> Any:
     """Check the value before pydantic does, whose message would list every type that the value may have."""
     is_number = isinstance(given, int | float) and not isinstance(given, bool)
     if given != ADAPTIVE and not (is_number and 0 < given <= MAX_CLIP_NORM):
@@ -24,7 +28,7 @@ def _clip_norm(given: Any) -> Any:
 class PrivacySettings(Contract):
     """Privacy settings of a run: the maximum norm of an update, and either the noise or the epsilon to reach."""
 
-    clip_norm: Annotated[float | Literal["adaptive"], BeforeValidator(_clip_norm)] = Field(
+    clip_norm: Annotated[float | Literal["adaptive"], BeforeValidator(_check_clip_norm)] = Field(
         default=ADAPTIVE, description="Larger updates are scaled down to this norm; `adaptive` uses their median norm."
     )
     noise_multiplier: float | None = Field(
@@ -93,9 +97,7 @@ class ReservedRound(Contract):
 
 
 class SpentPrivacy(Contract):
-    """The privacy part of a closed round's record: the run's privacy loss until then,
-    and the clip norm of the next round.
-    """
+    """The privacy part of a closed round's record: the run's privacy loss so far, and the next round's clip norm."""
 
     epsilon: float = Field(ge=0)
     delta: float

@@ -1,4 +1,8 @@
-"""Differential privacy of single examples (docs/privacy.md#privacy-for-single-examples)."""
+"""Differential privacy for single examples, by DP-SGD at each client (docs/privacy.md#privacy-for-single-examples).
+
+A user gives `ExamplePrivacySettings`, usually with an epsilon. The run derives the noise from them, and clients get
+`ExamplePrivacy`. `ExampleUses` lists all steps that a model depends on, because their privacy losses add up.
+"""
 
 from typing import Final, Self
 
@@ -85,8 +89,9 @@ class ExampleUse(Contract):
 
 
 class ExampleUses(Contract):
-    """The uses of the examples that a model depends on. `unprotected` says why it has no epsilon per example,
-    if it has none.
+    """The uses of the examples that a model depends on.
+
+    If the model has no epsilon per example, `unprotected` says why.
     """
 
     uses: tuple[ExampleUse, ...] = ()

@@ -1,5 +1,9 @@
-"""Secure aggregation (docs/secure_aggregation.md): its settings for clients,
-and the aggregator's questions to the mask keeper.
+"""The messages of secure aggregation with a mask keeper (docs/secure_aggregation.md).
+
+Each client adds a random *mask* to its update, and encrypts the mask's seed to the *keeper*, a separate function. The
+aggregator adds the masked updates, asks the keeper for the sum of their masks, and subtracts it. So it learns only the
+sum. A seed is bound to a *context*, such as its run and round, so that it opens for no other sum. `peers.py` has the
+masks that sites can use without a keeper.
 """
 
 from typing import Annotated, Final, Literal, Self
@@ -103,7 +107,8 @@ KeeperQuestion = Annotated[KeyQuestion | SeedsQuestion | SumQuestion, Field(disc
 
 class AnsweredRound(Contract):
     """The keeper's row of a round whose masks it has summed.
-    It answers again for the same clients, but for no others.
+
+    It answers again for the same clients, but for no others: the difference of two sums could reveal a single mask.
     """
 
     clients: int

@@ -1,4 +1,8 @@
-"""Masks among sites that have pinned each other's keys, without a mask keeper (docs/adr/0026)."""
+"""Masks among sites that have pinned each other's keys, without a mask keeper (docs/adr/0026-secure-aggregation.md).
+
+Each pair of sites derives a common seed. One adds its mask and the other subtracts it, so all masks cancel in the sum
+of all sites, and only in that.
+"""
 
 import hashlib
 import json
@@ -30,7 +34,8 @@ class PeerMasks(Contract):
 
 class PeerSeeds(Contract):
     """A site's secrets for one piece of work, one for each peer.
-    `context` is the hash of all that they are bound to.
+
+    `context` is the hash of everything that they are bound to.
     """
 
     context: Sha256

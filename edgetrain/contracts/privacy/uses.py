@@ -1,5 +1,11 @@
-"""The uses of a task's data that epsilon counts, their budget in the state table,
-and the origins of what a private run publishes.
+"""The records from which the epsilon of a task's data, and that of a model, are computed (docs/privacy.md).
+
+Privacy loss adds up. So every *use* of the clients' data with noise is recorded: a run (`RunShare`), or the statistics
+of a generated task (`StatisticsShare`). `PrivacyBudget` has all uses of a task's data, and a version has those on which
+it depends.
+
+An epsilon holds only if nothing else that is published comes from these data. So the task and the metrics each have an
+*origin*, which says that they are public or have noise.
 """
 
 from typing import Final, Literal, Self
@@ -51,9 +57,7 @@ class RunShare(Contract):
 
 
 class StatisticsShare(Contract):
-    """The means and deviations of a generated task,
-    which were computed once from all imported clients with this noise.
-    """
+    """The means and deviations of a generated task, computed once from all imported clients with this noise."""
 
     release: Identifier
     noise_multiplier: float = Field(gt=0)
@@ -102,7 +106,8 @@ class TaskOrigin(Contract):
 
     @model_validator(mode="after")
     def _is_whole(self) -> Self:
-        if {self.release is None, self.noise_multiplier is None} != {self.kind != "noise"}:
+        has_noise = self.kind == "noise"
+        if (self.release is not None) != has_noise or (self.noise_multiplier is not None) != has_noise:
             raise ValueError("expected release and noise_multiplier with the kind noise, and only with it")
         return self
 
@@ -136,8 +141,9 @@ class PrivacyLoss(Contract):
 
 
 class ModelPrivacy(Contract):
-    """What a private run's model reveals: the `loss` of its run's `share` so far and of all earlier uses;
-    None if it has no epsilon.
+    """What a private run's model reveals.
+
+    `loss` covers its run's `share` so far and all earlier uses. It is null if the model has no epsilon.
     """
 
     share: RunShare
@@ -148,7 +154,8 @@ class ModelPrivacy(Contract):
 
 class VersionPrivacy(Contract):
     """The entry `privacy` in the lineage of a private run's version.
-    Runs that start from the version are charged its `uses`.
+
+    Runs that start from the version are charged for all uses that it depends on.
     """
 
     origins: RunOrigins

@@ -1,6 +1,7 @@
-"""What a site says about its work besides an update: counts and sums, its own metrics, or the code of a refusal.
+"""What a site sends about its work besides an update: counts and sums, its own metrics, or the code of a refusal.
 
-Never free text.
+A site never sends an error's text, which could quote its data. It sends a code, and the operator's side has the
+sentence for it (`REFUSALS`).
 """
 
 from collections.abc import Iterable
@@ -101,10 +102,10 @@ class SiteResult(Contract):
 
 
 class SiteOutcome(Contract):
-    """The outcome of a site's work: how often the site was woken, whether it was reachable, whether it asked for work,
-    and its result.
+    """The outcome of a site's work, as the operator knows it.
 
-    The `obstacle` has a meaning only if the site is not reachable.
+    It says how often the site was woken, whether it was reachable, whether it asked for work, and what it answered. The
+    `obstacle` has a meaning only if the site is not reachable.
     """
 
     site: Identifier
@@ -150,7 +151,10 @@ def names_refusal(cause: str, code: RefusalCode) -> bool:
 
 
 def by_cause(failures: Iterable[tuple[str, str]]) -> str:
-    """Name every site that has failed, with each cause once. The operator has to call their owners."""
+    """List failed sites by cause, from pairs of a site and its cause: `north, south (cause); east (other cause)`.
+
+    Every site is named, because the operator has to contact their owners.
+    """
     sites: dict[str, list[str]] = {}
     for site, cause in failures:
         sites.setdefault(cause, []).append(site)

@@ -1,5 +1,8 @@
-"""Sites at the operator: their invitations, their rows in the state table,
-and the work that they get (docs/sites.md).
+"""The operator's side of sites: their invitations, their rows in the state table, and the work that they get.
+
+A site joins with an `Invitation`, and then has a `SiteRow`. For each piece of work, the operator stores a `SiteJob`,
+and sends a `WakeMessage` to a site in an AWS account; a site on a server polls instead. The site fetches its
+`SiteTicket` from the API, and ends with a `SiteAnswer` (docs/sites.md). `records.py` has what the site itself stores.
 """
 
 from typing import Annotated, Final, Literal
@@ -121,9 +124,7 @@ class SiteTerms(Contract):
 
     @property
     def wants_noisy_tally(self) -> bool:
-        """Return whether the masked tallies of all sites have only right and wrong answers,
-        because some of them add noise.
-        """
+        """Return whether the masked tallies may count only right and wrong answers, because some sites add noise."""
         return self.masks is not None and self.masks.nonce.startswith(NOISY_TALLY_MARK)
 
 
@@ -136,7 +137,8 @@ class SiteVisit(Contract):
 
 class SiteJob(Contract):
     """The state table's row of a site's latest work in a run.
-    `training` is set for the work with a model, and `first` with `alone`.
+
+    `training` is set for work with a model. `first` is the run's initial model, if the terms have `alone`.
     """
 
     terms: SiteTerms

@@ -1,6 +1,6 @@
-"""A site declares its requirements to the operator.
+"""The requirements that a site declares to the operator, so that a run can meet them from its start.
 
-They follow from its policy and from earlier requests, never from its data.
+They follow from the site's policy and from earlier requests, never from its data.
 """
 
 from typing import Annotated, Literal

@@ -1,5 +1,8 @@
-"""Statistics of the tables at all sites: what sites say about their columns, what they are asked to count,
-and the result.
+"""The messages with which an operator gets statistics of the tables at all sites, without seeing any row.
+
+1. Each site names its columns, with their kinds and frequent words (`SiteColumns`).
+2. The operator asks all sites to count the same things (`TallyQuestion`).
+3. Each answers with a *tally*, a vector of integers in the question's layout. Their sum gives the `Description`.
 """
 
 from itertools import pairwise
@@ -51,6 +54,7 @@ class SiteColumn(Contract):
 
 class SiteColumns(Contract):
     """What a site says about its tables without a mask.
+
     A site with fewer than `min_group` rows has only empty columns.
     """
 
@@ -100,6 +104,7 @@ class ColumnQuestion(Contract):
 
 class TallyQuestion(Contract):
     """The layout of a tally of tables: the number of rows, then the part of each column.
+
     A site that lacks a column leaves zeros.
     """
 
@@ -118,8 +123,9 @@ class TallyQuestion(Contract):
 
 
 class ColumnDescription(Contract):
-    """A column over all `sites` that have it: the rows with `values` and with `gaps`,
-    and those of the values that are `numbers`.
+    """The statistics of a column, over all `sites` that have it.
+
+    It has `values` in some rows and `gaps` in others, and some of the values are `numbers`.
 
     `deviation` divides by the count. Dates are measured in calendar years.
     `words` has the rows of each word or code, the most frequent first; a site does not count a word that is rare there.

@@ -1,4 +1,7 @@
-"""The request of a site's job, as SageMaker's hyperparameters: `step`, `attempt`, and the policy in parts."""
+"""Pass the request of a site's work to a SageMaker job, whose only arguments are short strings.
+
+The hyperparameters are `step`, `attempt`, and the policy's JSON, cut into parts that fit SageMaker's limit.
+"""
 
 import json
 from collections.abc import Mapping
@@ -19,6 +22,6 @@ def policy_parts(policy: SitePolicy) -> dict[str, str]:
 
 
 def event_of(hyperparameters: Mapping[str, str]) -> dict[str, Any]:
-    """Return the event that the function would have got."""
+    """Return the request (`SiteStep`) in a job's hyperparameters, as the site's Lambda function would get it."""
     text = "".join(value for name, value in sorted(hyperparameters.items()) if name.startswith(PART))
     return {"step": hyperparameters["step"], "attempt": hyperparameters["attempt"], "policy": json.loads(text)}

@@ -1,4 +1,9 @@
-"""A data owner's policy, as it is written in `site.toml` (docs/site_policy.md)."""
+"""A data owner's policy, as it is written in `site.toml` (docs/site_policy.md).
+
+It says which code may run on the data, and what may leave. The site checks all work against it, and the operator cannot
+change it. The same format serves three places, and the validators refuse settings that do not fit the place: a site in
+an AWS account (it has an `account`), a site on a server (a `name`, but no account), and a device (neither).
+"""
 
 import hashlib
 import re
@@ -69,8 +74,8 @@ class TaskPolicy(Contract):
     @property
     def in_s3(self) -> tuple[str, str] | None:
         """Return the bucket and the prefix of the data, or None if they are not in S3."""
-        found = IN_S3.fullmatch(self.data or "")
-        return None if found is None else (found["bucket"], found["prefix"] or "")
+        match = IN_S3.fullmatch(self.data or "")
+        return None if match is None else (match["bucket"], match["prefix"] or "")
 
 
 class SitePolicy(Contract):
@@ -146,12 +151,14 @@ class SitePolicy(Contract):
                     f"tasks.{name}.data is {task.data!r}: "
                     "expected a folder, because a site without an account is a server"
                 )
-        if self.account is None and (found := [name for name in OF_STACKS if name in self.model_fields_set]):
-            raise ValueError(f"{found[0]} is for a site in an AWS account: remove it")
-        if self.account is not None and (
-            found := [name for name in ("name", "operator", "api") if getattr(self, name) is None]
-        ):
-            raise ValueError(f"{found[0]} is missing: expected that of the invitation")
+        if self.account is None:
+            for name in OF_STACKS:
+                if name in self.model_fields_set:
+                    raise ValueError(f"{name} is for a site in an AWS account: remove it")
+        else:
+            for name in ("name", "operator", "api"):
+                if getattr(self, name) is None:
+                    raise ValueError(f"{name} is missing: expected that of the invitation")
         return self
 
     @model_validator(mode="after")
@@ -171,8 +178,8 @@ class SitePolicy(Contract):
     @model_validator(mode="after")
     def _fits_a_device(self) -> Self:
         for name, task in self.tasks.items():
-            setting = "counts in shares" if "counts" in task.shares else task.test_recent and "test_recent"
-            if setting and self.name is not None:
+            if self.name is not None and ("counts" in task.shares or task.test_recent):
+                setting = "counts in shares" if "counts" in task.shares else "test_recent"
                 raise ValueError(
                     f"tasks.{name} has {setting}, which is for devices, and {self.name} is a site: remove it"
                 )

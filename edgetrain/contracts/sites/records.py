@@ -1,4 +1,10 @@
-"""What a site stores in its own bucket or folder, and the requests of its own functions."""
+"""What a site stores in its own bucket or folder, and the requests of its own functions.
+
+A site's work is divided between two parts. The *courier* speaks to the operator's API, but cannot read the data. It
+hands a `SiteOrder` to the *worker*, which trains on the data, and returns a `SiteOutput`. Before anything leaves, it is
+written to the audit log (`AuditRecord`), a chain of records of which each has the privacy ledger so far (`Spent`).
+docs/adr/0032-sites.md has the reasons.
+"""
 
 import hashlib
 import json
@@ -67,10 +73,10 @@ class SentUpdate(Contract):
 
 
 class SiteOutput(Contract):
-    """All that the function that trains hands to the one that speaks.
-    `data` is a hash over the versions of the data's files.
+    """Everything that the function that trains hands to the one that speaks to the operator.
 
-    `attempt` is the one that has made it, and whose order has the weights.
+    `data` is a hash over the versions of the data's files. `attempt` is the one that has made this output, and whose
+    order has the weights.
     """
 
     result: SiteResult
@@ -80,8 +86,9 @@ class SiteOutput(Contract):
 
 
 class SiteComparison(Contract):
-    """Metrics on a site's own test set:
-    of the shared model, and of one that was trained in the same way on the site's data alone.
+    """The metrics of the shared model on a site's own test set, next to those of a model of the site alone.
+
+    That model was trained in the same way, but only on the site's data.
     """
 
     task: Identifier
@@ -102,8 +109,9 @@ class SiteNotes(Contract):
 
 
 class Spent(Contract):
-    """The site's privacy ledger after a record: the pieces of work of one `day` by task,
-    and what all updates have revealed.
+    """The site's privacy ledger after a record.
+
+    It counts the pieces of work of one `day` by task, and what all updates so far have revealed.
     """
 
     day: str = ""
@@ -129,29 +137,35 @@ class Spent(Contract):
         return hashlib.sha256(charged.encode()).hexdigest() if self.cost or steps else None
 
     def including_steps(self, name: str, steps: Steps) -> Self:
-        """Return totals that include a device's steps of DP-SGD.
+        """Return totals that include the steps of DP-SGD of the device `name`.
 
-        Those that they include already are not added again.
+        `steps` are all of that device's, so those that the totals already have for it are not added again.
         """
         known = Counter(dict(self.example_parts.get(name, ())))
         added = Counter(dict(steps)) - known
         if not added:
             return self
         total = Counter(dict(self.example_steps)) + added
-        own = known + added
-        parts = {**self.example_parts, name: tuple(own.items())}
+        device_steps = known + added
+        parts = {**self.example_parts, name: tuple(device_steps.items())}
         return self.model_copy(update={"example_steps": tuple(total.items()), "example_parts": parts})
 
     def assigning_steps(self, name: str) -> Self:
         """Return the same totals, in which the steps of DP-SGD that belong to no device belong to this one."""
         others = (Counter(dict(steps)) for other, steps in self.example_parts.items() if other != name)
-        own = Counter(dict(self.example_steps)) - sum(others, Counter[ExamplePrivacy]())
-        return (
-            self.model_copy(update={"example_parts": {**self.example_parts, name: tuple(own.items())}}) if own else self
-        )
+        device_steps = Counter(dict(self.example_steps)) - sum(others, Counter[ExamplePrivacy]())
+        if not device_steps:
+            return self
+        return self.model_copy(update={"example_parts": {**self.example_parts, name: tuple(device_steps.items())}})
 
     def including(self, name: str, part: tuple[float, int], sums: Iterable[tuple[str, int]]) -> Self:
-        """Return totals that include a part and its sums. What they include of it already is not added again."""
+        """Return totals that include a device's privacy cost. What they already have of it is not added again.
+
+        Args:
+            name: The key under which `parts` has the device.
+            part: Its whole cost, and its number of updates.
+            sums: Pairs of a run whose noise a mask keeper adds, and a round whose sum has an update of the device.
+        """
         known = self.parts.get(name, (0.0, 0))
         last = dict(self.sums)
         for run, number in sums:
@@ -221,8 +235,9 @@ class SiteStep(Contract):
 
 
 class Asked(Contract):
-    """The reply of the step `ask`. Without an `attempt` there is nothing to do.
-    `seconds` is the time limit of a job.
+    """The reply of the step `ask`.
+
+    Without an `attempt` there is nothing to do. `seconds` is the time limit of a job.
     """
 
     attempt: Identifier | None = optional()

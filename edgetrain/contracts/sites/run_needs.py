@@ -1,4 +1,7 @@
-"""What the start of a run has derived from the declarations of its sites."""
+"""What a run has chosen at its start because its sites require it, and what it will take of their privacy budgets.
+
+It follows from the sites' declarations (`declarations.py`), and is kept in the run's record and shown to the operator.
+"""
 
 from typing import Any
 
@@ -10,9 +13,7 @@ from edgetrain.contracts.run_input import RunInput
 
 
 class BudgetUse(Contract):
-    """A site's budget per example, and the epsilon that it has spent before a run and will have spent after
-    all its rounds.
-    """
+    """A site's budget per example, and the epsilon that it has spent `before` a run and `after` all its rounds."""
 
     site: Identifier
     budget: float
@@ -51,18 +52,18 @@ class SiteNeeds(Contract):
 
     def sentences(self) -> list[str]:
         """Say what was chosen, and what the run spends."""
-        said = [f"Updates are masked, as required by {', '.join(self.masks_for)}."] if self.masks_for else []
+        lines = [f"Updates are masked, as required by {', '.join(self.masks_for)}."] if self.masks_for else []
         if self.example_privacy is not None:
-            said.append(
+            lines.append(
                 f"All sites train by DP-SGD, at an epsilon of at most {self.example_privacy.epsilon:g} per example. "
                 "That leaves room for as much training again; you can also give an epsilon (--example-epsilon)."
             )
-        alike: dict[str, list[str]] = {}
+        sites_by_use: dict[str, list[str]] = {}
         for use in self.budgets:
-            alike.setdefault(use.words(), []).append(use.site)
-        for words, sites in alike.items():
+            sites_by_use.setdefault(use.words(), []).append(use.site)
+        for words, sites in sites_by_use.items():
             owners = ", ".join(sites)
             if len(sites) > 1:
                 owners = f"each of {owners}"
-            said.append(f"The privacy budget of {owners} {words}. It never renews.")
-        return said
+            lines.append(f"The privacy budget of {owners} {words}. It never renews.")
+        return lines
