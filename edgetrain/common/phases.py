@@ -21,6 +21,7 @@ from typing import Final, TypeVar
 
 from edgetrain.common.quiet import STANDARD_ERROR, aloud, outside
 from edgetrain.common.text.printable import printable
+from edgetrain.notes import keep_code, mark_routine
 
 Note = TypeVar("Note", bound=Callable[..., None])
 Item = TypeVar("Item")
@@ -73,7 +74,8 @@ class Display:
     def tick(self) -> None:
         """Show the build's phase, if it is time for that."""
         if (phase := self.phase) is not None:
-            self.show(f"Building {self._task}", f"phase {PHASES.index(phase) + 1} of {len(PHASES)}, {phase}")
+            work = mark_routine(f"Building {self._task}")
+            self.show(work, f"phase {PHASES.index(phase) + 1} of {len(PHASES)}, {phase}")
 
     def show(self, work: str, progress: str) -> None:
         """Show what is being done and how far it is, if it is time for that."""
@@ -90,7 +92,7 @@ class Display:
                 self._drawn = text
             elif seconds >= LINE_FACTOR * self.last:
                 self.last = seconds
-                self._write_line(text)
+                self._write_line(keep_code(text, work))
 
     def _write_line(self, text: str) -> None:
         if getattr(self._note, MARK, False) and sys.stderr is sys.__stderr__:

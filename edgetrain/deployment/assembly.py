@@ -28,7 +28,9 @@ from edgetrain.common.locks import locked
 from edgetrain.common.whole_files import create_folder
 from edgetrain.deployment.naming import SETUP_VARIABLE, prefix_of
 from edgetrain.deployment.packaging.archive import digest
+from edgetrain.deployment.step_marks import MARKS_VARIABLE, read_step
 from edgetrain.errors import DeploymentFailed, ExtraMissing, UsageError
+from edgetrain.notes import mark_routine
 from localcloud.deployment import MANIFEST
 
 #: Packages that affect the templates.
@@ -76,7 +78,7 @@ def assembly(
     if find_spec("aws_cdk") is None:
         raise ExtraMissing(f"the AWS CDK, which synthesises the application, is not installed: {install_command()}")
     environment = node_environment()
-    progress("synthesising the application (only after changes)")
+    progress(mark_routine("synthesising the application (only after changes)"))
     with locked(project / "cdk.json"):
         # The process that held the lock may have synthesised this very assembly.
         if not (folder / MANIFEST).is_file():
@@ -125,6 +127,7 @@ def _synthesise(project: Path, folder: Path, environment: dict[str, str], progre
     settings = {"CDK_OUTDIR": str(folder), "CDK_VALIDATION": "false"}
     # The callers run the steps of the setup themselves: only those that they need, and without waiting for a download.
     settings[SETUP_VARIABLE] = "no"
+    settings[MARKS_VARIABLE] = "yes"
     lines: list[str] = []
     command = [sys.executable, "app.py"]
     with subprocess.Popen(
@@ -139,7 +142,7 @@ def _synthesise(project: Path, folder: Path, environment: dict[str, str], progre
         for line in child.stdout or ():
             if line.startswith("edgetrain: "):  # a new message begins, so the earlier ones were progress
                 lines.clear()
-            text = line.rstrip().removeprefix("edgetrain: ")
+            text = read_step(line.rstrip().removeprefix("edgetrain: "))
             if text:
                 lines.append(text)
                 progress(text)

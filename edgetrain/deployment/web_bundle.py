@@ -8,6 +8,7 @@ from typing import Final
 from edgetrain.common.application.npm import INSTALLED, LOCK, run_npm
 from edgetrain.common.locks import locked
 from edgetrain.errors import UsageError
+from edgetrain.notes import mark_routine
 
 WEB: Final = "web"
 DIST: Final = "dist"
@@ -47,9 +48,9 @@ def _is_built(web: Path, wanted: str) -> bool:
 
 def _build(web: Path, progress: Progress) -> None:
     if not _is_installed(web):
-        progress("installing the web app's packages (only after changes)")
+        progress(mark_routine("installing the web app's packages (only after changes)"))
         run_npm(web, "ci", "--omit=dev")
-    progress("building the web app (only after changes)")
+    progress(mark_routine("building the web app (only after changes)"))
     run_npm(web, "run", "build")
 
 

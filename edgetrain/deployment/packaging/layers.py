@@ -30,6 +30,7 @@ from edgetrain.deployment.packaging.archive import digest, write_zip
 from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compiler, with_bytecode
 from edgetrain.deployment.packaging.engine import read_engine
 from edgetrain.deployment.packaging.wheels import LayerBuildFailed, install
+from edgetrain.deployment.step_marks import write_step
 from edgetrain.deployment.targets import Target
 
 #: The folder of the layers, in an application's folder.
@@ -177,7 +178,7 @@ def _wheel_layer(layer: str, application: Path, target: Target, cache: Path) -> 
     )
     if archive.exists():
         return archive
-    sys.stderr.write(f"edgetrain: building layer {layer} for {target.name} ({target.architecture}, {target.runtime})\n")
+    write_step(f"building layer {layer} for {target.name} ({target.architecture}, {target.runtime})")
     with tempfile.TemporaryDirectory(prefix="edgetrain-layer-") as scratch:
         folder = Path(scratch)
         install(lock, target, folder)

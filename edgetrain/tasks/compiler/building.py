@@ -33,6 +33,7 @@ from edgetrain.errors import ExtraMissing, ProgramInvalid, TaskInvalid, UsageErr
 from edgetrain.federated import weights
 from edgetrain.models.detection.centres import detector_of
 from edgetrain.models.runtime.trainers.named_files import remarks_on_files
+from edgetrain.notes import mark_routine
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import OURS, models_of
 from edgetrain.tasks.compiler.built_programs import (
@@ -98,7 +99,7 @@ def _build(task: Task, name: str, progress: Progress | None, cache: Path | None)
     task = real_task(task).with_model(name)
     with shown(progress, task.name) as report, ExitStack() as stack:
         if cache is None and known_file(task) is None:  # executing a file has done so already
-            report(IMPORTING)
+            report(mark_routine(IMPORTING))
         with quiet():
             with recorded(known_file(task)):
                 model = stack.enter_context(_prepared(task, name))
