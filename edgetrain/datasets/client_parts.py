@@ -45,7 +45,7 @@ def make_parts(
     x, y = checked_examples(task, where, *examples[:2])
     weights = None if examples[2] is None else checked_weights(task, where, examples[2], len(y))
     columns = columns_of(task)
-    # Earlier imports know a row by the inputs that it had before `tasks update` added columns or categories.
+    # The inputs without what `tasks update` has added decide the draw, so that a new column moves no row.
     original_x = columns.drop_added(x) if columns and columns.added else None
     tested = sides.choose_rows(hold_out, client, x, y, persons, original_x)
     yield ClientPart(

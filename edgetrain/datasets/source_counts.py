@@ -7,11 +7,10 @@ from dataclasses import dataclass, field
 
 @dataclass
 class SourceCounts:
-    """Counts in the reader's own unit: rows, files, or a detector's objects.
-    `other` has those of each class that the task lacks.
+    """What a reader has used and left out, in its own unit: rows, files, or a detector's objects.
 
-    `used_tests` and `other_tests` are the parts of `used` and `other` that are in the data's own test set,
-    if there is one.
+    `other` has the count of each class that the task lacks. `used_tests` and `other_tests` are the parts of `used` and
+    `other` that are in the data's own test set, if there is one.
     """
 
     used: int = 0

@@ -1,4 +1,15 @@
-"""What a kind of input says about itself in its `spec.py` (ADR 81). Neither this module nor those import NumPy."""
+"""The two classes with which a kind of input describes itself in its `spec.py` (ADR 81).
+
+A *kind of input* is tables, arrays, images, logs or sound. Code elsewhere asks these classes, and so needs no case for
+each kind:
+
+- `InputSettings` is what one task declares, as in `input_kind = Sound(window=16_000)`. It is stored in `task.json`. A
+  subclass overrides the methods whose defaults do not fit.
+- `InputKind` has what is the same for all tasks of a kind, such as its file formats. `registry.py` lists them.
+
+Neither this module nor any `spec.py` imports NumPy. A kind's other modules are imported when they are needed, because
+endpoints, devices and the user's machine have different packages.
+"""
 
 import math
 from dataclasses import dataclass
@@ -26,6 +37,7 @@ ARRAY_SUMMARIES: Final = "edgetrain.inputs.arrays.summaries"
 
 class InputSettings(Contract):
     """A task's declaration of its input.
+
     A subclass has a field for everything that decides which examples a file gives.
     """
 
@@ -71,7 +83,7 @@ class InputSettings(Contract):
         return self.model_dump(mode="json")
 
     def describe_meaning(self) -> dict[str, Any]:
-        """Return those of them whose change also makes trained weights unusable."""
+        """Return those settings of `describe_encoding` whose change also makes trained weights unusable."""
         return self.describe_encoding()
 
     def describe(self) -> str:
@@ -83,20 +95,18 @@ class InputSettings(Contract):
         return None
 
     def describe_protection(self, *, by_owners: bool) -> str | None:  # noqa: ARG002 (for subclasses)
-        """Say what an epsilon per example protects, unless that is simply a row or a file.
+        """Return a sentence on what an epsilon per example protects, or None if that is simply a row or a file.
 
         Args:
-            by_owners: Whether the data are at sites or on devices, and not imported.
+            by_owners: Whether sites and devices train, and not clients with imported data.
         """
         return None
 
     def explain_shared_data(self, *, by_owners: bool) -> str | None:  # noqa: ARG002 (for subclasses)
-        """Say why DP-SGD would train on several examples with the same data, or return None if it would not.
-
-        The sentence also names the settings that prevent it.
+        """Return why DP-SGD would train on several examples with the same data, and the remedy; None if it would not.
 
         Args:
-            by_owners: Whether the data are at sites or on devices, and not imported.
+            by_owners: Whether sites and devices train, and not clients with imported data.
         """
         return None
 
@@ -117,13 +127,9 @@ class InputSettings(Contract):
         return limits.PREDICTION_WINDOW_NUMBERS // math.prod(shape)
 
     def convert_examples(self, stored: Self, x: "Array", /) -> "Array | None":
-        """Return examples that were made with other settings as these settings would give them.
+        """Return examples `x` that were made with the `stored` settings as these settings would give them.
 
-        The result is None if they lack the information.
-
-        Args:
-            stored: The settings with which the examples were made.
-            x: The examples.
+        The result is None if they lack the information for that.
         """
         return x if stored.describe_encoding() == self.describe_encoding() else None
 
@@ -144,9 +150,7 @@ class InputSettings(Contract):
         return None
 
     def estimate_times(self, _x: "Array", /) -> list[float] | None:
-        """Return the seconds from the first of a client's consecutive examples to each;
-        None if they have no order in time.
-        """
+        """Return the seconds from a client's first example to each one, or None if they have no order in time."""
         return None
 
     def list_refusals(self, _old: Self, /) -> list[str]:
@@ -179,8 +183,7 @@ class FileFormat:
 
 @dataclass(frozen=True, kw_only=True)
 class InputKind:
-    """A kind of input. The modules that encode it are next to that of its `settings`,
-    and are imported when they are needed.
+    """A kind of input. The modules that encode it are in the folder of its `settings`, and are imported on use.
 
     Attributes:
         settings: the class with which a task declares it.

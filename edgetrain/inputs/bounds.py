@@ -1,4 +1,8 @@
-"""Refuse a request that is too large, before the work that it would cause. All functions raise `InputInvalid`."""
+"""Refuse a request for predictions that is too large, before the work that it would cause.
+
+A small body can mean much work, as a header that declares a huge array or image does. So each check needs only what is
+cheap to find out, such as a header or the number of lines. All checks raise `InputInvalid`.
+"""
 
 import io
 from collections.abc import Sequence
@@ -84,9 +88,7 @@ def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None
 
 
 def check_array(interface: ModelInterface, body: bytes) -> None:
-    """Refuse an `.npy` file whose header declares too large an array, and any other format,
-    such as a compressed `.npz`.
-    """
+    """Refuse an `.npy` file whose header declares too large an array, and any other format, such as `.npz`."""
     try:
         header = read_npy_header(io.BytesIO(body))
     except ArrayInvalid as error:
@@ -107,8 +109,10 @@ def check_pixels(images: Sequence[Any]) -> None:
 
     The limit for a single image is left to the decoder.
     """
+    if len(images) <= 1:
+        return
     pixels = 0
-    for row, body in enumerate(images if len(images) > 1 else ()):
+    for row, body in enumerate(images):
         with as_input_invalid(name_unnamed_example(row)):
             header = essence(body)
         pixels += header.width * header.height

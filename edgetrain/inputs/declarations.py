@@ -1,4 +1,9 @@
-"""Read which kind of input a task takes, from the task or from its `task.json`."""
+"""Find out which kind of input a task takes, and with which settings.
+
+The functions take a task, its `task.json`, or a published model's interface. A task *declares* its kind with
+`input_kind`, with `columns`, or by being a detector. The kind of any other task is guessed from its input's shape and
+range.
+"""
 
 import json
 from collections.abc import Mapping
@@ -71,8 +76,9 @@ def describe_encoding(task: TaskLike) -> dict[str, Any]:
 
 
 def compare_encodings(old: Mapping[str, Any], new: Mapping[str, Any]) -> tuple[str, str] | None:
-    """Return the first setting in which two results of `describe_encoding` differ, as each has it;
-    None if they are equal.
+    """Return the first setting in which two results of `describe_encoding` differ, or None if they are equal.
+
+    The result is its old and its new value, each written as `name=value`.
     """
     name = next((name for name in (*old, *new) if old.get(name) != new.get(name)), None)
     return None if name is None else (f"{name}={old.get(name)!r}", f"{name}={new.get(name)!r}")
@@ -93,9 +99,7 @@ def find_kind(task: TaskLike) -> InputKind:
 
 
 def guess_kind(task: TaskLike) -> InputKind:
-    """Return the kind of a task that declares none: images if it seems to be trained on pixels from 0 to 255,
-    or else arrays.
-    """
+    """Return the kind of a task that declares none: images if it seems to take pixels from 0 to 255, else arrays."""
     if (bounds := task.preprocessing.get(X_RANGE)) is not None:
         may_be_images = bounds[0] <= 0 and bounds[1] >= WHITE and FROM_ARRAYS not in task.preprocessing
         has_pixels = may_be_images or tuple(bounds) == (0, WHITE)
@@ -113,9 +117,10 @@ def find_served_settings(interface: ModelInterface) -> InputSettings:
 
 def find_served_kind(interface: ModelInterface) -> InputKind:
     """Return the kind of input that a published model takes. Raises as `parse_settings` does."""
-    return next((kind for kind in KINDS if kind.takes == interface.takes), None) or get_kind(
-        find_served_settings(interface).kind
-    )
+    for kind in KINDS:
+        if kind.takes == interface.takes:
+            return kind
+    return get_kind(find_served_settings(interface).kind)
 
 
 def find_encoding_settings(task: TaskLike) -> InputSettings:

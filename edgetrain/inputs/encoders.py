@@ -1,6 +1,8 @@
-"""The forms of a predictor's input, and the base class of what reads and encodes one kind.
+"""`InputEncoder`, which turns what a caller gives a predictor into the model's examples, and the types that it uses.
 
-All methods raise `InputInvalid`.
+That takes two steps. A file, a request's body or JSON is first read into one of the forms of `Inputs`, such as a table
+or a list of images. `encode` then converts it exactly as training did, and yields `EncodedInputs`. The base class takes
+arrays, and a subclass adds its own kind of input. All methods raise `InputInvalid`.
 """
 
 import base64
@@ -48,11 +50,15 @@ class LazyExamples(Protocol):
 
 @dataclass(frozen=True)
 class EncodedInputs:
-    """An input encoded as the model's examples `x`, with `notes` for the caller,
-    and the `table` that it came from, if any.
+    """A batch of the model's examples, with what is needed to name each one in an answer or a message.
 
-    Windows have their `spans`, and of several recordings the position of their own in `instances`.
-    `files` names the file of all examples, or that of each, if they come from several.
+    Attributes:
+        x: The examples.
+        notes: What the caller should know about the input.
+        table: The table that they came from, if any.
+        spans: For windows: where each starts and ends in its recording.
+        instances: For windows of several recordings: the position of each one's recording in the input.
+        files: The name of the one file of all examples, or of each example's file.
     """
 
     x: Array | LazyExamples
@@ -119,10 +125,11 @@ NamedInputs = tuple[str, Inputs]
 
 
 class InputEncoder:
-    """Reads and encodes a model's input. This class takes only arrays, as every model does,
-    and a subclass adds its own kind.
+    """Reads and encodes a model's input. This class takes only arrays, as every model does.
 
-    `form` describes the task's columns, if it has any.
+    Args:
+        interface: What the published model takes and returns.
+        form: Describes the task's columns, if it has any.
     """
 
     def __init__(self, interface: ModelInterface, form: Form | None) -> None:
@@ -171,7 +178,7 @@ class InputEncoder:
         return origin.reading.apply_to_typed_rows(inputs)
 
     def limit_request(self, inputs: Inputs, /) -> Inputs:
-        """Return a request's input, unless it would cause more work than its bytes and its instances show."""
+        """Return a request's input, or refuse it if it would cause more work than its size shows."""
         return inputs
 
     def encode(self, inputs: Inputs, words: Words) -> Iterator[EncodedInputs]:

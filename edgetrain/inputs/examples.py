@@ -1,4 +1,9 @@
-"""What the `encode.py` of a kind of input provides: the examples of a file or a stream, without labels."""
+"""What the `encode.py` of a kind of input provides: the examples of a file or a stream, without labels.
+
+Training, predictions and devices all call the same `encode.py`, so that a model always gets its input in the same form.
+A *recording* is a file or stream that gives any number of examples, such as a log or a sound. A *span* says where an
+example lies in its recording.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -46,11 +51,14 @@ class NoWindow(InputInvalid):
 
 @dataclass(frozen=True)
 class ExampleBatch:
-    """Any number of examples `x` [n, ...], with the `spans` of all or of none.
+    """Any number of examples, with the messages about the part of the input that they are from.
 
-    `notes` say what was changed or left out. `faults` name the parts of a stream that could not be read,
-    and were skipped.
-    `gaps` name each place at which a stream lacks readings or its clock jumps.
+    Attributes:
+        x: The examples [n, ...].
+        spans: The span of each example. It is empty if they have none.
+        notes: What was changed or left out.
+        faults: The parts of a stream that could not be read, and were skipped.
+        gaps: Each place at which a stream lacks readings, or its clock jumps.
     """
 
     x: "Array"
@@ -62,8 +70,12 @@ class ExampleBatch:
 
 @dataclass(frozen=True)
 class InputOrigin:
-    """What messages call an input, how it is written if it is a table,
-    and further data `options` by their names in Python.
+    """What the caller knows about an input, apart from its content.
+
+    Attributes:
+        where: What messages call it.
+        reading: How it is written, if it is a table.
+        options: Further data options, by their names in Python.
     """
 
     where: str

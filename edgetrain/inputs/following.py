@@ -1,4 +1,8 @@
-"""What a device needs to follow a recording while it is being made. A kind that offers this has a `follow.py`."""
+"""The interfaces with which a device follows a recording while it is being made, such as a growing log.
+
+A kind of input that offers this has a `follow.py` with `make_follower(settings)`. Its `Follower` opens a `Cutter` for
+each recording. The device feeds that the new bytes or rows, and gets the examples that they complete.
+"""
 
 from abc import ABC, abstractmethod
 from pathlib import Path
@@ -66,7 +70,8 @@ class Follower(ABC):
         """
 
     def tag_example(self, _label_column: str, /) -> str:
-        """Return what the name of a file from `write_example` needs for training to recognise it:
-        nothing, or text and a dash.
+        """Return what the name of a file from `write_example` needs for training to recognise it.
+
+        That is either nothing, or some text and a dash.
         """
         return ""

@@ -74,9 +74,9 @@ def make_wrong_input_error(interface: ModelInterface, what: str) -> InputInvalid
     may_be_pixels = (
         what == "images" and interface.x_range is None and interface.input is None and is_like_image(interface.shape)
     )
-    remedy = (
-        ". If these are pixels from 0 to 255, train it with x_range = (0, 255) in its task" if may_be_pixels else ""
-    )
+    remedy = ""
+    if may_be_pixels:
+        remedy = ". If these are pixels from 0 to 255, train it with x_range = (0, 255) in its task"
     return InputInvalid(
         f"task {interface.task} does not take {what}: expected {describe_expected_instance(interface)}{remedy}",
         code=WRONG_INPUT_TYPE,

@@ -1,4 +1,8 @@
-"""The kinds of input, and the formats of their files."""
+"""List the kinds of input, and look up the formats of their files.
+
+A *kind* is what a model takes, and a *format* is how files store it. One kind may have several formats, as images have
+COCO and YOLO. Several kinds may share one: both tables and logs read `csv`. `base.py` has their classes.
+"""
 
 from collections.abc import Collection
 from typing import Final

@@ -1,7 +1,8 @@
-"""What the `summaries.py` of a kind of input provides: a few numbers for each example,
-by which a model is monitored (ADR 84).
+"""What the `summaries.py` of a kind of input provides: a few numbers for each example (ADR 84).
 
-Stored references and web/src/prediction/summaries.ts rely on each formula, so a changed summary needs a new name.
+An image's brightness is such a *summary*. Monitoring compares their distributions with those of the training data, to
+notice drift. Stored references and web/src/prediction/summaries.ts rely on each formula, so a changed summary needs a
+new name.
 """
 
 from typing import Any, Final, Protocol

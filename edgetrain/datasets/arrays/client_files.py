@@ -1,4 +1,8 @@
-"""Find the files of each client, which are named after it or are all of a single client, and read those with arrays."""
+"""Find out which client each file of a folder belongs to, and read the files that are `.npz` arrays.
+
+`ClientFolder` serves tables and logs too. In an import, the files are named after their clients. At a site or on a
+device, all files belong to that one client, the *owner*. `NpzSource` turns `.npz` files into clients' examples.
+"""
 
 import hashlib
 from collections import Counter, defaultdict
@@ -63,11 +67,18 @@ def list_client_files(folder: Path, endings: Sequence[str], owner: str | None, r
 
 
 class ClientFolder:
-    """The `files` below a folder with their `hashes` and `clients`, each by a key: its client if it is named after one,
-    or else its path.
+    """The files below a folder, each with its client.
 
-    Each file and each folder at the top is a client: `Station 7.csv` and `Station 7/2025/may.csv` are of the client
-    `Station-7`. With an `owner`, all files are this client's, except the `tests`: those of a test or validation split.
+    Each file and each folder at the top is a client: `Station 7.csv` and `Station 7/2025/may.csv` both belong to the
+    client `Station-7`. With an `owner`, all files are this client's.
+
+    Attributes:
+        files: The files by key. A key is the client's id if the file is named after it, or else the file's relative
+            path.
+        hashes: The SHA-256 of each file, by key.
+        clients: The client's id of each file, by key.
+        origins: For each file, the name of the file or folder at the top that it belongs to.
+        tests: An owner's files that are named as a test or validation split.
     """
 
     def __init__(
@@ -79,13 +90,17 @@ class ClientFolder:
         *,
         trains: bool = True,
     ) -> None:
-        """List the files with these endings, and read their hashes. `folder` may be a single file.
+        """List the files, and read their hashes.
 
-        A caller that has chosen the files passes their `listing`.
-        Unless the owner `trains`, any `tests` replace the other files.
+        Args:
+            folder: The folder, or a single file.
+            endings: The endings of the wanted files, in lower case.
+            owner: If given, the client of all files.
+            listing: The files, if the caller has chosen them already.
+            trains: With True, an owner's `tests` are left out. With False, only they are kept, if there are any.
 
         Raises:
-            DataFileInvalid: there are none, one is empty, or the names do not show their clients.
+            DataFileInvalid: there are no files, one is empty, or the names do not show their clients.
         """
         if listing is None:
             self._remarks = Remarks()
@@ -115,12 +130,14 @@ class ClientFolder:
         self.clients = {key: clients[name] for name, key in keys.items()}
 
     def remarks(self, *, are_clients: bool = True) -> Remarks:
-        """Return new remarks, which name the files that are left out, and the clients,
-        unless the rows are given to others.
+        """Return a copy of the remarks, which name the files that are left out, and how the clients are named.
+
+        Without `are_clients`, the files' names do not decide the clients, so the remarks about these are dropped.
         """
         remarks = deepcopy(self._remarks)
-        for remark in () if are_clients else (RENAMED, FOLDERS):
-            remarks.drop(remark)
+        if not are_clients:
+            remarks.drop(RENAMED)
+            remarks.drop(FOLDERS)
         return remarks
 
 
@@ -146,7 +163,9 @@ class ArrayFiles:
             if x.shape[:1] == y.shape[:1] == (0,):
                 continue
             check_form(str(path), x, y)
-            shape = x.shape[1:] if shape is None or x[0].size == prod(shape) else shape
+            # Files may shape the same numbers differently. One of another size is refused against the earlier shape.
+            if shape is None or x[0].size == prod(shape):
+                shape = x.shape[1:]
             checked_inputs(str(path), x, shape)
             if y.dtype.kind == "f" and not np.isfinite(y).all():
                 sample = np.argwhere(~np.isfinite(y))[0][0]
@@ -161,8 +180,10 @@ class ArrayFiles:
 
 
 class NpzSource(ClientSource):
-    """`x` [n, ...], `y` [n] and perhaps `sample_weight` [n] of each client; `test_x` and `test_y`, if present,
-    are its test part.
+    """Clients' examples in `.npz` files.
+
+    A file has `x` [n, ...], `y` [n], and perhaps `sample_weight` [n]. If it also has `test_x` and `test_y`, these are
+    the client's test part, and nothing else of that client is held out.
     """
 
     kind: ClassVar[str] = "npz"
@@ -190,21 +211,25 @@ class NpzSource(ClientSource):
         """Yield the parts, client by client, sorted by name."""
         remarks = self._folder.remarks()
         beginnings = Beginnings()
-        owned = defaultdict[str, list[Path]](list)
+        paths_by_client = defaultdict[str, list[Path]](list)
         for key, path in self._folder.files.items():
-            owned[self._folder.clients[key]].append(path)
+            paths_by_client[self._folder.clients[key]].append(path)
         sides = Sides(self.earlier_sides)
         counts = SourceCounts()
         self._counts = counts
         neighbours = Neighbours(self._hold_out)
         self.origins = {"train": [], "test": []}
-        for client, paths in owned.items():
-            read = {path: one for path in paths if (one := self._read(path, remarks, beginnings, counts)) is not None}
-            tests = {path: test for path, (_, test) in read.items() if test is not None}
-            if read:
-                examples = join_parts([own for own, _ in read.values()])
+        for client, paths in paths_by_client.items():
+            contents = {
+                path: content
+                for path in paths
+                if (content := self._read(path, remarks, beginnings, counts)) is not None
+            }
+            tests = {path: test for path, (_, test) in contents.items() if test is not None}
+            if contents:
+                examples = join_parts([training for training, _ in contents.values()])
                 hold_out = HoldOut(0) if tests else self._hold_out
-                files = repeat_files([(path, len(own[1])) for path, (own, _) in read.items()])
+                files = repeat_files([(path, len(training[1])) for path, (training, _) in contents.items()])
                 yield from make_parts(self._task, client, str(paths[0]), examples, hold_out, sides, files=files)
                 if not tests:
                     neighbours.add_examples(*examples[:2])

@@ -16,8 +16,10 @@ SKIPPED_COPIES: Final = "Skipped, because they are copies of other files"
 
 
 def find_copies(hashes: Mapping[str, str]) -> set[str]:
-    """Return the files that are named like copies and have the hash of a file that is not,
-    or have the name and hash of one at the top.
+    """Return the files that are evidently accidental copies, from the hash of each file by its relative path.
+
+    Equal content is not enough. A copy is also named like one, as `a (1).csv` is, or it is in a subfolder and has the
+    same name as its original at the top.
     """
     originals = {digest for name, digest in hashes.items() if not COPY.search(name)}
     return {
@@ -29,8 +31,9 @@ def find_copies(hashes: Mapping[str, str]) -> set[str]:
 
 
 class Beginnings:
-    """The first examples of each file.
-    Copies have the same ones, and so has a file with the examples of all clients.
+    """Remembers the first examples of each file, to notice a later file that begins with the same ones.
+
+    That may be a copy, or a file with the examples of all clients.
     """
 
     def __init__(self) -> None:

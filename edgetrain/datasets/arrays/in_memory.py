@@ -1,4 +1,8 @@
-"""Clients' examples that are in memory, and a test set that belongs to no client."""
+"""Two sources of examples: arrays that are in memory, and any source with a common test set added.
+
+`ArraySource` serves data that a user passes in Python. `WithTestSet` adds a test set that belongs to no client, such as
+that of `--public-test`.
+"""
 
 import hashlib
 from collections.abc import Iterator, Mapping
@@ -23,7 +27,8 @@ Arrays = tuple[npt.NDArray[Any], ...]
 
 
 class ArraySource(ClientSource):
-    """`x` [n, ...] and `y` [n, ...] of each client, by its name.
+    """Each client's `x` [n, ...] and `y` [n, ...], by the client's name.
+
     `columns` name an example's numbers, if they came from a table.
     """
 
@@ -74,16 +79,16 @@ class ArraySource(ClientSource):
                 self._task, client, f"client {client}", (x, y, weights[0] if weights else None), self._hold_out, sides
             )
         neighbours = Neighbours(self._hold_out)
-        for x, y, *_ in self._clients.values() if self.undivided is None else [self.undivided]:
+        # Dividing the examples at random has separated neighbours, so they are compared in their original order.
+        in_original_order = self._clients.values() if self.undivided is None else [self.undivided]
+        for x, y, *_ in in_original_order:
             neighbours.add_examples(x, y)
         self.notes = [*remarks.sentences(), *sides.describe_copies()]
         self.caveats = neighbours.list_caveats(is_divided=not self.has_owners)
 
 
 class WithTestSet(ClientSource):
-    """Another source, and the examples on which each round's model is measured instead of the clients'
-    test examples.
-    """
+    """Another source with a common test set, on which each round's model is measured instead of the clients' own."""
 
     has_common_test: ClassVar[bool] = True
 

@@ -1,9 +1,10 @@
 """Read LEAF's JSON layout as a stream: one writer at a time, for files of any size.
 
-`train/*.json` and `test/*.json` contain `users`,
-`num_samples` and `user_data: {user: {"x": [[...], ...], "y": [...]}}`; each user is a client.
-Examples of text are strings, and their labels characters (`edgetrain.datasets.arrays.leaf_text`). S.
-Caldas et al.: "LEAF: A Benchmark for Federated Settings" (2018).
+`train/*.json` and `test/*.json` contain `users`, `num_samples` and `user_data: {user: {"x": [...], "y": [...]}}`. Each
+user, which messages call a writer, is a client. Examples of text are strings, and their labels are characters
+(`leaf_text.py`).
+
+S. Caldas et al.: "LEAF: A Benchmark for Federated Settings" (2018).
 """
 
 import hashlib
@@ -84,11 +85,11 @@ def _files(folder: Path) -> list[tuple[Path, bool]]:
     Raises:
         DataFileInvalid: a half is missing.
     """
-    there = {path.name.lower(): path for path in sorted(folder.iterdir())} if folder.is_dir() else {}
+    entries = {path.name.lower(): path for path in sorted(folder.iterdir())} if folder.is_dir() else {}
     files = []
     for half, held_out in HALVES.items():
-        inside = there.get(half, folder / half)
-        single = there.get(f"{half}.json")
+        inside = entries.get(half, folder / half)
+        single = entries.get(f"{half}.json")
         paths = files_in(inside, {".json"}) if inside.is_dir() else []
         if not paths and single is not None and single.is_file():
             paths = [single]
@@ -179,9 +180,8 @@ def _parts(task: Task, file: LeafFile) -> Iterator[ClientPart]:
         samples = read_user_lists(where, data)
         samples_found = len(samples[0])
         counted = file.users[user]
-        if samples_found != counted and not (
-            file.held_out and task.characters and samples_found == counted - task.x.size + 1
-        ):
+        is_shortened_text = file.held_out and task.characters and samples_found == counted - task.x.size + 1
+        if samples_found != counted and not is_shortened_text:
             raise DataFileInvalid(
                 f"{where}: {samples_found} samples, but num_samples is {counted}: expected the same number"
             )

@@ -1,4 +1,8 @@
-"""Generate a task from a sample of arrays."""
+"""Generate a task from a sample of arrays.
+
+The shape of an array does not show what its numbers mean, so the model is a small dense network that standardises its
+inputs. The user is expected to edit it.
+"""
 
 from collections import Counter
 from typing import Final
@@ -76,13 +80,13 @@ def _find_classes(y: Array, request: TaskRequest) -> tuple[str, ...]:
         return ()
     if has_names:
         return choose_classes(in_order(merge_spellings(y.astype(str).tolist())), request.classes)
-    is_told = bool(request.classes or request.options.learn)
+    user_wants_classes = bool(request.classes or request.options.learn)
     if (y % 1).any() or y.min() < 0:
-        if is_told:
+        if user_wants_classes:
             raise DataFileInvalid("y has fractions or negative numbers: expected classes from 0, or --learn numbers")
         return ()
     counts = Counter(str(int(label)) for label in np.sort(y))
-    if not is_told:
+    if not user_wants_classes:
         check_whole_labels("y", counts)
     if int(y.max()) >= len(request.classes or counts):
         raise UsageError(

@@ -17,9 +17,9 @@ CORNER_HZ: Final = 100
 
 
 def add_copies(x: Float32, copies: int) -> Float32:
-    """Return examples [n, samples], each followed by so many shifted, noisy copies.
+    """Return examples [n, samples], each followed by this number of shifted, noisy `copies`.
 
-    These depend only on their example.
+    The random numbers are seeded by the example itself, so it gets the same copies in every import.
     """
     examples = np.repeat(x[:, None], 1 + copies, 1)
     length = x.shape[1]
@@ -29,7 +29,6 @@ def add_copies(x: Float32, copies: int) -> Float32:
         for copy in others:
             noise = np.fft.irfft(np.fft.rfft(rng.normal(size=length)) / frequencies ** rng.uniform(0, 0.5), length)
             level = np.abs(original - original.mean()).max() * 10 ** (rng.uniform(*NOISE_DB) / 20)
-            copy[:] = (
-                np.roll(original, round(length * rng.uniform(-MAX_SHIFT, MAX_SHIFT))) + noise * level / noise.std()
-            )
+            shift = round(length * rng.uniform(-MAX_SHIFT, MAX_SHIFT))
+            copy[:] = np.roll(original, shift) + noise * level / noise.std()
     return examples.reshape(-1, length)

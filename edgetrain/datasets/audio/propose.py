@@ -1,4 +1,8 @@
-"""Generate a task that classifies sound."""
+"""Generate a task that classifies sound.
+
+The model is a linear layer on fixed features of each window. Some of each class's recordings are measured (`survey.py`)
+to choose the window's length, the highest frequency that the model uses, and what counts as silence (ADR 81).
+"""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -73,19 +77,17 @@ def propose_task(request: TaskRequest) -> Proposal:
 
 
 def _may_be_private(request: TaskRequest, network: str) -> bool:
-    """Return whether the task is meant for private runs: it is from a public sample,
-    or `--classes` is given with an import.
+    """Return whether the task is meant for private runs, and so gets no copies and no overlapping windows.
 
-    A task without files is for sites and devices, whose privacy budgets count whole recordings,
-    so it keeps its copies and overlap.
+    That is so if it has a public sample, or if `--classes` is given with an import. A task without files is for sites
+    and devices, whose privacy budgets count whole recordings. It keeps its copies and overlap, unless it has the small
+    network.
     """
     return request.origin.kind == "public" and (request.folder is not None or network == SMALL)
 
 
 def _find_classes(request: TaskRequest) -> tuple[Sequence[str], dict[str, list[Path]], list[str]]:
-    """Return the classes, a sample of the training files by their class's plain name,
-    and a sentence on where the classes come from.
-    """
+    """Return the classes, some training files by their class's plain name, and sentences about the classes."""
     if request.sample is not None and request.folder is not None:
         classes, files, reasons = list_class_files(request.folder, FILES)
         return classes, _draw_training_files(files), reasons

@@ -30,6 +30,7 @@ def find_damage(path: Path) -> str | None:
     """Return why a sound file cannot be decoded to its end, or None."""
     try:
         with path.open("rb") as file:
+            # Decode all blocks, and keep none.
             deque(decode_file(file, "it"), maxlen=0)
     except InputInvalid as error:
         return str(error)
@@ -64,10 +65,10 @@ class SoundFolders(ClassFolders):
     def __init__(self, task: Task, folder: Path, options: FolderOptions) -> None:
         """Sort the files, after refusing a window or a hop that is not the task's."""
         self._settings = require_settings(task, Sound)
-        for name, own in (("window", self._settings.window), ("hop", self._settings.hop)):
-            if (given := options.input_options.get(name)) is not None and count_samples(name, given) != own:
+        for name, samples in (("window", self._settings.window), ("hop", self._settings.hop)):
+            if (given := options.input_options.get(name)) is not None and count_samples(name, given) != samples:
                 raise UsageError(
-                    f"{option(name)} is {given}, but task {task.name} has {own / RATE:g}s: "
+                    f"{option(name)} is {given}, but task {task.name} has {samples / RATE:g}s: "
                     "leave it out, or change `input_kind` in the task's file"
                 )
         super().__init__(task, folder, options)

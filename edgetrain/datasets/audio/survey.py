@@ -1,4 +1,12 @@
-"""Choose a task's settings from a sample of its recordings."""
+"""Choose a new task's settings for sound from a sample of its recordings.
+
+- The *window* is so long that nearly all clips fit into it.
+- The *band* ends at the highest frequency that nearly all recordings have.
+- The *silence level* is well below any class that is itself a steady sound, such as a fan.
+- The *edge* is the part at both ends of a window in which a sound is only a fragment, and counts as silence.
+
+`edgetrain/inputs/audio/silence.py` defines what is steady.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
@@ -27,6 +35,7 @@ EXCESS: Final = 0.1
 OUTLIERS: Final = 0.1
 #: How much quieter than any steady class silence is.
 MARGIN_DB: Final = 15
+#: A window is a pause if it is this much quieter than the loudest one of its recording.
 PAUSE_DB: Final = 10
 #: The samples at both ends of a window in which a sound is only a fragment.
 EDGE: Final = RATE // 5
@@ -43,9 +52,9 @@ def choose_window_and_band(paths: Iterable[Path]) -> tuple[float, int]:
     clips = [seconds for seconds in lengths if seconds <= CLIP_WINDOWS * MAX_CHOSEN_SECONDS]
     usual = np.quantile(clips or [MIN_CHOSEN_SECONDS], 1 - OUTLIERS, method="lower")
     rate = int(np.quantile(rates, OUTLIERS, method="higher"))
-    return min(max(ceil(2 * (usual - EXCESS)) / 2, MIN_CHOSEN_SECONDS), MAX_CHOSEN_SECONDS), compute_highest_frequency(
-        rate
-    )
+    rounded_up = ceil(2 * (usual - EXCESS)) / 2  # to half a second
+    window = min(max(rounded_up, MIN_CHOSEN_SECONDS), MAX_CHOSEN_SECONDS)
+    return window, compute_highest_frequency(rate)
 
 
 def compute_highest_frequency(rate: int) -> int:
@@ -82,8 +91,10 @@ def choose_silence_level(settings: Sound, classes: Mapping[str, Sequence[Path]])
 
 
 def choose_edge(settings: Sound, paths: Iterable[Path], below_db: int) -> int:
-    """Return `EDGE`, or 0 if windows overlap too little for it,
-    or if it would turn one of these recordings into silence.
+    """Return the samples at both ends of a window in which a sound alone counts as silence: `EDGE`, or 0.
+
+    It is 0 if windows overlap too little for the next one to have that sound further inside, or if the rule would turn
+    one of these recordings into silence.
     """
     if settings.window < MIN_CHOSEN_SECONDS * RATE or settings.window - settings.hop < 2 * EDGE:
         return 0

@@ -1,4 +1,9 @@
-"""Check and yield the images of a data set with boxes, whichever format its annotations have."""
+"""Check and yield the images of a data set with boxes, whichever format its annotations have.
+
+`coco.py`, `voc.py` and `yolo.py` each read their annotations into `Subset`s, and pass them to `AnnotatedFolder`. It
+finds the images' files, assigns classes, splits and clients, and converts the boxes to pixels of the upright image.
+Unusable images and boxes are skipped with a remark. `images.ImageSource` then makes examples of the result.
+"""
 
 import hashlib
 from collections import Counter
@@ -48,13 +53,18 @@ UPRIGHT: Final = "Images with an EXIF orientation, whose boxes are applied to th
 
 
 class AnnotatedFolder(ImageCollection):
-    """The subsets that a format's reader found in `source`, with their images in `folder`.
-    The constructor checks which of them exist.
+    """The images with boxes that a format's reader has found. The constructor checks which of them exist.
 
-    With `clients`, the images are spread evenly over that many clients, always in the same way.
-    Otherwise an image's client is its `camera` (an extension of COCO), or the first folder that not all paths share;
-    images with neither are spread. No client may have more than `most_images`. `classes` are those of a task that
-    defines its own; otherwise the categories are the classes. `left_out` has the reader's remarks.
+    Args:
+        source: The file or folder that the user has named, for errors.
+        folder: The folder to which the images' paths are relative.
+        subsets: The annotations of each split.
+        left_out: The reader's remarks, to which more are added.
+        clients: If given, the images are spread evenly over that many clients. Otherwise an image's client is its
+            `camera` (an extension of COCO), or the first folder that not all paths share. Images with neither are
+            spread.
+        classes: The task's classes, if it defines its own. Otherwise the categories are the classes.
+        most_images: The most images that a client may have.
     """
 
     #: What a data set without boxes is refused with.
@@ -99,6 +109,7 @@ class AnnotatedFolder(ImageCollection):
         self.has_validation = Split.VALIDATION in splits
         has_area = (self._annotations["box"][:, 2:] > 0).all(1)
         self.most_objects = int(np.bincount(self._annotations["image"][has_area], minlength=1).max())
+        # The objects are sorted by image, so those of image i are between the entries i and i + 1 of this list.
         self._ends = np.searchsorted(self._annotations["image"], np.arange(len(self._images) + 1)).tolist()
         self._from_label_studio, self._frame = self._find_frame()
 
@@ -138,11 +149,9 @@ class AnnotatedFolder(ImageCollection):
         return sorted({image.client for image in self._images})
 
     def __iter__(self) -> Iterator[AnnotatedImage]:
-        """Yield the images, client by client, sorted by split and id.
+        """Yield the usable images, client by client, sorted by split and id.
 
-        Images that are useless for training are left out.
-
-        If this leaves a client without training images, its other images go to a neighbour in the list of clients.
+        If a client has no usable training image, its other images go to a neighbour in the list of clients.
         """
         self._seen = Remarks()
         client = ""
@@ -163,9 +172,7 @@ class AnnotatedFolder(ImageCollection):
         """Refuse boxes that seem to have another meaning than the format's, if its reader cannot see that."""
 
     def _is_from_label_studio(self) -> bool:
-        """Return whether the annotations have Label Studio's mix of sizes from before a rotation and boxes
-        from after it.
-        """
+        """Return whether Label Studio wrote the file. It records sizes before EXIF's rotation, and boxes after it."""
         return False
 
     # --- reading ----------------------------------------------------------------------------------------------
@@ -194,8 +201,9 @@ class AnnotatedFolder(ImageCollection):
             labels = tuple(classes)
             numbers = match_categories(classes, categories, counts, self._left_out)
         self._other_objects = Counter[str]()
-        for at in np.flatnonzero((numbers < 0) & (counts > 0)).tolist() if classes else ():
-            self._other_objects[categories[at].name] += int(counts[at])
+        if classes:
+            for at in np.flatnonzero((numbers < 0) & (counts > 0)).tolist():
+                self._other_objects[categories[at].name] += int(counts[at])
         annotations["category"] = numbers[annotations["category"]]
         if (known := annotations["category"] >= 0).sum() < len(annotations):
             annotations = annotations[known]
@@ -211,8 +219,10 @@ class AnnotatedFolder(ImageCollection):
             return PictureInvalid(error.strerror or str(error))
 
     def _find_frame(self) -> tuple[bool, Frame]:
-        """Find out from some images whether sizes and boxes refer to the rotated image,
-        and whether Label Studio wrote them.
+        """Return whether Label Studio wrote the annotations, and the `Frame` to which their sizes and boxes refer.
+
+        A sample of the images decides. If their sizes are from before the rotation, but boxes reach beyond these sizes,
+        the boxes must be from after it.
         """
         turned = False
         beyond = False
@@ -281,19 +291,23 @@ class AnnotatedFolder(ImageCollection):
     def _boxes(self, image: FoundImage, annotations: Annotations, boxes: npt.NDArray[np.float64]) -> Boxes:
         """Return the boxes that have an area."""
         has_area = (boxes[:, 2:] > 0).all(1)
-        for remark, number in ((NO_AREA, ~has_area), (self.ignored, has_area & annotations["crowd"])):
-            if number.any():
-                self._seen.add(remark, image.path, int(number.sum()))
+        for remark, is_concerned in ((NO_AREA, ~has_area), (self.ignored, has_area & annotations["crowd"])):
+            if is_concerned.any():
+                self._seen.add(remark, image.path, int(is_concerned.sum()))
         rows = np.empty(int(has_area.sum()), BOX)
-        for ours, theirs in (("id", "id"), ("label", "category"), ("crowd", "crowd")):
-            rows[ours] = annotations[theirs][has_area]
+        for box_field, annotation_field in (("id", "id"), ("label", "category"), ("crowd", "crowd")):
+            rows[box_field] = annotations[annotation_field][has_area]
         rows["box"] = boxes[has_area]
         return Boxes(rows)
 
 
 @lru_cache(MAX_HEADERS)
 def _read_checked_header(path: str, _version: tuple[int, ...]) -> Header:
-    """Return an image's header, or raise `PictureInvalid`. Only decoding shows damage in the middle of a file."""
+    """Return an image's header, or raise `PictureInvalid`.
+
+    The image is also decoded, because only that shows damage in the middle of a file. `_version` is part of the cache's
+    key, so that a changed file is read again.
+    """
     body = Path(path).read_bytes()
     header = read_header(body)
     read_thumbnail(OwnImage(body), 1)

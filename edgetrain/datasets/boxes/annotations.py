@@ -1,4 +1,8 @@
-"""Store the objects of a COCO file in little memory: some 50 bytes each."""
+"""Store the annotated objects of a data set in one NumPy table, at some 50 bytes each, and parse COCO's boxes.
+
+A large data set has millions of objects, which would take far more memory as Python objects. The readers of all three
+formats fill an `AnnotationTable`.
+"""
 
 import math
 from array import array
@@ -72,6 +76,8 @@ def each_once(annotations: Annotations) -> Annotations:
 
     Merged files have them under two ids.
     """
+    # Sorting by a hash of the fields makes duplicates neighbours. These are then compared exactly, as hashes can
+    # collide.
     mixed = np.zeros(len(annotations), np.uint64)
     for numbers in (annotations["image"], annotations["category"], *annotations["box"].T):
         mixed = (mixed ^ numbers.astype(np.float64).view(np.uint64)) * MIXER
@@ -86,8 +92,10 @@ def each_once(annotations: Annotations) -> Annotations:
 
 
 def count_corners(boxes: npt.NDArray[np.float64], areas: npt.NDArray[np.float64]) -> tuple[int, int]:
-    """Count the boxes [n, 4] whose area is that of [xmin, ymin, xmax, ymax],
-    and those with another area (0: unknown).
+    """Return how many boxes [n, 4] were evidently written as corners, and how many others have a known area.
+
+    COCO's boxes are (x, y, width, height). A box counts as corners if its recorded area fits only the reading (xmin,
+    ymin, xmax, ymax). An area of 0 is unknown.
     """
     x, y, third, fourth = boxes.T
     known = areas > 0

@@ -1,4 +1,7 @@
-"""Bounding boxes of the objects in an image."""
+"""Represent the bounding boxes in an image, check that they are in COCO's form, and encode them as labels.
+
+All boxes here are (x, y, width, height) in pixels, from the top left corner.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -13,8 +16,8 @@ from edgetrain.models.detection.centres import OBJECT_NUMBERS
 Numbers = npt.NDArray[np.float64]
 
 EXPECTED: Final = "expected [x, y, width, height] in pixels"
-#: If a larger fraction of boxes extends beyond the images, and all could be corners, they are read as corners;
-#: likewise for centres.
+#: If a larger fraction of the boxes extends beyond the images, and all would fit as corners or with their centres
+#: first, they are refused as being in that form.
 OUTSIDE: Final = 0.2
 #: A row of `Boxes`.
 BOX: Final = np.dtype([("id", "i8"), ("label", "i4"), ("box", "f8", 4), ("crowd", "?")])
@@ -22,8 +25,9 @@ BOX: Final = np.dtype([("id", "i8"), ("label", "i4"), ("box", "f8", 4), ("crowd"
 
 @dataclass(frozen=True, slots=True)
 class Box:
-    """An object in an image: `label` is its class's number, the box is in pixels of the upright image,
-    `crowd` is COCO's.
+    """An object in an image, in pixels of the upright image.
+
+    `label` is its class's number. A `crowd` is a region that is ignored in training, as COCO's `iscrowd` marks it.
     """
 
     id: int
@@ -36,7 +40,7 @@ class Box:
 
 
 class Boxes(Sequence[Box]):
-    """Boxes that take a fifth of the memory: rows of `BOX`."""
+    """A sequence of `Box`, stored as rows of the type `BOX`, which take a fifth of the memory."""
 
     def __init__(self, rows: npt.NDArray[np.void]) -> None:
         self._rows = rows
@@ -70,8 +74,9 @@ def cut(boxes: Numbers, width: float, height: float) -> Numbers:
 
 
 def check_boxes(boxes: Numbers, sizes: Numbers) -> None:
-    """Check that boxes [n, 4] are (x, y, width, height) in pixels;
-    `sizes` [n, 2] are those of their images (0: unknown).
+    """Check that boxes [n, 4] are (x, y, width, height) in pixels.
+
+    `sizes` [n, 2] are the width and the height of each box's image, or 0 if they are unknown.
 
     Raises:
         DataFileInvalid: they seem to be fractions of the image, corners, or to begin with their centres.
@@ -95,8 +100,10 @@ def check_boxes(boxes: Numbers, sizes: Numbers) -> None:
 
 
 def encode_objects(boxes: Iterable[Box], width: int, height: int, most: int) -> npt.NDArray[np.float32]:
-    """Return rows [most, 6] for an image's boxes, the largest first (`edgetrain.models.detection.centres`);
-    the rest is -1 and zeros.
+    """Return an image's boxes as a detector's label, which has `most` rows, with the largest box first.
+
+    A row is (class, xmin, ymin, xmax, ymax, crowd), with the edges as fractions of the image's `width` and `height`.
+    Unused rows have the class -1, and zeros. `edgetrain.models.detection.centres` reads this form.
     """
     rows: list[tuple[Any, ...]] = []
     for box in sorted(boxes, key=lambda box: -box.width * box.height)[:most]:

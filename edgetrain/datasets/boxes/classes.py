@@ -1,4 +1,8 @@
-"""Map the categories of a COCO file to classes."""
+"""Map the categories of a data set with boxes to a detector's classes.
+
+A *category* is what the annotation file lists, and a *class* is what the model predicts. Either the categories define
+the classes (`own_classes`), or the task has its own, which are matched by name (`match_categories`).
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -59,7 +63,8 @@ def match_categories(
     """
     known = Classes(names)
     numbers = [known.number_of(category.name) for category in categories]
-    # a category named 1 may be the first or the second class
+    # `number_of` also takes a number as a class's position. But a category named 1 may be the first or the second
+    # class, so only equal names count.
     same = [n is not None and plain(names[n]) == plain(c.name) for n, c in zip(numbers, categories, strict=True)]
     numbers = [number if is_same else None for number, is_same in zip(numbers, same, strict=True)]
     skipped = Counter[str]()

@@ -21,9 +21,9 @@ LABEL_STUDIO: Final = "Label Studio"
 
 class CocoFolder(AnnotatedFolder):
     """A COCO file and the folder of its `images`, or a folder with COCO files.
-    See `AnnotatedFolder` for the other arguments.
 
-    The images of a folder's files are searched near those files, or below `images`.
+    The images of a folder's files are searched near those files, or below `images`. See `AnnotatedFolder` for the other
+    arguments.
     """
 
     kind: ClassVar[str] = "coco"

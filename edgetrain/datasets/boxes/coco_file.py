@@ -163,9 +163,7 @@ class _Reader:
         return table.annotations()
 
     def _refuse_moved(self, rows: Places, annotated_rows: set[int], unknown: set[Key | None]) -> None:
-        """Refuse annotations whose image ids are shifted,
-        because nearly all of them would be assigned to the wrong image.
-        """
+        """Refuse annotations whose image ids are all off by one, because nearly all would go to the wrong image."""
         if not unknown or not all(isinstance(key, int) for key in (*rows, *unknown)):
             return
         keys = np.fromiter(rows, np.int64, len(rows))

@@ -52,7 +52,8 @@ def folder_of_images(file: Path, split: Split, images: Sequence[Image], top: Pat
     """Return the folder, `top` or below, that has most of a sample of a file's images; `top` if none has any."""
     paths = [normalise_path(image.name) for image in images]
     shared = find_common_folder(paths)
-    sample = [path for path in paths[:: -(-len(paths) // TRIED)] if path]
+    stride = -(-len(paths) // TRIED)  # rounded up
+    sample = [path for path in paths[::stride] if path]
 
     def count(folder: Path) -> int:
         finder = ImageFolder(folder, shared)
@@ -87,12 +88,14 @@ def _only(folder: Path, files: list[Path]) -> Path:
 
 
 def _candidates(base: Path, split: Split, words: set[str], depth: int = 2) -> Iterator[Path]:
-    """Yield folders that may have a split's images, the most specific first: `train2017`, `train/images`,
-    `images`, `base`.
+    """Yield the folders that may have a split's images, the most specific first.
+
+    An example of that order is `train2017`, `train/images`, `images`, and `base` itself. `words` are those in the name
+    of the split's COCO file.
     """
     if depth:
         folders = folders_in(base)
-        own = sorted(
+        of_split = sorted(
             (folder for folder in folders if recognise_split(folder.name) is split),
             key=lambda folder: not words.issuperset(split_name(folder.name)),
         )
@@ -104,6 +107,6 @@ def _candidates(base: Path, split: Split, words: set[str], depth: int = 2) -> It
         # CVAT names a file and its folder after their subset, which may have any name:
         # instances_default.json, images/default.
         named = [one for one in folders if recognise_split(one.name) is None and words.issuperset(split_name(one.name))]
-        for folder in dict.fromkeys((*own, *named, *general)):
+        for folder in dict.fromkeys((*of_split, *named, *general)):
             yield from _candidates(folder, split, words, depth - 1)
     yield base

@@ -1,5 +1,7 @@
-"""Recognise formats of annotations by the beginning of their files,
-so that a refusal can name the format and the remedy.
+"""Recognise the format of annotations by the beginning of their files.
+
+Edgetrain reads COCO, Pascal VOC and YOLO. The other formats are listed only so that an error can name the format that
+the user has, and say how to convert it.
 """
 
 import re

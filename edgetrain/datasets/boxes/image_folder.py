@@ -1,4 +1,8 @@
-"""Find images below a folder by the paths in a file of annotations, whichever program wrote them."""
+"""Find images below a folder by the paths in a file of annotations, whichever program wrote them.
+
+These paths are often from another machine: they may be absolute, have backslashes, be URLs, or differ in letter case.
+`normalise_path` makes them relative, and `ImageFolder` matches them with the files that exist.
+"""
 
 import os
 import posixpath
@@ -39,8 +43,10 @@ def find_common_folder(paths: Iterable[str]) -> str:
 
 
 class ImageFolder:
-    """The images below a folder. `shared` is the folder with which all paths begin: it may exist below `folder`,
-    or correspond to it.
+    """Finds the images below a folder by their normalised paths.
+
+    `shared` is the folder with which all of these paths begin. The longest end of it that exists below `folder` is
+    where the images are. If none does, `folder` itself stands for it.
     """
 
     def __init__(self, folder: Path, shared: str) -> None:
@@ -70,9 +76,7 @@ class ImageFolder:
         return None if found is None else self._folder / found[0]
 
     def find_first_folder(self, path: str) -> str:
-        """Return the first folder of a path below those that all images share,
-        or an empty string if the path has no such folder.
-        """
+        """Return a path's first folder below those that all images share, or an empty string if it has none."""
         first, *more = path[len(self._below) :].lstrip("/").split("/")
         return first if more else ""
 
@@ -90,9 +94,7 @@ class ImageFolder:
             return None
 
     def _correct_path(self, path: str) -> str:
-        """Replace the names in a path by the real names of the folders; an empty string if there is no match,
-        or more than one.
-        """
+        """Return a path as it is spelt on the disk, or an empty string unless exactly one file or folder matches."""
         corrected = ""
         for part in path.split("/"):
             if corrected not in self._names:
@@ -127,11 +129,13 @@ class Places:
         path = normalise_path(name)
         parts = path.split("/") if path else []
         for first in range(max(len(parts), 1)):
-            for finder in self._finders.values() if parts else ():
-                if (found := finder.path("/".join(parts[first:]))) is not None:
-                    return found
-            for folder in () if first else self._finders:
-                written = os.path.normpath(folder / name.replace("\\", "/"))
-                if os.path.exists(written):  # noqa: PTH110 (Path.exists raises for a name that is too long)
-                    return Path(written)
+            if parts:
+                for finder in self._finders.values():
+                    if (found := finder.path("/".join(parts[first:]))) is not None:
+                        return found
+            if first == 0:
+                for folder in self._finders:
+                    written = os.path.normpath(folder / name.replace("\\", "/"))
+                    if os.path.exists(written):  # noqa: PTH110 (Path.exists raises for a name that is too long)
+                        return Path(written)
         return None

@@ -1,4 +1,9 @@
-"""Find the images of a data set's subsets, and assign them to splits and clients."""
+"""Find the images of a data set's subsets, and assign them to splits and clients.
+
+`AnnotatedFolder` calls `find_images` with what a format's reader has found. Images whose files are missing are dropped,
+and one that is in two splits stays in only one. An image belongs to the client that its camera or folder names, and
+images without either are spread evenly. The objects are then renumbered to match the remaining images.
+"""
 
 import hashlib
 import os
@@ -32,8 +37,10 @@ NO_TRAINING: Final = "Gave other clients the test and validation images of camer
 
 @dataclass(frozen=True, slots=True)
 class FoundImage:
-    """An existing image: `path` is relative to the data set's folder, `size` in bytes,
-    `width` and `height` as annotated (0: none).
+    """An annotated image whose file exists.
+
+    `path` is relative to the data set's folder, and `size` is in bytes. `width` and `height` are those of the
+    annotations, or 0 if they have none.
     """
 
     id: int
@@ -49,11 +56,16 @@ class FoundImage:
 def find_images(
     subsets: Sequence[Subset], annotations: Annotations, folder: Path, clients: int | None, remarks: Remarks
 ) -> tuple[list[FoundImage], Annotations]:
-    """Return the images that exist, client by client and split by split, and their objects:
-    `image` is then the image's position.
+    """Return the images that exist, sorted by client and split, and their objects.
 
-    `annotations` are those of all subsets (`join_subsets`). With `clients`, images are spread over that many clients,
-    whoever owns them.
+    In the returned objects, `image` is a position in the returned list.
+
+    Args:
+        subsets: The annotations of each split.
+        annotations: The objects of all subsets, from `join_subsets`.
+        folder: The data set's folder.
+        clients: If given, the images are spread over that many clients, whoever owns them.
+        remarks: Receives what is left out.
 
     Raises:
         DataFileInvalid: no image of a subset exists, there is no training split, or there are more clients than images.
@@ -102,12 +114,10 @@ def check_clients(images: Sequence[FoundImage], most: int = MAX_EXAMPLES) -> Non
 def _add_existing(
     subset: Subset, folder: Path, found: list[FoundImage], remarks: Remarks, *, one_of_several: bool
 ) -> list[int]:
-    """Append a subset's existing images to `found`, each with its camera or folder as `client`.
+    """Append a subset's existing images to `found`, and return each image's position there, or -1 if it is missing.
 
-    Return each image's position (-1: none).
-
-    Images with the same file are one image. Images of several subsets are named by their paths,
-    because their names may be the same.
+    Each gets its camera or folder as `client`. Entries with the same file are one image. If the subset is
+    `one_of_several`, images are named by their paths, because their names may recur in another subset.
     """
     images = subset.content.images
     paths = [normalise_path(image.name) for image in images]
@@ -161,29 +171,30 @@ def _digest(path: Path) -> Hashable:
 
 
 def _owners(images: Sequence[FoundImage], clients: int | None, remarks: Remarks) -> list[str]:
-    """Return the client of each image; `client` is its camera or folder so far, or empty.
+    """Return the id of each image's client. Every client has training images.
 
-    Every client has training images.
+    So far, an image's `client` is the name of its camera or folder, or empty. Images without a client that trains are
+    spread evenly, split by split.
     """
     training = [image for image in images if image.split is Split.TRAINING]
     if clients is not None:
         _check_enough(clients, len(training), draws_tests=clients > 1 and len(training) == len(images))
-    called = client_ids((one.client for one in training if one.client), remarks) if clients is None else {}
-    owners = [called.get(image.client, "") for image in images]
-    nobodys: dict[Split, list[int]] = {split: [] for split in Split}
+    ids = client_ids((one.client for one in training if one.client), remarks) if clients is None else {}
+    owners = [ids.get(image.client, "") for image in images]
+    unowned: dict[Split, list[int]] = {split: [] for split in Split}
     for place in sorted(range(len(images)), key=lambda place: images[place].id):
         image = images[place]
         if not image.client and image.split is not Split.TRAINING:  # a split may have only one camera's folder
-            owners[place] = called.get(posixpath.basename(posixpath.dirname(image.path)), "")
+            owners[place] = ids.get(posixpath.basename(posixpath.dirname(image.path)), "")
         if not owners[place]:
-            nobodys[image.split].append(place)
+            unowned[image.split].append(place)
             if image.client and clients is None:
                 remarks.add(NO_TRAINING, image.client)
-    spare = len(nobodys[Split.TRAINING])
-    enough = max(CLIENTS, -(-sum(map(len, nobodys.values())) // MAX_EXAMPLES))
-    count = clients or max(1, min(enough, spare // 2))
-    names = [f"client-{number:03d}" for number in range(count)] if spare else sorted(called.values())
-    for places in nobodys.values():
+    unowned_training = len(unowned[Split.TRAINING])
+    enough = max(CLIENTS, -(-sum(map(len, unowned.values())) // MAX_EXAMPLES))
+    count = clients or max(1, min(enough, unowned_training // 2))
+    names = [f"client-{number:03d}" for number in range(count)] if unowned_training else sorted(ids.values())
+    for places in unowned.values():
         for place, client in zip(places, spread(len(places), names), strict=True):
             owners[place] = client
     return owners
@@ -204,7 +215,15 @@ def _check_enough(clients: int, images: int, *, draws_tests: bool) -> None:
 def _sort_objects(
     annotations: Annotations, rows: npt.NDArray[np.int32], order: Sequence[int], images: int
 ) -> Annotations:
-    """Sort objects by their images' positions, and leave out those without an image."""
+    """Sort objects by their images' new positions, and leave out those whose image is not used.
+
+    Args:
+        annotations: The objects. Their `image` counts through all subsets.
+        rows: For each such image, its position among the found images, or -1.
+        order: The positions of the found images that are used, in their new order.
+        images: The number of found images.
+    """
+    # The further, last entry is the one that a row of -1 selects.
     places = np.full(images + 1, -1, np.int32)
     places[list(order)] = np.arange(len(order))
     image = places[rows[annotations["image"]]]

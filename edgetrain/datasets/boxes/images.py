@@ -1,6 +1,10 @@
-"""Convert images with their objects into a detector's examples.
+"""Convert images with boxes into a detector's examples, with one client for each camera.
 
-They come from COCO's files or are generated, one client per camera.
+An `ImageCollection` yields the images with their boxes: from annotation files (`annotated_folder.py`), or generated
+(`synthetic/scenes.py`). `ImageSource` divides each client's images into training, validation and test images, and
+chooses the pretrained model that suits them. The validation images later choose the detector's threshold.
+
+Pixels are decoded only when a part's `x` is read, so that a data set need not fit into memory.
 """
 
 import hashlib
@@ -57,11 +61,20 @@ THUMBNAILS: Final = 100
 
 @dataclass(frozen=True, slots=True)
 class AnnotatedImage:
-    """An image with its size in pixels and its boxes; `where` is the beginning of error messages,
-    `read` returns its bytes.
+    """An image with its boxes.
 
-    `held_out` says whether it is a test image; None leaves that to the import.
-    `validation` marks an image of the set's own validation split, which is not held out.
+    Attributes:
+        id: Its id in the data set.
+        name: Its name in the data set.
+        client: Its client's id.
+        held_out: Whether it is a test image. None leaves that to the import.
+        width: The width of the upright image, in pixels.
+        height: Its height.
+        boxes: Its objects.
+        where: What error messages call it.
+        read: Returns the bytes of its file.
+        validation: Whether it is in the data set's own validation split. It is then not held out.
+        file: Its path, unless it is generated.
     """
 
     id: int
@@ -119,15 +132,19 @@ class ImageCollection(ABC):
 
 
 class ImageSource(ClientSource):
-    """The training data of a federation, made from a collection: each image is scaled to the task's input, as bytes,
-    with its objects.
+    """The clients' examples from a collection: each image as bytes at the size of the task's input, with its objects.
 
-    If an image has more objects than the task allows, the largest are kept.
-    `hold_out` chooses the test images, and its seed the validation images, unless the collection does.
-    With `is_whole` no validation images are drawn, and a client may have any size.
-    With `is_public`, the user named the classes, and nothing of the task or of one client's parts depends on other
-    clients' images.
-    With an `owner`, all images are this client's, however many there are.
+    If an image has more objects than the task has room for, the largest are kept.
+
+    Args:
+        task: A detector.
+        collection: The images.
+        hold_out: Chooses the test images, and its seed the validation images, unless the collection has its own.
+        is_whole: If so, no validation images are drawn, and a client may have any size.
+        is_public: Whether the user has named the classes, as private runs need. Nothing of the task, or of one client's
+            parts, then depends on other clients' images.
+        owner: If given, all images are this client's, however many there are.
+        decoded: The images that an earlier reading has decoded.
     """
 
     def __init__(
@@ -156,8 +173,9 @@ class ImageSource(ClientSource):
         self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="images")
 
     def fit(self, task: Task, model: str | None = None) -> Task:
-        """See `ClientSource`. The task gets room for the objects of the fullest image,
-        and by default its model for such images.
+        """Return the task with room for the objects of the fullest image, and with its model.
+
+        Unless the user names a `model`, a sample of the images chooses among the pretrained ones.
         """
         usual = task.model_for(is_generated=self.kind == GENERATED)
         self._named = {} if model is None or usual is None else {MODEL: model}
@@ -170,22 +188,17 @@ class ImageSource(ClientSource):
         return self._task
 
     def description(self) -> Mapping[str, Any]:
-        """Return the collection's description, how test and validation images are chosen,
-        and the model if it was chosen by name.
-        """
-        drawn = {"validation_share": self._validation_share} if self._validation_share else {}
-        chosen = {
-            "hold_out": asdict(self._hold_out),
-            **drawn,
-            **self._named,
-            **({PUBLIC_CLASSES: True} if self._is_public else {}),
-        }
+        """Return the collection's description, how test and validation images are chosen, and any named model."""
+        chosen: dict[str, Any] = {"hold_out": asdict(self._hold_out)}
+        if self._validation_share:
+            chosen["validation_share"] = self._validation_share
+        chosen |= self._named
+        if self._is_public:
+            chosen[PUBLIC_CLASSES] = True
         return {**self._collection.description(), **chosen, "labels": self.labels}
 
     def __len__(self) -> int:
-        """Return the largest number of parts: a training and a test part for each client,
-        and one for validation if there are any.
-        """
+        """Return the largest number of parts: two for each client, or three if there are validation images."""
         return (3 if self._collection.has_validation or self._validation_share else 2) * len(self._collection.clients())
 
     def __iter__(self) -> Iterator[ClientPart]:
@@ -200,9 +213,8 @@ class ImageSource(ClientSource):
             for image in images:
                 if len(image.boxes) > most:
                     remarks.add(BEYOND.format(most=most), image.name, len(image.boxes) - most)
-                if tiny := sum(
-                    box.width * width < image.width or box.height * height < image.height for box in image.boxes
-                ):
+                tiny = sum(box.width * width < image.width or box.height * height < image.height for box in image.boxes)
+                if tiny:
                     remarks.add(BELOW_A_PIXEL.format(width=width, height=height), image.name, tiny)
             self._check_size(client, len(training))
             for chosen in filter(None, (training, validation, test)):
@@ -212,7 +224,11 @@ class ImageSource(ClientSource):
                 yield ClientPart(
                     client, chosen is test, scaled, objects, _Files(chosen), chosen is validation, files=files
                 )
-        notes, self.caveats = ([], []) if self._groups is None else self._groups.describe_overlap()
+        notes: Sequence[str] = []
+        if self._groups is None:
+            self.caveats = []
+        else:
+            notes, self.caveats = self._groups.describe_overlap()
         self._counts = self._collection.count_omissions()
         self.notes = [*self._collection.notes, *remarks.sentences(), *sides.describe_copies(), *notes]
         if not has_images:
@@ -228,7 +244,9 @@ class ImageSource(ClientSource):
     def _is_spread(self) -> bool:
         """Return whether Edgetrain has made up the clients."""
         first = format_client_id(0)
-        return first not in {image.client: image.where for image in self._collection}.get(first, first)
+        paths = {image.client: image.where for image in self._collection}
+        # A real folder may be called client-000 too, but then that name is in its images' paths.
+        return first in paths and first not in paths[first]
 
     def _choice(self) -> ModelChoice | None:
         """Choose between the pretrained models; None if no training image has an object."""
@@ -272,24 +290,34 @@ class ImageSource(ClientSource):
 
     @cached_property
     def _groups(self) -> ImageGroups | None:
+        """The groups of near copies, which stay on one side of the split. Only an import looks for them."""
         if not isinstance(self._hold_out, ImportHoldOut):
             return None
         return ImageGroups(((image.client, image.read) for image in self._collection), self._hold_out)
 
     @property
     def _validation_share(self) -> float:
-        return (
-            0.0 if self._is_whole or self._is_public or self._collection.has_validation else self._task.validation_share
-        )
+        """The share of validation images that is drawn from the training images."""
+        if self._is_whole or self._is_public or self._collection.has_validation:
+            return 0.0
+        return self._task.validation_share
 
     def _split_images(
         self, client: str, images: Sequence[AnnotatedImage], before: int, sides: Sides, seen: int, owner: str | None
     ) -> tuple[Images, Images, Images]:
         """Return a client's training, validation and test images.
 
-        Earlier clients had `seen` images, and `before` of the first two kinds. Validation images that are
-        drawn by position are counted over all clients, so that many small clients together give only the task's share.
-        For `owner`, see `KnownSides.find`.
+        The data set's own splits decide first, then the side that an image had in earlier imports, and then a draw.
+
+        Args:
+            client: The client's id.
+            images: All of its images.
+            before: The number of training and validation images of the clients before it. Validation images that are
+                drawn by position are counted over all clients, so that many small clients together give only the task's
+                share.
+            sides: Has the sides of earlier imports.
+            seen: The number of all images of the clients before it.
+            owner: See `KnownSides.find`.
         """
         groups = self._groups
         rows = seen + np.arange(len(images))
@@ -345,7 +373,14 @@ def open_box_source(
 ) -> ImageSource:
     """Return the source of a data set with boxes.
 
-    `read` opens it for the user's `classes`, for the task's, or for none: its own.
+    Args:
+        task: The task.
+        read: Opens the data set for some classes. Without any, its categories are the classes.
+        hold_out: The rule for the test set.
+        classes: The value of `--classes`. Without it, `read` gets the task's classes, unless the task takes the data's.
+        has_share: Whether the user has chosen the share of the test set.
+        owner: See `ImageSource`.
+        decoded: See `ImageSource`.
 
     Raises:
         UsageError: the task is not a detector, or the user chose a share for a data set with its own test set.

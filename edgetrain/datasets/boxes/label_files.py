@@ -1,5 +1,7 @@
-"""Read the files that Pascal VOC and YOLO have in common: a label file for each image,
-and a list of images for each split.
+"""Helpers that the readers of Pascal VOC and YOLO share.
+
+Both formats have a small label file for each image, and may have a list of images for each split. `TextFiles` reads
+such files in any encoding. `LabelledImages` collects their objects in the form that COCO's reader returns.
 """
 
 import os
@@ -36,8 +38,12 @@ Labelled = tuple[str, BoxNumbers, bool]
 
 
 class TextFiles:
-    """Reads the text files of the data set in `folder`. `encoding` is for those that are not Unicode;
-    `known` words help to detect it.
+    """Reads the text files of a data set, and collects the remarks about it.
+
+    Args:
+        folder: The data set's folder.
+        encoding: The user's encoding for files that are not Unicode.
+        known: Words that the files may have, such as the classes. They help to detect an encoding.
     """
 
     def __init__(self, folder: Path, encoding: str | None, known: Collection[str]) -> None:
@@ -143,9 +149,7 @@ def is_image(file: Path) -> bool:
 
 
 def recognise_split_list(file: Path) -> Split | None:
-    """Return the split of a list such as `train.txt` or `val2017.txt`;
-    None for other files, such as VOC's `cat_train.txt`.
-    """
+    """Return the split of a list such as `train.txt` or `val2017.txt`, or None for others, as `cat_train.txt`."""
     words = [word for word in split_name(file.stem) if not word.isdecimal() and word != "list"]
     return WORDS.get(words[0]) if len(words) == 1 and file.suffix.lower() == ".txt" else None
 

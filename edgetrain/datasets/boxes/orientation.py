@@ -1,4 +1,8 @@
-"""Convert boxes of images that EXIF rotates: programs record boxes and sizes before or after the rotation."""
+"""Convert boxes of images that EXIF rotates: programs record boxes and sizes before or after the rotation.
+
+A camera may store a photograph on its side, with an EXIF tag that says how to turn it. Models get the upright image.
+Labelling programs differ in which of the two they measure, and do not say so: `AnnotatedFolder` guesses the `Frame`.
+"""
 
 from enum import Enum
 from typing import Final
@@ -37,11 +41,14 @@ def is_size_before_turn(recorded: Size, header: Header) -> bool:
 def upright_boxes(
     boxes: Numbers, recorded: Size, header: Header, frame: Frame, drawn: npt.NDArray[np.bool_]
 ) -> Numbers | None:
-    """Return boxes [n, 4] (x, y, width, height) in pixels of the upright image.
+    """Return boxes in pixels of the upright image, or None if its aspect ratio differs from the annotated one.
 
-    None: its shape differs from the one in the file.
-
-    `recorded` is the size in the file. `drawn` boxes were computed as fractions of that, even in a `MIXED` frame.
+    Args:
+        boxes: The annotated boxes [n, 4] (x, y, width, height).
+        recorded: The image's width and height in the annotations.
+        header: The header of the image's file.
+        frame: What the annotations refer to.
+        drawn: Which boxes were computed as fractions of `recorded`, and so need scaling even in a `MIXED` frame.
     """
     stored = (header.width, header.height)
     upright = upright_size(header)

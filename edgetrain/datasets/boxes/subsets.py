@@ -21,22 +21,22 @@ class Subset:
 
 
 def join_subsets(subsets: Sequence[Subset]) -> tuple[tuple[Category, ...], Annotations]:
-    """Return the categories and objects of all subsets.
+    """Return the categories and the objects of all subsets together.
 
-    An object's `image` counts through all subsets, and its `id` is unique.
+    An object's `image` then counts through the images of all subsets, and its `id` is unique.
     """
     if len(subsets) == 1:
         return subsets[0].content.categories, subsets[0].content.annotations
     places: dict[Category, int] = {}
     annotations = np.concatenate([subset.content.annotations for subset in subsets])
-    first = images = 0
+    first = earlier_images = 0
     for subset in subsets:
         numbers = [places.setdefault(category, len(places)) for category in subset.content.categories]
-        own = annotations[first : first + len(subset.content.annotations)]
-        own["category"] = np.array(numbers, np.int32)[own["category"]]
-        own["image"] += images
-        first = first + len(own)
-        images = images + len(subset.content.images)
+        objects = annotations[first : first + len(subset.content.annotations)]
+        objects["category"] = np.array(numbers, np.int32)[objects["category"]]
+        objects["image"] += earlier_images
+        first = first + len(objects)
+        earlier_images = earlier_images + len(subset.content.images)
     if len(np.unique(annotations["id"])) < len(annotations):
         annotations["id"] = np.arange(1, len(annotations) + 1)
     return tuple(places), annotations

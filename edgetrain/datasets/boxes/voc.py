@@ -21,9 +21,9 @@ SPELLING: Final = "Objects whose class has another spelling elsewhere"
 
 class VocFolder(AnnotatedFolder):
     """The XML files and images below a folder, with the classes in alphabetical order.
-    See `AnnotatedFolder` for the other arguments.
 
-    `encoding` is that of files that are not Unicode and do not declare theirs.
+    `encoding` is that of files that are not Unicode and do not declare theirs. See `AnnotatedFolder` for the other
+    arguments.
     """
 
     kind: ClassVar[str] = "voc"

@@ -21,7 +21,7 @@ from edgetrain.errors import DataFileInvalid
 CORNERS: Final = ("xmin", "ymin", "xmax", "ymax")
 #: An encoding in the XML declaration, unless it is Unicode: editors save in another one and leave the declaration.
 DECLARED: Final = re.compile(rb"\s*<\?xml[^>]*encoding\s*=\s*[\"'](?!utf)([\w.-]+)", re.IGNORECASE)
-#: Of elements within each other. Pascal VOC has five levels.
+#: The deepest nesting of elements. Pascal VOC has five levels.
 MAX_DEPTH: Final = 100
 
 
@@ -76,8 +76,9 @@ def _boxes(entry: Element, where: str) -> list[Labelled]:
 
 
 def _rotation(entry: Element, where: str) -> float:
-    """Return the degrees by which an object's box is rotated: CVAT writes the box before its rotation,
-    and the angle as an attribute.
+    """Return the degrees by which an object's box is rotated.
+
+    CVAT writes the box as it was before its rotation, and the angle as an attribute.
     """
     for attribute in entry.iterfind("attributes/attribute"):
         if _text(attribute, "name") == "rotation" and (text := _text(attribute, "value")):

@@ -1,4 +1,9 @@
-"""Find the image and the split of each XML file in a folder of Pascal VOC annotations."""
+"""Find the image and the split of each XML file in a folder of Pascal VOC annotations.
+
+The original layout has `Annotations/`, `JPEGImages/`, and lists of the splits in `ImageSets/Main/`. Exports of other
+programs vary all three, and the `<filename>` in an XML file need not be its image's name. So files are matched by their
+names and by the words in their folders' names, and not by fixed paths.
+"""
 
 import posixpath
 from collections import defaultdict
@@ -39,11 +44,15 @@ NOT_THERE: Final = "Skipped entries of the splits' lists without an XML file"
 
 
 def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: TextFiles) -> dict[Path, Path]:
-    """Return the image of each XML file that has one among `files`;
-    `filenames` are what the XML files call their images.
+    """Return the image of each XML file that has one.
 
-    It has the XML file's own name, or else that in `filenames`. It is in the corresponding folder (`train/images` for
-    `train/labels`), or else in any folder that does not name another split.
+    The image has the XML file's own name, or else the name that the file gives. It is in the corresponding folder, as
+    `train/images` is for `train/labels`, or else in any folder that does not name another split.
+
+    Args:
+        filenames: The XML files, each with what it calls its image.
+        files: All files of the data set.
+        texts: Has the data set's folder, and receives the remarks.
 
     Raises:
         DataFileInvalid: several images fit a file, or several files an image.
@@ -59,6 +68,7 @@ def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: Te
     images = [one for one in images if one not in masks or plain(one.stem) not in photographs]
     stems = {plain(image.stem) for image in images}
     owners: dict[Path, Path] = {}
+    # Four passes, from the most certain rule to the least. Each matches only what the earlier ones have left.
     for anywhere, by_filename in product((False, True), repeat=2):
         done = set(owners.values())
         named = defaultdict[tuple[object, str], list[Path]](list)
@@ -84,28 +94,27 @@ def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: Te
 
 
 def assign_splits(images: Mapping[Path, Path], files: Sequence[Path], texts: TextFiles) -> dict[Path, list[Split]]:
-    """Return the splits of each XML file in `images`: by lists such as `ImageSets/Main/train.txt`,
-    or else by the names of folders.
+    """Return the splits of each XML file in `images`.
 
-    A list is for the files below the folder that has it, or that has its `ImageSets`.
-    Without a training split, the rest is for training.
+    Lists such as `ImageSets/Main/train.txt` decide, or else the names of folders. A list applies to the files below the
+    folder that has it, or that has its `ImageSets`. If no file is in a training split, those without a split are.
     """
     lists: dict[Path, list[Path]] = defaultdict(list)
     for file in files:
         if recognise_split_list(file) is not None and file.with_suffix(".xml") not in images:
             lists[_scope(file.parent, texts.folder)].append(file)
     splits: dict[Path, list[Split]] = {}
-    for scope, own in lists.items():
+    for scope, entries in lists.items():
         below = {file: image for file, image in images.items() if file.is_relative_to(scope)}
         if below:
-            splits |= _read_split_lists(own, below, texts)
+            splits |= _read_split_lists(entries, below, texts)
     folders = FolderSplits(texts.folder)
     for file, image in images.items():
         if file not in splits:
             splits[file] = [split for one in (file, image) if (split := folders.find_split(one.parent)) is not None][:1]
-    if any(Split.TRAINING in own for own in splits.values()):
+    if any(Split.TRAINING in entries for entries in splits.values()):
         return splits
-    return {file: own or [Split.TRAINING] for file, own in splits.items()}
+    return {file: entries or [Split.TRAINING] for file, entries in splits.items()}
 
 
 def _read_split_lists(lists: Iterable[Path], images: Mapping[Path, Path], texts: TextFiles) -> dict[Path, list[Split]]:
@@ -135,7 +144,7 @@ def _is_trainval(list_: Path) -> bool:
 def _scope(folder: Path, top: Path) -> Path:
     """Return the folder to whose files the lists in a folder refer.
 
-    Those of VOC's other contests stay in their own, empty one.
+    The lists of VOC's other contests, such as `ImageSets/Segmentation`, get their own folder, and so apply to no file.
     """
     while folder != top and folder.name.lower() in LISTS:
         folder = folder.parent

@@ -21,11 +21,11 @@ NO_IMAGE: Final = "Skipped label files that belong to no imported image"
 
 class YoloFolder(AnnotatedFolder):
     """A YOLO data set, given by its folder, its `data.yaml` or its `obj.data`.
-    See `AnnotatedFolder` for the other arguments.
 
-    `encoding` is that of files that are not Unicode.
-    With `has_owner` the folder is one client's, and needs no list of classes:
-    its numbers are then those of `classes`, as in the labels that `device run --keep` writes.
+    `encoding` is that of files that are not Unicode. See `AnnotatedFolder` for `clients`, `classes` and `most_images`.
+
+    With `has_owner`, the folder is one client's, and needs no list of classes. Its numbers are then those of `classes`,
+    as in the labels that `device run --keep` writes.
     """
 
     kind: ClassVar[str] = "yolo"

@@ -46,8 +46,15 @@ class YoloConfig:
 
 
 def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise: Sequence[str] = ()) -> YoloConfig:
-    """Read the description among a folder's files that is nearest to the top, or else the list of classes,
-    or else take `otherwise`.
+    """Return what describes a data set's classes and splits.
+
+    That is the description nearest to the top of the folder, or else a list of classes, or else `otherwise`.
+
+    Args:
+        folder: The data set's folder.
+        files: All files below it.
+        texts: Reads them, and receives the remarks.
+        otherwise: The task's classes, if the folder is an owner's. The labels may then use their numbers.
 
     Raises:
         DataFileInvalid: the folder has no description or several, or the description is invalid.
@@ -69,8 +76,10 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
             )
         config = read_config(configs[0], texts)
         for file in filter(is_list_of_classes, files if otherwise else ()):
-            theirs = texts.body(file).decode(errors="replace").splitlines()
-            if any(plain(name) not in ("", plain(config.names.get(number, ""))) for number, name in enumerate(theirs)):
+            listed_names = texts.body(file).decode(errors="replace").splitlines()
+            if any(
+                plain(name) not in ("", plain(config.names.get(number, ""))) for number, name in enumerate(listed_names)
+            ):
                 texts.remark(OTHER_LIST.format(file=config.file.name), file)
         return config
     lists = {file: _lines(file, texts) for file in files if is_list_of_classes(file)}
@@ -180,7 +189,11 @@ def _names(file: Path, names: object, texts: TextFiles) -> dict[int, str]:
         if found is None or not found.is_file():
             raise DataFileInvalid(f"{file}: names is {reprlib.repr(names)}: expected an existing file with the classes")
         return _lines(found, texts)
-    pairs = names.items() if isinstance(names, dict) else enumerate(names) if isinstance(names, list) else ()
+    pairs: list[tuple[Any, Any]] = []
+    if isinstance(names, dict):
+        pairs = [*names.items()]
+    elif isinstance(names, list):
+        pairs = [*enumerate(names)]
     by_number: dict[int, str] = {}
     for key, name in pairs:
         number = whole_of(key)

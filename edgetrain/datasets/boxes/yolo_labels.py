@@ -1,5 +1,7 @@
-"""Read the label file of one image in YOLO's format:
-on each line a class, and a box or a polygon in fractions of the image.
+"""Read the label file of one image in YOLO's format.
+
+Each line is an object: its class's number, and then a box (centre x, centre y, width, height) or the points of a
+polygon. All coordinates are fractions of the image, as in `0 0.5 0.5 0.2 0.4`.
 """
 
 import re
@@ -14,6 +16,7 @@ from edgetrain.datasets.boxes.label_files import Labelled, TextFiles, coordinate
 from edgetrain.datasets.boxes.yolo_config import YoloConfig
 from edgetrain.errors import DataFileInvalid
 
+#: The numbers of a box, and the fewest of a polygon.
 BOX: Final = 4
 POLYGON: Final = 6
 #: The third number of a pose's point, if it can be seen.

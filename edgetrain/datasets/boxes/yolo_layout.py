@@ -1,4 +1,9 @@
-"""Find the images of each split of a YOLO data set, and their label files."""
+"""Find the images of each split of a YOLO data set, and their label files.
+
+A label file has its image's name, with the ending `.txt`. Darknet keeps it next to the image, and Ultralytics in a
+folder `labels` that mirrors `images`. `yolo_config.py` reads the description, such as `data.yaml`, that may name the
+splits.
+"""
 
 import re
 from collections import defaultdict
@@ -54,10 +59,10 @@ class LabelFiles:
 
 
 def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, texts: TextFiles) -> Splits:
-    """Return each split's images: as the description says, else by lists such as `train.txt`,
-    else by the names of folders.
+    """Return each split's images.
 
-    `files` are those below the data set's folder; none are needed if the description names the training images.
+    The description decides, or else lists such as `train.txt`, or else the names of folders. `files` are those below
+    the data set's folder; none are needed if the description names the training images.
 
     Raises:
         DataFileInvalid: the training images do not exist.
@@ -73,13 +78,13 @@ def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, t
     else:
         splits = {}
     if Split.TRAINING not in splits:
-        listed = {image for own in splits.values() for image in own}
-        for split, own in _by_folders([one for one in images if one not in listed], labels, texts).items():
-            splits.setdefault(split, own)
-    used = {image for own in splits.values() for image in own}
-    for image in images or (
-        file for folder in sorted({one.parent for one in used}) for file in files_in(folder, IMAGE_SUFFIXES)
-    ):
+        listed = {image for of_split in splits.values() for image in of_split}
+        for split, of_split in _by_folders([one for one in images if one not in listed], labels, texts).items():
+            splits.setdefault(split, of_split)
+    used = {image for of_split in splits.values() for image in of_split}
+    if not images:  # the data set's folder was not listed, so look for unused images only next to the used ones
+        images = [file for folder in sorted({one.parent for one in used}) for file in files_in(folder, IMAGE_SUFFIXES)]
+    for image in images:
         if image not in used:
             texts.remark(NO_SPLIT if labels.for_folder(image.parent) else NO_LABELS, image)
     return {split: sorted(set(splits[split])) for split in sorted(splits)}
@@ -130,8 +135,9 @@ def _list_images(path: Path, folders: Sequence[Path], texts: TextFiles) -> Itera
 
 
 def _by_folders(images: Sequence[Path], labels: LabelFiles, texts: TextFiles) -> Splits:
-    """Return the images in folders with labels, by the split that the folder names; without a training split,
-    the rest is that.
+    """Return the images of folders that have label files, by the split that their folder names.
+
+    If no folder names the training split, the images without a split are taken for it.
     """
     splits: dict[Split | None, list[Path]] = defaultdict(list)
     folders = FolderSplits(texts.folder)
@@ -140,7 +146,7 @@ def _by_folders(images: Sequence[Path], labels: LabelFiles, texts: TextFiles) ->
             splits[folders.find_split(image.parent)].append(image)
     if None in splits:
         splits.setdefault(Split.TRAINING, splits[None])
-    return {split: own for split, own in splits.items() if split is not None}
+    return {split: of_split for split, of_split in splits.items() if split is not None}
 
 
 def _label_folders(folder: Path) -> list[Path]:
@@ -155,9 +161,7 @@ def _label_folders(folder: Path) -> list[Path]:
 
 
 def _is_list(file: Path, texts: TextFiles) -> bool:
-    """Return whether a file is named like a split and names images;
-    `test1.txt` may also be the labels of `test1.jpg`.
-    """
+    """Return whether a file lists a split's images. Its name is not enough: `test1.txt` may label `test1.jpg`."""
     return recognise_split_list(file) is not None and any(is_image(Path(entry)) for entry in texts.entries(file))
 
 

@@ -1,4 +1,9 @@
-"""Read images from folders: one for each client, with one for each class in it."""
+"""Read a classifier's images from folders: one for each client, with one for each class in it.
+
+`ClassFolders` finds each file's client and class. This subclass decodes the images, and keeps near copies of one
+photograph on the same side of the split, so that the test set does not contain what was trained on.
+`holdout/image_sides.py` has these groups, and `copies.py` recognises the copies.
+"""
 
 from collections.abc import Iterator, Mapping
 from functools import cached_property, partial
@@ -52,9 +57,7 @@ IMAGE_FILES: Final = ClassFiles(
 
 
 class ImageClassFolders(ClassFolders):
-    """Images scaled to a task's input, with pixels from 0 to 255 (but see `read_pixels`).
-    Near copies stay on one side.
-    """
+    """Images that are scaled to a task's input. Pixels are from 0 to 255, unless they have more than 8 bits."""
 
     kind: ClassVar[str] = IMAGE_FOLDERS
     files = IMAGE_FILES
@@ -79,6 +82,7 @@ class ImageClassFolders(ClassFolders):
     def description(self) -> Mapping[str, Any]:
         """Return the images by hash, how test examples are chosen, and how they are stored."""
         described = {**super().description()}
+        # The description is hashed into the data set's id, so this key has to keep its name.
         described["pictures"] = described.pop("files")
         return described | {"dtype": "uint8"} if self._fits_bytes else described
 
@@ -97,7 +101,7 @@ class ImageClassFolders(ClassFolders):
         seen = Remarks()
         sides = Sides(self.earlier_sides)
         groups = None
-        before = 0
+        earlier_images = 0
         if isinstance(self._hold_out, ImportHoldOut):
             ordered = (one for _, images in sorted(self._by_client.items()) for one in images)
             groups = ImageGroups(((one.client, one.path.read_bytes) for one in ordered), self._hold_out)
@@ -109,21 +113,21 @@ class ImageClassFolders(ClassFolders):
             self.notes = [*self._left_out, *seen.sentences()]
             if not self._fits_bytes:
                 x, y = checked_examples(self._task, f"images of {client or 'the test split'}", x, y)
-            own = np.array([image.split is Split.TEST for image in images])
+            in_test_split = np.array([image.split is Split.TEST for image in images])
             if groups is None:
                 files = (image.path.read_bytes() for image in images)
-                held_out = own if self._has_test else self._hold_out.mark_by_content(client, len(y), files)
+                held_out = in_test_split if self._has_test else self._hold_out.mark_by_content(client, len(y), files)
             else:
-                rows = before + np.arange(len(y))
-                before = before + len(y)
+                rows = earlier_images + np.arange(len(y))
+                earlier_images = earlier_images + len(y)
                 owner = client if groups.is_apart and self.has_owners else None
                 drawn = groups.choose_test(sides, client, rows, self._find_earlier_sides(x, owner))
-                held_out = own if self._has_test else drawn
+                held_out = in_test_split if self._has_test else drawn
                 groups.record(rows, np.where(held_out, TEST, TRAINING))
             paths = np.array([image.path for image in images], object)
-            for part in (False, True):
-                if (chosen := held_out == part).any():
-                    yield ClientPart(client, part, x if chosen.all() else x[chosen], y[chosen], files=paths[chosen])
+            for is_test in (False, True):
+                if (chosen := held_out == is_test).any():
+                    yield ClientPart(client, is_test, x if chosen.all() else x[chosen], y[chosen], files=paths[chosen])
         if groups is not None:
             notes, self.caveats = groups.describe_overlap()
             self.notes = [*self.notes, *sides.describe_copies(), *notes]

@@ -50,11 +50,10 @@ def fingerprint_file(file: ImageFile) -> Fingerprint:
 
 
 def fingerprint_pixels(pixels: npt.NDArray[Any]) -> Fingerprint:
-    """Return the fingerprint of an image [height, width] or [height, width, 1 or 3],
-    with pixels from 0 to 255 of any type.
+    """Return the fingerprint of an image [height, width] or [height, width, 1 or 3], with pixels from 0 to 255.
 
     It matches that of the file if the image has kept its colours and at least 64 pixels a side, and has no padding.
-    Compare other images with images that were scaled in the same way.
+    Compare other images only with images that were scaled in the same way.
     """
     levels = np.ascontiguousarray(np.atleast_3d(pixels), np.float32)
     digest = hashlib.sha256(levels.data).digest()[:HASH_BYTES]
@@ -71,8 +70,7 @@ def fingerprint_pixels(pixels: npt.NDArray[Any]) -> Fingerprint:
 
 
 def group_copies(fingerprints: Sequence[Fingerprint]) -> list[int]:
-    """Return for each image the position of the first of its group,
-    which is its own if it is no copy of an earlier image.
+    """Return for each image the position of the first image of its group. An original has its own position.
 
     Each image is a copy of its group's first, so a scene that changes slowly does not become one group.
     """
@@ -145,6 +143,7 @@ class CopyIndex:
             node = pending.pop()
             while node.children:
                 above = thumbnail[node.column] - node.level
+                # So near the boundary, a copy may be on the other side.
                 if -TOLERANCE < above <= TOLERANCE:
                     pending.append(node.children[above <= 0])
                 node = node.children[above > 0]

@@ -1,4 +1,9 @@
-"""Generate a task that classifies images: choose its network, and make sure that its pretrained weights are here."""
+"""Generate a task that classifies images: choose its network, and make sure that its pretrained weights are here.
+
+Photographs get a linear layer on a pretrained backbone. Tiny images, and those with more than 8 bits, get a small
+convolutional network. The task is made from the clients' folders, from a sample, or from `--classes` without any image.
+`task_files.py` writes its text (ADR 52).
+"""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -87,8 +92,13 @@ def propose_from_folder(
 ) -> tuple[str, list[str]]:
     """Return the source of a task for images in folders of classes, and the reasons for its settings.
 
-    With `classes`, nothing in it comes from the images.
-    `model` is the user's choice of a network, and `say` gets a line before a download.
+    Args:
+        folder: The folder of the images.
+        clients: The value of `--clients`.
+        classes: The value of `--classes`. With it, nothing in the task comes from the images.
+        model: The user's choice of a network.
+        say: Gets a line before a download.
+        options: What the user says about the place of the classes.
 
     Raises:
         UsageError: there is no such network, or the weights of the chosen one are not available.
@@ -119,8 +129,9 @@ def propose_from_folder(
 
 
 def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) -> tuple[str, list[str]]:
-    """Do the same as `propose_from_folder` without any image, so that private runs,
-    sites and devices can use the task.
+    """Return a task's source and the reasons as `propose_from_folder` does, but without looking at any image.
+
+    Nothing in the task comes from clients' data, so private runs, sites and devices can use it.
     """
     _check_network(model)
     if len(classes) <= 1:
@@ -163,8 +174,10 @@ def _check_network(model: str | None) -> None:
 
 
 def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tuple[str, list[str]]:
-    """Return the user's network, or else the suitable one if it is available, or else the next best;
-    and sentences that say why.
+    """Return the network to use, and sentences that say why.
+
+    It is the user's `model`, or else the `suitable` one, whose reason is `why`. If the weights of that cannot be
+    downloaded, it is MobileNet, and at last the small network.
     """
     if model in NETWORKS:
         _fetch_weights(model, say)

@@ -44,8 +44,8 @@ def find_growth(task: Task, folder: Folder) -> Growth:
     if task.kind != "detection" or task.takes_labels():
         return Growth()
     counts = folder.open_annotated(chosen, ()).objects_by_class
-    own = {*map(plain, task.labels)}
-    return Growth(merge_counts({name: count for name, count in counts.items() if plain(name) not in own}))
+    known = {*map(plain, task.labels)}
+    return Growth(merge_counts({name: count for name, count in counts.items() if plain(name) not in known}))
 
 
 def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int:

@@ -13,14 +13,18 @@ from edgetrain.errors import DataFileInvalid, PictureInvalid
 from edgetrain.inputs.images.decoding import read_own_header, read_pixels, read_thumbnail
 
 USUAL_PIXELS: Final = (0.0, 255.0)
-#: Sound files that are remembered, because a command sorts its folder several times, and a device after each change.
+#: Intact files that are remembered, because a command sorts its folder several times, and a device after each change.
 MAX_REMEMBERED: Final = 100_000
 
 
 @dataclass(frozen=True)
 class ImageSurvey:
-    """`side` is the median of the images' longer sides. `deep` are the images with more than 8 bits (`read_pixels`),
-    of `count` in all.
+    """What the headers of some images show.
+
+    Attributes:
+        side: The median of the images' longer sides, in pixels.
+        deep: The images with more than 8 bits (see `read_pixels`).
+        count: The number of all images.
     """
 
     side: int
@@ -63,7 +67,7 @@ def survey_images(paths: Iterable[Path]) -> ImageSurvey:
 def find_damage(path: Path) -> str | None:
     """Return why an image cannot be read, or None.
 
-    Only decoding shows that, but a JPEG needs only an eighth of its size.
+    Only decoding shows damage. To save time, a JPEG is decoded at an eighth of its size.
     """
     try:
         _check_image(str(path.absolute()), read_version(path))

@@ -66,8 +66,14 @@ def model():
 def format_pretrained_task(
     labels: Sequence[str], origin: TaskOrigin, pixels: tuple[float, float], backbone: str, side: int
 ) -> str:
-    """Return the source of a task that classifies images of `side` pixels with a linear layer on a
-    backbone (ADR 52).
+    """Return the source of a task that classifies images with a linear layer on a backbone (ADR 52).
+
+    Args:
+        labels: The classes.
+        origin: Where the task's values come from.
+        pixels: The lowest and the highest value of a pixel.
+        backbone: A key of `BACKBONES`.
+        side: The height and width to which images are scaled.
     """
     scaling = "" if pixels == USUAL_PIXELS else f"\n            {_format_rescaling(pixels, 255)},"
     arguments = [str(side), *BACKBONES[backbone].arguments]

@@ -1,4 +1,8 @@
-"""The options for labelling files, and the types of the results."""
+"""The types that the modules of this folder share, to find the class of each whole file: an image, a sound or a log.
+
+The class may be in a file's folder, in its name, or in a table that lists the files. Each such reading gives a
+`Labelling`, and `choosing.py` picks one of them.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -80,4 +84,5 @@ class Labelling:
         """Return whether both divide their common files into the same classes, whatever they call them."""
         common = self.labels.keys() & other.labels.keys()
         pairs = {(plain(self.labels[path].label), plain(other.labels[path].label)) for path in common}
-        return len(pairs) == len({own for own, _ in pairs}) == len({theirs for _, theirs in pairs})
+        # The classes correspond one to one if no label is in two different pairs.
+        return len(pairs) == len({label for label, _ in pairs}) == len({other_label for _, other_label in pairs})

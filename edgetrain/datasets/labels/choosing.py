@@ -1,5 +1,8 @@
-"""Choose how the labels of a folder's files are read: as the user says, as the task's classes show,
-or in the only likely way.
+"""Choose where the classes of a folder's files are read from: their folders, their names, or a table.
+
+The user's options decide first (`read_as_told`). Otherwise an existing task takes the reading that gives the most files
+one of its classes. A new task takes the only likely reading. If several are likely and disagree, the error asks for
+`--labels-from`.
 """
 
 import re
@@ -50,9 +53,16 @@ def advise_forecast() -> str:
 
 @dataclass(frozen=True)
 class LabelSearch:
-    """The `files` of a folder that need labels, and its `other_files`. `classes` are the task's, if it exists.
+    """The search for the classes of a folder's files.
 
-    If the files `are_logs`, a class may have a single one, and their folders may be mere recordings or clients.
+    Attributes:
+        folder: The folder.
+        files: The files that need a class.
+        other_files: Its remaining files, among which there may be tables.
+        options: What the user says.
+        classes: The task's classes. They are empty for a new task.
+        are_logs: Whether the files are logs. A class may then have a single file, and folders may be mere recordings or
+            clients.
     """
 
     folder: Path
@@ -101,21 +111,21 @@ class LabelSearch:
         """
         if self.options.labels_from == FOLDERS or 2 * self._count_known(by_folders) > len(self.files):
             return by_folders
-        others = [label_by_names(self.files)]
-        if self.are_logs:
-            others.append(label_by_pattern(self.files, OUTER_FOLDERS))
+        by_names = label_by_names(self.files)
+        by_outer_folders = [label_by_pattern(self.files, OUTER_FOLDERS)] if self.are_logs else []
         has_folders = _has_classes(by_folders) if self.are_logs else len(by_folders.list_classes()) > 1
         by_tables = []
         if self.tables and (not has_folders or any(one.list_label_columns(self.classes) for one in self.tables)):
             by_tables.append(label_by_tables(self.folder, self.tables, self.options, self.classes))
         if self.classes:
-            return max([by_folders, *by_tables, *others], key=self._count_known)
+            return max([by_folders, *by_tables, by_names, *by_outer_folders], key=self._count_known)
         likely = [by_folders] if has_folders else []
         likely += by_tables
-        if self._are_names_likely(others[0], by_folders if has_folders else None):
-            likely.append(others[0])
-        if self.are_logs and _has_classes(others[1]) and not (has_folders and _share_classes(by_folders)):
-            likely.append(others[1])
+        if self._are_names_likely(by_names, by_folders if has_folders else None):
+            likely.append(by_names)
+        for labelling in by_outer_folders:
+            if _has_classes(labelling) and not (has_folders and _share_classes(by_folders)):
+                likely.append(labelling)
         return self._require_one(likely) if likely or self.are_logs else by_folders
 
     @cached_property
@@ -136,7 +146,8 @@ class LabelSearch:
     def _are_names_likely(self, by_names: Labelling, by_folders: Labelling | None) -> bool:
         """Return whether the files seem to be named after classes.
 
-        Beside folders of classes, most names have to be in several.
+        `by_folders` is given if the folders may be classes too. Most of the names then have to occur in several
+        folders.
         """
         classes = by_names.list_classes()
         if not _has_classes(by_names) or (by_folders is not None and not _share_classes(by_names)):

@@ -1,4 +1,8 @@
-"""Read the labels of files from their folders, from their names, or by a pattern such as `{class}_{client}_*`."""
+"""Read the labels of files from their folders, from their names, or by a pattern such as `{class}_{client}_*`.
+
+In a pattern, `{class}` and `{client}` stand for those names, `*` for any text, and a list such as `{walk,run}` for one
+of these classes. `{class}_{client}_*` gives `walk_anna_3.csv` the class `walk` and the client `anna`.
+"""
 
 import re
 import unicodedata
@@ -21,10 +25,11 @@ EXAMPLES: Final = "'{class}_{client}_*' or '*{walk,run}*'"
 
 def label_by_folders(files: Sequence[Found], *, has_owners: bool) -> Labelling:
     """Read `CLASS/`, or `CLIENT/CLASS/` if the folder `has_owners`."""
+    class_depth = 1 if has_owners else 0
     labels = {
-        path: FileLabel(folders[has_owners], folders[0] if has_owners else "")
+        path: FileLabel(folders[class_depth], folders[0] if has_owners else "")
         for path, _, folders in files
-        if len(folders) > has_owners
+        if len(folders) > class_depth
     }
     place = "the subfolders" if has_owners else "the folders"
     return Labelling(FOLDERS, place, "outside the folders of classes", labels)
@@ -55,6 +60,7 @@ def label_by_pattern(files: Sequence[Found], pattern: str) -> Labelling:
         matches = {word: match for word, match in tried.items() if match}
         if not matches:
             continue
+        # A path with `walking_up` also matches the class `walking`. That is no conflict, and the longer one counts.
         longest = max(matches, key=len)
         if any(plain(word) not in plain(longest) for word in matches):
             raise DataFileInvalid(f"{path} has the classes {listed([*matches])}: expected one; rename it")
@@ -81,6 +87,7 @@ def _compile_pattern(pattern: str, *, is_strict: bool) -> dict[str, re.Pattern[s
 
     def translate(at: int, word: str) -> str:
         part = parts[at]
+        # The parts alternate between plain text and fields.
         if at % 2 == 0:
             return re.escape(part)
         beside = SEPARATOR.findall(parts[at - 1][-1:] + parts[at + 1][:1]) if is_strict else []

@@ -1,4 +1,9 @@
-"""Tell the folders of a data set's own splits from those of its classes and clients."""
+"""Distinguish the folders of a data set's own splits from those of its classes and clients.
+
+Splits may be at the top, as in `train/cats/1.jpg`, or below the clients, as in `anna/train/cats/1.jpg`. `find_splits`
+removes them from each file's folders, so that the other modules here see only `CLASS` or `CLIENT/CLASS`.
+`datasets/splits.py` has the rules for their names.
+"""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -52,32 +57,32 @@ def _recognise_splits(folder: Path, places: set[Place], remarks: Remarks) -> dic
         for depth, name in enumerate(place):
             inside[place[:depth]].add(name)
     for depth in range(SPLIT_DEPTH):
-        groups = {above: names for above, names in sorted(inside.items()) if len(above) == depth}
+        groups = {parent: names for parent, names in sorted(inside.items()) if len(parent) == depth}
         like_splits = {
-            above: splits_among_classes(names, have_subfolders=all((*above, name) not in places for name in names))
-            for above, names in groups.items()
+            parent: splits_among_classes(names, have_subfolders=all((*parent, name) not in places for name in names))
+            for parent, names in groups.items()
         }
-        others = {above: names for above, names in groups.items() if names != {*like_splits[above]}}
-        for above, names in others.items():
-            named = sorted(like_splits[above])
-            below = {plain(one) for name in named for one in inside.get((*above, name), set()) - {name}}
-            if len({*like_splits[above].values()}) > 1 or not below.isdisjoint(map(plain, names)):
+        not_all_splits = {parent: names for parent, names in groups.items() if names != {*like_splits[parent]}}
+        for parent, names in not_all_splits.items():
+            named = sorted(like_splits[parent])
+            below = {plain(one) for name in named for one in inside.get((*parent, name), set()) - {name}}
+            if len({*like_splits[parent].values()}) > 1 or not below.isdisjoint(map(plain, names)):
                 raise DataFileInvalid(
-                    f"{folder.joinpath(*above)}: {listed(named)} may be splits, "
+                    f"{folder.joinpath(*parent)}: {listed(named)} may be splits, "
                     f"but not {listed(sorted(names - {*named}))}: {SPLIT_OR_NOT}"
                 )
             for name in named:
-                remarks.name("Not splits, because the folders next to them are not", "/".join((*above, name)))
+                remarks.name("Not splits, because the folders next to them are not", "/".join((*parent, name)))
         # An only folder is a class if others have it among their classes, or if it has files where classes are.
-        classes = {plain(name) for names in others.values() for name in names}
-        has_several = any(len(names) > 1 for above, names in groups.items() if above not in others)
+        classes = {plain(name) for names in not_all_splits.values() for name in names}
+        has_several = any(len(names) > 1 for parent, names in groups.items() if parent not in not_all_splits)
         splits = {
-            (*above, name): like_splits[above][name]
-            for above, names in groups.items()
+            (*parent, name): like_splits[parent][name]
+            for parent, names in groups.items()
             for name in names
-            if above not in others
+            if parent not in not_all_splits
             and plain(name) not in classes
-            and (has_several or (*above, name) not in places or (depth and not others))
+            and (has_several or (*parent, name) not in places or (depth and not not_all_splits))
         }
         if splits:
             return splits

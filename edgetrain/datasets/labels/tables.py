@@ -1,4 +1,8 @@
-"""Read the labels of files from tables that have a row for each file."""
+"""Read the labels of files from tables that have a row for each file.
+
+Such a table is like `file,label` with a row `1.jpg,cat`. Its columns may have any names, so the one that names the most
+files is taken for the files. A further column may name each file's client or split.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -59,8 +63,9 @@ class FileTable:
 
     @property
     def names_by_chance(self) -> bool:
-        """Whether the column's values repeat, or are numbers of which most name no file:
-        a plot may be called `1.png`.
+        """Whether its cells may match the files' names only by chance, as a number may match a plot called `1.png`.
+
+        That is assumed if the values repeat, or are numbers of which most name no file.
         """
         found = [file for file in self.files if file is not None]
         is_numbered = not self.table.numbers(self.place).words.any()
@@ -120,7 +125,7 @@ def read_file_tables(paths: Iterable[Path], finder: FileFinder, options: LabelOp
 
 
 def name_most_files(tables: Iterable[FileTable], files: int) -> bool:
-    """Return whether tables together name more than half of so many files."""
+    """Return whether the tables together name more than half of this number of `files`."""
     return 2 * len({file for table in tables for file in table.files} - {None}) > files
 
 
@@ -137,7 +142,8 @@ def label_by_tables(
     columns = [options.label_column] if options.label_column else largest.list_label_columns(classes) or others
     if len(columns) == 1 or largest.list_label_columns(classes):
         first, *rest = (_read_column(folder, tables, column, options.client_column) for column in columns)
-        if all(map(first.has_same_classes, rest)):  # the classes' numbers, and their names
+        # One column may have the classes' numbers, and another their names. The names are preferred.
+        if all(map(first.has_same_classes, rest)):
             return min([first, *rest], key=lambda one: all(map(is_number, one.list_classes())))
     raise UnclearLabels(
         f"{largest.path} lists the files, but does not show which column has their classes: expected "
@@ -147,19 +153,25 @@ def label_by_tables(
 
 def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_column: str | None) -> Labelling:
     """Return the labels in one column. Several tables may be named after their splits."""
-    tables = [one for one in tables if one.table.find(column) is not None] or tables
+    tables = [file_table for file_table in tables if file_table.table.find(column) is not None] or tables
     labels: dict[Path, FileLabel] = {}
     absent: dict[Path, list[str]] = {}
-    for one in tables:
-        table = one.table
-        texts = one.read_texts(table.place(column, f"one for {option('label_column')}"))
+    for file_table in tables:
+        table = file_table.table
+        texts = file_table.read_texts(table.place(column, f"one for {option('label_column')}"))
         place = table.find(CLIENT_COLUMN)
         if client_column is not None:
             place = table.place(client_column, f"one for {option('client_column')}")
-        clients = [""] * len(table) if place is None else one.read_texts(place)
-        splits = one.read_splits() or [recognise_split(one.path.stem) if len(tables) > 1 else None] * len(table)
-        absent[one.path] = [name for name, file in zip(one.read_texts(one.place), one.files, strict=True) if not file]
-        for row, file in enumerate(one.files):
+        clients = [""] * len(table) if place is None else file_table.read_texts(place)
+        splits = file_table.read_splits() or [recognise_split(file_table.path.stem) if len(tables) > 1 else None] * len(
+            table
+        )
+        absent[file_table.path] = [
+            name
+            for name, file in zip(file_table.read_texts(file_table.place), file_table.files, strict=True)
+            if not file
+        ]
+        for row, file in enumerate(file_table.files):
             if file is None or not texts[row]:
                 continue
             if place is not None and not clients[row]:

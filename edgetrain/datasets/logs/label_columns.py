@@ -30,8 +30,9 @@ def may_have_classes(log: Table, place: int) -> bool:
 
 
 def is_axis(log: Table, place: int) -> bool:
-    """Return whether a column is named as one of a sensor's axes, or has their unit in brackets,
-    as their magnitude has.
+    """Return whether a column is named as one of a sensor's axes, or has the same unit in brackets as they have.
+
+    The unit also identifies a column that is derived from the axes, such as their magnitude.
     """
     axes = {at for group in group_axes(log.names) if len(group) > 1 for at in group}
     units = {unit for at in axes for unit in UNIT.findall(log.names[at])}

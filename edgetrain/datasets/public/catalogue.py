@@ -1,4 +1,9 @@
-"""Public data sets that `--dataset` imports: their origins, and where their files are on this machine."""
+"""Public data sets that `--dataset` imports: their origins, and where their files are on this machine.
+
+A data set is either a folder of images with boxes from a repository (`PublicDataset`), or a few files of arrays
+(`PublicFiles` in `files.py`). Both are *pinned*: checksums fix their content, so that every user gets the same
+examples.
+"""
 
 import hashlib
 import os
@@ -20,10 +25,10 @@ TEXT: Final = (".txt", ".xml")
 
 @dataclass(frozen=True)
 class PublicDataset:
-    """A data set in Pascal VOC's format, in the `folder` of a repository on GitHub at one `commit`.
+    """A data set in Pascal VOC's format, in the `folder` of a `repository` on GitHub at one `commit`.
 
-    `digests` are those of its subfolders (`hash_files`): the bytes of GitHub's archives may change,
-    their contents do not. `kilobytes` is the archive's approximate size.
+    `digests` are the checksums of its subfolders (`hash_files`). The archive itself has none, because the bytes of
+    GitHub's archives may change while their contents do not. `kilobytes` is the archive's approximate size.
     """
 
     name: str
@@ -121,11 +126,11 @@ def users_copy(dataset: PublicDataset | PublicFiles) -> Path | None:
     if not os.environ.get(VARIABLE):
         return None
     top = from_home(os.environ[VARIABLE])
-    names, inner = (
-        ((dataset.name,), "")
-        if isinstance(dataset, PublicFiles)
-        else ((dataset.name, dataset.checkout, dataset.archive_folder), dataset.folder)
-    )
+    names = [dataset.name]
+    inner = ""
+    if not isinstance(dataset, PublicFiles):  # the user may have cloned the repository, or unpacked its archive
+        names += [dataset.checkout, dataset.archive_folder]
+        inner = dataset.folder
     for name in names:
         for folder in (top / name / inner, top / name):
             if folder.is_dir():

@@ -93,7 +93,7 @@ def _alone(dataset: PublicDataset | PublicFiles, name: str) -> Iterator[tuple[Pa
 def _complete(dataset: PublicFiles, file: Path, counting: Counting) -> None:
     """Download the rest of a file, and verify it.
 
-    If the result is wrong, the beginning may have been: then download all of it.
+    If a resumed download has the wrong checksum, its earlier part may be the cause, so it is repeated from the start.
     """
     url = f"{dataset.origin}/{file.name}"
     for _ in range(2 if file.exists() else 1):
@@ -143,9 +143,8 @@ def _unpack(dataset: PublicDataset, body: bytes, folder: Path) -> None:
         with gzip.open(io.BytesIO(body)) as unzipped:
             plain = unzipped.read(most + 1)
         with tarfile.open(fileobj=io.BytesIO(plain), mode="r:") as archive:
-            if (
-                len(plain) > most or sum(member.size for member in archive) > most
-            ):  # a sparse file is larger than its bytes
+            # The members' sizes count too, because a sparse file is larger than its bytes in the archive.
+            if len(plain) > most or sum(member.size for member in archive) > most:
                 raise _unavailable(dataset, f"unpacks to more than {most:,} bytes")
         unpack(body, folder)
     except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError) as error:

@@ -15,11 +15,19 @@ from edgetrain.tasks.builtin.shakespeare import Shakespeare
 
 @dataclass(frozen=True)
 class PublicFiles:
-    """A data set whose files are below the address `origin`. `kilobytes` is the approximate size of their download.
+    """A public data set that consists of a few files.
 
-    `digests` has the SHA-256 of each file's content (`read_unpacked`),
-    because distributions compress the same content differently. `read` takes the files in this order.
-    `shape` is that of an example, and `owners` says who the clients are, if the data have their own.
+    Attributes:
+        name: Its name for `--dataset`.
+        origin: The URL below which the files are.
+        digests: The SHA-256 of each file's unpacked content, because distributions compress it differently.
+        kilobytes: The approximate size of the download.
+        credit: What it is, and who made it.
+        licence: Its licence.
+        read: Turns the files, in the order of `digests`, into arrays.
+        shape: The shape of an example.
+        labels: The classes.
+        owners: What its clients are, such as `hospitals`, if it has its own.
     """
 
     name: str

@@ -1,8 +1,10 @@
-"""The patients of `edgetrain demo sites`: scikit-learn's copy of the Wisconsin breast cancer data,
-as the tables of three hospitals.
+"""Make the tables of three hospitals for `edgetrain demo sites`.
 
-Wolberg, Mangasarian, Street and Street (1995), "Breast Cancer Wisconsin (Diagnostic)",
-UCI Machine Learning Repository, CC BY 4.0.
+The patients are from scikit-learn's copy of the Wisconsin breast cancer data. They are divided at random, so that the
+hospitals have different shares of malignant cases.
+
+Wolberg, Mangasarian, Street and Street (1995), "Breast Cancer Wisconsin (Diagnostic)", UCI Machine Learning Repository,
+CC BY 4.0.
 """
 
 import csv
@@ -34,7 +36,7 @@ def tables() -> dict[str, str]:
     places = np.array(
         [rng.choice(len(SHARES), p=[shares[label] for shares in SHARES.values()]) for label in data.target]
     )
-    found = {}
+    by_hospital = {}
     for place, name in enumerate(SHARES):
         text = io.StringIO()
         writer = csv.writer(text)
@@ -42,5 +44,5 @@ def tables() -> dict[str, str]:
         writer.writerows(
             [*data.data[row], data.target_names[data.target[row]]] for row in np.flatnonzero(places == place)
         )
-        found[name] = text.getvalue()
-    return found
+        by_hospital[name] = text.getvalue()
+    return by_hospital

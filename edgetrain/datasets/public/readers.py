@@ -82,11 +82,10 @@ def read_cifar(files: Sequence[Path]) -> Pooled:
 
 
 def read_heart(files: Sequence[Path]) -> Owned:
-    """Read a file `processed.HOSPITAL.data` for each hospital,
-    as FLamby's Fed-Heart-Disease does (Ogier du Terrail et al. 2022).
+    """Read a file `processed.HOSPITAL.data` for each hospital, and prepare it as FLamby's Fed-Heart-Disease does.
 
     Three columns with many gaps are dropped, then incomplete rows. Chest pain and the resting ECG become one-hot,
-    without their first value. Each hospital scales its numbers by its own training rows.
+    without their first value. Each hospital scales its numbers by its own training rows (Ogier du Terrail et al. 2022).
     """
     from sklearn.model_selection import train_test_split
 

@@ -19,10 +19,12 @@ def check_task(task: Task, dataset: PublicFiles) -> None:
     Raises:
         UsageError: it has another kind, other examples or other classes.
     """
-    shape, own = (tuple(length for length in one if length > 1) for one in (dataset.shape, task.x.shape))
+    # Axes of length 1 do not count, and the task may take an example as one flat row.
+    shape = tuple(length for length in dataset.shape if length > 1)
+    task_shape = tuple(length for length in task.x.shape if length > 1)
     if task.kind != "classification":
         wrong = f"is for {task.kind}, but data set {dataset.name} is for classification"
-    elif own not in (shape, (math.prod(shape),)):
+    elif task_shape not in (shape, (math.prod(shape),)):
         one, other = (" x ".join(map(str, one)) for one in (task.x.shape, dataset.shape))
         wrong = f"takes examples of {one}, but data set {dataset.name} has {other}"
     elif len(task.labels) != len(dataset.labels):

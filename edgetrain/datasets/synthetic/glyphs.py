@@ -1,8 +1,7 @@
-"""Letters for generated writers: handwriting fonts from npm's `@fontsource/*`, and Hershey's strokes.
+"""Draw the letters of generated writers, from handwriting fonts and from Hershey's strokes.
 
-All fonts are under the SIL Open Font License 1.1. npm downloads them; this repository contains none.
-The strokes are by A. V. Hershey:
-"Calligraphy for Computers" (1967), from the package Hershey-Fonts.
+The fonts are npm's `@fontsource/*`, all under the SIL Open Font License 1.1. npm downloads them; this repository
+contains none. The strokes are from A. V. Hershey: "Calligraphy for Computers" (1967), in the package Hershey-Fonts.
 """
 
 import json
@@ -37,8 +36,9 @@ class Alphabet(Protocol):
     """Draws letters in one style."""
 
     def draw(self, letter: str, pen: float) -> Ink:
-        """Return ink 0..255 [SQUARE, SQUARE] with the letter in the middle;
-        `pen` is the approximate stroke width in pixels.
+        """Return a letter in the middle of a square [SQUARE, SQUARE], with ink from 0 to 255.
+
+        `pen` is the approximate width of its strokes, in pixels.
         """
         ...
 
@@ -51,11 +51,11 @@ class FontAlphabet:
 
     def draw(self, letter: str, pen: float) -> Ink:
         """See `Alphabet`."""
-        font, own = _font(self.path)
-        more = max(0.0, (pen - own) / 2)
+        font, font_stroke = _font(self.path)
+        outline = max(0.0, (pen - font_stroke) / 2)
         image = Image.new("L", (SQUARE, SQUARE))
         middle = (SQUARE / 2, SQUARE / 2)
-        ImageDraw.Draw(image).text(middle, letter, fill=255, font=font, anchor="mm", stroke_width=more)
+        ImageDraw.Draw(image).text(middle, letter, fill=255, font=font, anchor="mm", stroke_width=outline)
         return _centre_ink(image)
 
 

@@ -1,4 +1,7 @@
-"""Generate roles as a substitute for LEAF's data. No person wrote these lines, and all names say so."""
+"""Generate the roles of plays, for the task `shakespeare` without LEAF's files.
+
+Each role is a client. No person wrote these lines, so the clients' ids begin with `generated`.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict
@@ -55,6 +58,7 @@ class GeneratedRoles(ClientSource):
             client = f"generated-{number:05d}"
             lines = lines_of_role(self._seed, number)
             held_out = self._hold_out.rows(client, len(lines)).tolist()
-            for part in (False, True) if any(held_out) else (False,):
+            parts = (False, True) if any(held_out) else (False,)
+            for part in parts:
                 spoken = [line for line, is_held_out in zip(lines, held_out, strict=True) if is_held_out is part]
                 yield ClientPart(client, part, *examples_of(spoken))

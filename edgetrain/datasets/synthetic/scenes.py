@@ -1,7 +1,8 @@
-"""Generate scenes: real handwritten digits, pasted into photographs. No person took these images, and all names say so.
+"""Generate scenes for a detector: real handwritten digits, pasted into photographs (`--generate`).
 
-The digits are from scikit-learn's package, the photographs from scikit-image's and scikit-learn's.
-Each of ten cameras shows one photograph, with its own brightness and contrast.
+The digits are from scikit-learn's package, the photographs from scikit-image's and scikit-learn's. Each of ten cameras
+is a client, and shows one photograph with its own brightness and contrast. No person took these images, so the names of
+cameras and files begin with `generated`.
 """
 
 import io

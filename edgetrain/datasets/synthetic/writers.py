@@ -1,4 +1,8 @@
-"""Generate writers as a substitute for LEAF's data. No person wrote these letters, and all names say so."""
+"""Generate writers of letters and digits, for the task `femnist` without LEAF's files (`--generate-writers`).
+
+Each writer is a client with a personal style (`writing_styles.py`). No person wrote these letters, so the clients' ids
+begin with `generated`.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict

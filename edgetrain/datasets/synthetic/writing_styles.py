@@ -1,4 +1,8 @@
-"""Generate a writer's personal style, and write letters in this style."""
+"""Generate a writer's personal style, and write letters in this style.
+
+A letter is first drawn from a font (`glyphs.py`), and then distorted: slanted, turned, stretched and bent. The writer's
+style sets the usual distortion, and each image varies it a little. The images have the form of FEMNIST's.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -29,10 +33,20 @@ IntArray = npt.NDArray[np.int64]
 
 @dataclass(frozen=True)
 class WritingStyle:
-    """A writer's style. Lengths are in pixels of the image, `size` is a capital's height; `slant` is right per up,
-    `turn` in radians.
+    """A writer's style. Lengths are in pixels of the image.
 
-    `pressure` makes ink darker, `unsteady` varies the letters; `shares` of the labels add up to 1.
+    Attributes:
+        slant: How far a stroke moves to the right for each pixel upwards.
+        turn: The letters' rotation, in radians.
+        width: The factor on their width.
+        size: The height of a capital.
+        pen: The width of a stroke.
+        pressure: The factor on the ink's darkness.
+        wave: The amplitude of the waves that bend the strokes.
+        wave_length: The length of these waves.
+        unsteady: The factor on the variation from image to image.
+        samples: The number of the writer's images.
+        shares: How often the writer writes each label. They add up to 1.
     """
 
     slant: float
@@ -52,10 +66,11 @@ class WritingStyle:
 
 def draw_writing_style(rng: np.random.Generator, alphabets: int) -> WritingStyle:
     """Draw a random writer. The number of samples is distributed like LEAF's (log-normal, truncated at both ends)."""
+    # These parameters give the log-normal distribution LEAF's mean and standard deviation.
     spread = np.sqrt(np.log1p((DEVIATION / MEAN_SAMPLES) ** 2))
     samples = rng.lognormal(np.log(MEAN_SAMPLES) - spread**2 / 2, spread)
     labels = sum(count for count, _ in GROUPS)
-    own = rng.integers(alphabets)
+    usual_alphabet = rng.integers(alphabets)
     strange = rng.random(labels) < STRANGE
     return WritingStyle(
         slant=rng.normal(0.12, 0.2),
@@ -69,7 +84,7 @@ def draw_writing_style(rng: np.random.Generator, alphabets: int) -> WritingStyle
         unsteady=rng.uniform(0.5, 1.6),
         samples=int(np.clip(round(samples), MIN_SAMPLES, MAX_SAMPLES)),
         shares=_label_shares(rng),
-        sources=np.where(strange, rng.integers(alphabets, size=labels), own),
+        sources=np.where(strange, rng.integers(alphabets, size=labels), usual_alphabet),
     )
 
 
@@ -117,9 +132,7 @@ def _pixel(places: FloatArray) -> npt.NDArray[np.int32]:
 
 
 def _glyph_points(hand: WritingStyle, count: int, rng: np.random.Generator) -> tuple[FloatArray, FloatArray]:
-    """Return, for every fine sample of `count` images, its position on the undistorted letter (right and down
-    from its middle).
-    """
+    """Return where each fine sample of `count` images is on the undistorted letter: right and down of its middle."""
 
     def deviations(deviation: float) -> FloatArray:
         return rng.normal(0, deviation * hand.unsteady, (count, 1, 1)).astype(np.float32)
@@ -135,8 +148,8 @@ def _glyph_points(hand: WritingStyle, count: int, rng: np.random.Generator) -> t
     x = np.cos(turn) * across + np.sin(turn) * along + slant * y
     phases = rng.uniform(0, 2 * np.pi, (2, count, 1, 1)).astype(np.float32)
     wave = np.float32(hand.wave) + abs(deviations(0.15))
-    often = np.float32(2 * np.pi / hand.wave_length)
+    wave_number = np.float32(2 * np.pi / hand.wave_length)
     # The waves run along the image's axes, so a sine is computed for each row and column, and not for each point.
-    x = x + wave * np.sin(often * along + phases[0])
-    y = y + wave * np.sin(often * across + phases[1])
+    x = x + wave * np.sin(wave_number * along + phases[0])
+    y = y + wave * np.sin(wave_number * across + phases[1])
     return x / (wider * larger), y / larger

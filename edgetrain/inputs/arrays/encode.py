@@ -21,8 +21,10 @@ Encoder = InputEncoder
 
 
 def ensure_batch_axis(interface: ModelInterface, array: Array) -> Array | Table:
-    """Return an array as [examples, ...], adding the first axis if it is a single example;
-    as a table if its task was made of arrays.
+    """Return an array as [examples, ...], adding the first axis if it is a single example.
+
+    If the model's columns are named by their positions, as in a task for tables that was made from arrays, the array is
+    returned as a table with those names.
     """
     if array.ndim in (1, 2) and array.dtype.kind in "fiub" and are_positions(one.name for one in interface.columns):
         rows = np.atleast_2d(array).astype(np.float64)
@@ -58,9 +60,10 @@ def parse_numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
     `row` names it in messages.
     """
     shape = interface.shape
-    wanted = (
-        Arrays().describe_instance(interface) if isinstance(instance, list) else describe_expected_instance(interface)
-    )
+    if isinstance(instance, list):
+        wanted = Arrays().describe_instance(interface)
+    else:
+        wanted = describe_expected_instance(interface)
     if _has_text(instance):  # NumPy would give every number the length of the longest text
         raise InputInvalid(f"{row} has something that is not a number: expected {wanted}")
     try:

@@ -1,4 +1,9 @@
-"""Examples in arrays: `x` [n, ...] and `y` [n, ...], with class numbers or names, several labels, or numbers."""
+"""Check examples in arrays, `x` [n, ...] and `y` [n, ...], and convert them to the form that a task's program takes.
+
+Users save the same data in many shapes, so any shape is accepted that has only one meaning. Errors begin with `where`,
+which names the file or client, and name the first wrong sample. Labels other than one class for each example are
+converted in `label_arrays.py`.
+"""
 
 from collections.abc import Collection, Sequence
 from pathlib import Path
@@ -63,17 +68,24 @@ def checked_examples(
     kind: Kind = "classification",
     steps: tuple[int, ...] = (),
 ) -> tuple[FloatArray, Array]:
-    """Convert examples into a program's format, `x` [n, *shape] and `y` [n].
+    """Convert examples into a program's format, `x` [n, *shape] and `y`.
 
-    Without `labels`, any whole number from 0 is a class.
+    Args:
+        where: What errors call the data.
+        x: The inputs. They may be flat rows of numbers, or have additional axes of length 1.
+        y: The labels. Classes may be numbers or names, be one column, or have a column for each class.
+        shape: The shape of one input.
+        labels: The names of the classes or of the learned numbers. Without them, any whole number from 0 is a class.
+        x_range: The lowest and the highest allowed input.
+        kind: What the task learns.
+        steps: The shape of the steps or pixels of an example, if each has its own label.
 
-    `x` may have flat rows of numbers, or additional axes of length 1; `y` may have names,
-    be a column, or have a column for each class. If several labels or numbers are learned, `y` is [n, labels];
-    if each step of an example has a class, it is [n, *steps], and if it has numbers, [n, *steps, labels].
+    Returns:
+        `x` and `y`. For one class, `y` is [n]; for several labels or for numbers, it is [n, labels]. With `steps`, it
+            is [n, *steps] for classes, and [n, *steps, labels] for numbers.
 
     Raises:
-        DataFileInvalid: the message names both shapes, or the first wrong sample, counted from 0,
-            and what was expected.
+        DataFileInvalid: the message names both shapes, or the first wrong sample, counted from 0.
     """
     check_form(where, x, y)
     values = checked_inputs(where, x, shape, x_range)
@@ -121,9 +133,7 @@ def check_form(where: str, x: Array, y: Array) -> None:
 
 
 def first_outside(values: FloatArray, x_range: tuple[float, float] | None) -> tuple[int, int] | None:
-    """Return the first number that is not finite or is out of range:
-    its sample, and its position among the sample's numbers.
-    """
+    """Return the sample and the position in it of the first number that is not finite or out of range, or None."""
     low, high = x_range or (-np.inf, np.inf)
     with np.errstate(invalid="ignore"):
         good = np.isfinite(values) & (values >= low) & (values <= high)
@@ -189,10 +199,10 @@ def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
 
 
 def name_labels(y: Array, labels: Sequence[str]) -> Array:
-    """Return each sample's label as text, for `Classes.find_new`;
-    nothing if `y` does not clearly have one class for each.
+    """Return each sample's label as text, for `Classes.find_new`.
 
-    A number beyond the classes is its own name, if 0 occurs, so that the numbers cannot count from 1.
+    The result is empty unless `y` clearly has one class for each sample. A number beyond the task's `labels` becomes
+    its own name. Numbers are read only if 0 occurs among them, because they might otherwise count from 1.
     """
     if y.ndim == 2 and y.shape[1] > len(labels) and y.dtype.kind in "fiub" and ((y != 0).sum(1) == 1).all():
         names: Array = np.take([*labels, *map(str, range(len(labels), y.shape[1]))], y.argmax(1))

@@ -1,4 +1,9 @@
-"""Convert the labels of a model with several heads into one row for each example (`edgetrain.contracts.heads`)."""
+"""Convert the labels of a model with several outputs into one row for each example.
+
+Each output is a *head* (`edgetrain.contracts.heads`). Users give labels as Keras takes them: in a dict by the heads'
+names, or in a list in their order. A program takes one array, so the heads' labels are flattened and joined side by
+side, with classes as one-hot columns.
+"""
 
 from collections.abc import Callable, Mapping, Sequence, Sized
 from itertools import accumulate
@@ -16,14 +21,17 @@ from edgetrain.errors import DataFileInvalid
 def convert_given_labels(
     where: str, y: Any, heads: Sequence[Head], count: int, convert: Callable[[str, Any], Array]
 ) -> Array:
-    """Return the labels of `count` examples as one array.
+    """Return the labels as one array. Those with an entry for each head, as in a dict, are joined.
 
-    Those in a dict, a list or a DataFrame with an entry for each head are joined.
-
-    `convert` makes an array of one head's labels, or of all if they are not given by head.
+    Args:
+        where: What errors call the data.
+        y: The labels, as the user gave them.
+        heads: The model's heads. It is empty for a model with one output.
+        count: The number of examples.
+        convert: Makes an array of one head's labels, or of all labels if they are not given by head.
 
     Raises:
-        DataFileInvalid: a label does not fit its head, or they are given by head and there are no `heads`.
+        DataFileInvalid: a label does not fit its head, or labels are given by head and there are no `heads`.
     """
     if heads and {*getattr(y, "columns", ())} == {head.name for head in heads}:
         y = dict(y.items())
@@ -42,8 +50,9 @@ def convert_given_labels(
 
 
 def list_head_labels(y: Any, count: int) -> dict[Any, Any] | None:
-    """Return the labels of `count` examples by the name or the position of their head;
-    None if they are one array or a list of rows.
+    """Return the labels of `count` examples by the name or the position of their head.
+
+    The result is None if they are not given by head, but as one array or as a list of rows.
     """
     if isinstance(y, Mapping):
         return dict(y)

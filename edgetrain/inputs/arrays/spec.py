@@ -1,4 +1,4 @@
-"""The description of arrays."""
+"""Declare arrays as a kind of input: the settings `Arrays`, and the registry's entry `ARRAYS` (see `../base.py`)."""
 
 from typing import ClassVar, Final
 

@@ -1,4 +1,8 @@
-"""Find sound in Ogg and WAV files that comes after the point at which libsndfile stops."""
+"""Detect Ogg and WAV files that have more sound after the point at which libsndfile stops.
+
+libsndfile decodes only the first of several Ogg streams, and only the length that a WAV header states, without an
+error. `decoding.py` refuses such files, so that no part of a recording is lost unnoticed.
+"""
 
 import os
 import re
@@ -19,14 +23,13 @@ PIECE_BYTES: Final = 2**16
 
 
 def is_chained_ogg(file: BinaryIO) -> bool:
-    """Return whether a further stream begins after the first pages of an Ogg file,
-    also within a page that is cut off.
-    """
+    """Return whether a further stream begins after an Ogg file's first pages, even within a page that is cut off."""
     file.seek(0)
     while (header := file.read(PAGE_HEADER_BYTES)).startswith(FIRST_PAGE):
         file.seek(sum(file.read(header[-1])), os.SEEK_CUR)
     held = b""
     while piece := file.read(PIECE_BYTES):
+        # The end of the previous piece stays, because the pattern may span two pieces.
         held = held[-len(FIRST_PAGE) :] + piece
         if FIRST_PAGE in held:
             return True
@@ -34,9 +37,7 @@ def is_chained_ogg(file: BinaryIO) -> bool:
 
 
 def exceeds_wav_header(file: BinaryIO) -> bool:
-    """Return whether a WAV file states a length, and goes on after it with something other than chunks,
-    tags or zeros.
-    """
+    """Return whether a WAV file goes on after its stated length, with something other than chunks, tags or zeros."""
     end = file.seek(0, os.SEEK_END)
     position = file.seek(RIFF.size)
     bytes_per_second = stated_bytes = 0

@@ -1,4 +1,9 @@
-"""Cut a sound into examples: one for a clip, and one for each window of a longer recording."""
+"""Cut a sound into examples: one for a clip, and one for each window of a longer recording.
+
+A *clip* is a sound of at most `CLIP_WINDOWS` windows, such as one spoken word. It gets one answer, so it is padded to a
+window, or cut to its loudest one. A stream cannot know in advance that it is longer than a clip, so its first windows
+wait until it is.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -21,6 +26,7 @@ def fit_clip(samples: Float32, length: int) -> Float32:
     if (lack := length - len(samples)) >= 0:
         return np.pad(samples, (lack // 2, lack - lack // 2))
     energies = samples[: len(samples) // STEP * STEP].reshape(-1, STEP).var(1, dtype=np.float64)
+    # Triangular weights make the window with the sound in its middle the loudest.
     rising = np.arange(1, length // STEP + 1)
     loudest = int(np.correlate(energies, np.minimum(rising, rising[::-1])).argmax())
     return samples[min(loudest * STEP, -lack) :][:length]
@@ -37,7 +43,9 @@ class SoundCutter:
         self.hop = hop
         self._held: Float32 = np.zeros(0, np.float32)
         #: Samples so far, the start of the next window, and the end of the last one.
-        self._count = self._next = self._covered = 0
+        self._count = 0
+        self._next = 0
+        self._covered = 0
 
     def feed(self, samples: Float32) -> ExampleBatch:
         """Return the windows that these further samples complete."""

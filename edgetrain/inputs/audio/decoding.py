@@ -1,4 +1,8 @@
-"""Decode sound files with libsndfile, by their content and not by their names."""
+"""Decode sound files with libsndfile, by their content and not by their names.
+
+libsndfile stops early in some files without an error. So this module also checks that a file was decoded to its end,
+with `containers.py` for Ogg and WAV, and `mp3_frames.py` for MP3.
+"""
 
 import re
 from collections import Counter
@@ -39,8 +43,9 @@ WAV_24: Final = re.compile(rb"RIFF....WAVEfmt ....\x01\x00(.)\x00.{8}(.)\x00\x18
 
 class _SequentialFile(soundfile.SoundFile):  # type: ignore[misc]
     def seekable(self) -> bool:
-        """Keep soundfile from seeking after each block, which makes an MP3 click,
-        and fails in a FLAC file without a length.
+        """Keep soundfile from seeking after each block.
+
+        Seeking makes an MP3 file click, and fails in a FLAC file that states no length.
         """
         return False
 
@@ -115,9 +120,9 @@ def _refuse_hidden_sound(file: BinaryIO, start: bytes, where: str) -> None:
 
 
 def _measure_sound(file: BinaryIO, where: str) -> tuple[BinaryIO, int]:
-    """Return the file to decode, and the samples that it has to give, or 0.
+    """Return the file to decode, and the number of samples that it has to give, or 0 if that is not checked.
 
-    An MP3 file that states too few is replaced.
+    An MP3 file that states too few samples is replaced by a copy that states the right number.
     """
     file.seek(0)
     with _SequentialFile(_Unnamed(file)) as sound:
@@ -147,8 +152,9 @@ class _Unnamed:
         self.mode = "r"
 
     def seek(self, offset: int, whence: int) -> None:
-        """Stay in place if a damaged header points outside the file: libsndfile notices that,
-        but would only print an exception.
+        """Seek, but stay in place if a damaged header points outside the file.
+
+        libsndfile notices that by itself. An exception in this callback would only be printed.
         """
         with suppress(OSError, OverflowError, ValueError):
             self._seek(offset, whence)

@@ -1,5 +1,8 @@
-"""Find the frames of an MP3 file. libsndfile stops at the length that the first frame states or suggests,
-which may be too short.
+"""Find the frames of an MP3 file, to learn its true length.
+
+libsndfile stops at the length that the first frame states or suggests, which may be too short. Each frame begins with a
+header of four bytes, from which its size follows, so the frames can be counted without decoding them. `restate_length`
+then makes a copy that libsndfile decodes to its end.
 """
 
 import io
@@ -70,6 +73,7 @@ def _find_run(file: BinaryIO, position: int) -> int | None:
         step = SEARCHED_BYTES
         for found in ANY_START.finditer(piece):
             if found[1] is not None:
+                # An ID3 tag states its size with seven bits in each byte.
                 size = sum(part << 7 * place for place, part in enumerate(reversed(found[1])))
                 step = found.start() + TAG_HEADER_BYTES + size
                 break
@@ -94,6 +98,7 @@ def _follow_frames(file: BinaryIO, start: int) -> Iterator[Frame]:
             samples = 1152
             kilobits = MPEG_1_KILOBITS
         padding = header[2] >> 1 & 1
+        # The frame's duration times its bytes in a second. A kilobit is 125 bytes.
         size = 125 * kilobits[header[2] >> 4] * samples // rate + padding
         channels = 1 if header[3] >> 6 == MONO else 2
         yield Frame(start, size, rate, channels, samples)

@@ -33,8 +33,10 @@ def _compute_reach(up: int, down: int) -> int:
 
 @lru_cache(maxsize=limits.MAX_STREAM_RATES)
 def design_filter(up: int, down: int) -> Float64:
-    """Return the weights [phases, taps] of the input samples around an output sample,
-    for a rate that changes by `up / down`.
+    """Return the filter's weights [phases, taps] for a rate that changes by the factor `up / down`.
+
+    An output sample lies at some fraction between two input samples, its *phase*. Each phase has a row with the weights
+    of the input samples around it, the *taps*.
     """
     cutoff = _compute_cutoff(up, down)
     phases = min(up, MAX_PHASES)
@@ -64,6 +66,7 @@ class Resampler:
             return samples
         self._held = np.concatenate([self._held, samples])
         self._read = self._read + len(samples)
+        # Only the output samples whose last tap has arrived. The two minus signs round the division up.
         count = -((self._reach - self._read) * up // down) - self._written
         if count <= 0:
             return samples[:0]

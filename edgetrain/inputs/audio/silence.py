@@ -1,8 +1,9 @@
-"""What counts as silence.
+"""Decide which windows of sound are silence: those that are inaudible, or steady and below a level.
 
-A microphone never gives zeros, and its noise may be louder than another's speech, but it is steady.
+A level alone is not enough. A microphone never gives zeros, and its noise may be louder than another microphone's
+speech. But noise is steady, and speech is not (ADR 81).
 
-The functions take `numpy` or `keras.ops` as `ops`, so that a survey of clips decides as the model does.
+The functions take `numpy` or `keras.ops` as `ops`, so that a survey of clips decides exactly as the model does.
 """
 
 from collections.abc import Sequence
@@ -20,9 +21,9 @@ BLOCKS: Final = (1, 4, 10)
 #: A trimmed vowel is nearly steady, so a short sound gets less room.
 STEADY_DB = 4.0
 STEADY_DB_PER_FRAME = 0.3
-#: Levels relative to full scale: below the first any sound is silence,
-#: and below the second a frame is a clip's padding.
+#: Below this level, relative to full scale, any sound is silence.
 INAUDIBLE_DB = -85.0
+#: Below this level, a frame is the padding of a short clip.
 PADDING_DB = -130.0
 #: Steady sound below this level is silence, if no clips suggest another.
 DEFAULT_SILENCE_DB: Final = -40

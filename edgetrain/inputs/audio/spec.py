@@ -1,4 +1,7 @@
-"""The description of sound."""
+"""Declare sound as a kind of input: the settings `Sound`, and the registry's entry `AUDIO` (see `inputs/base.py`).
+
+Every recording is mixed to one channel, resampled to `RATE`, and cut into windows. An example is one window's samples.
+"""
 
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
 

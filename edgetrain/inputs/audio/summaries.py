@@ -14,9 +14,7 @@ MIN_LOUDNESS: Final = 1e-3
 
 
 def summarize(_settings: Sound, x: Array) -> dict[str, Array]:
-    """Return each window's loudness, and the share of its samples at which the sign changes,
-    which rises with the pitch.
-    """
+    """Return each window's loudness, and its rate of zero crossings, which rises with the pitch."""
     samples = x.reshape(len(x), -1)
     return {
         LOUDNESS: np.log(np.maximum(samples.std(1, dtype=float), MIN_LOUDNESS)),

@@ -1,5 +1,8 @@
-"""Follow WAV on a pipe, where a recorder cannot go back to write its length,
-and libsndfile would stop at the one that it made up.
+"""Decode WAV while it arrives, as from a recorder on a pipe.
+
+Such a recorder cannot go back to write the length, so its header has an invented one, at which libsndfile would stop.
+`WavStream` therefore parses the headers itself, and passes only raw samples to libsndfile. Files that are sent one
+after the other work too: a new header may come at any byte.
 """
 
 import io
@@ -65,9 +68,7 @@ def check_format(rate: int, channels: int, where: str) -> None:
 
 
 def mix_channels(frames: Float32, where: str) -> Float32:
-    """Return the mean of the channels of `frames` [n, channels],
-    or raise `InputInvalid` if a sample is no usable number.
-    """
+    """Return the mean of the channels of `frames` [n, channels]. Raise `InputInvalid` for an unusable sample."""
     if not (np.abs(frames) <= MAX_SAMPLE).all():
         raise InputInvalid(f"{where} has samples that are huge or not numbers: expected -1 to 1; export it again")
     return np.asarray(frames.mean(1))
@@ -101,6 +102,7 @@ class WavStream:
         blocks = []
         while not self._is_at_header or self._read_header():
             header = WAV_START.search(self._held)
+            # Bytes that may be the beginning of a header are held back until the next piece shows what they are.
             end = header or POSSIBLE_START.search(self._held, max(0, len(self._held) - RIFF.size))
             blocks.append(self._decode(end.start() if end else len(self._held)))
             self._is_at_header = header is not None
@@ -158,9 +160,7 @@ class WavStream:
         self._encoding = ENCODINGS[tag, width]
 
     def _count_header(self) -> None:
-        """Raise `InputInvalid` if the stream has too many different rates,
-        or far more headers than its samples explain.
-        """
+        """Raise `InputInvalid` if the stream has too many different rates, or far more headers than samples."""
         self._rates.add(self._rate)
         self._headers += 1
         if len(self._rates) > limits.MAX_STREAM_RATES:

@@ -36,20 +36,18 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
     rows = np.flatnonzero(strokes.any(1))
     columns = np.flatnonzero(strokes.any(0))
     side = max(rows[-1] - rows[0], columns[-1] - columns[0]) + 1
+    # These two matrices crop the square around the strokes and scale it, by the area that each pixel has in a cell.
     down, across = (
         _compute_overlaps(size, (found[0] + found[-1] + 1 - side) / 2, side, cells)
         for size, found, cells in zip(strokes.shape, (rows, columns), shape[:2], strict=True)
     )
     covered = down @ strokes @ across.T
-    return np.asarray(background + (ink - background) * np.minimum(1, covered / (FULL_SHARE * covered.max())))[
-        ..., None
-    ]
+    inked = np.minimum(1, covered / (FULL_SHARE * covered.max()))
+    return np.asarray(background + (ink - background) * inked)[..., None]
 
 
 def _compute_overlaps(pixels: int, begin: float, side: float, cells: int) -> Float64:
-    """Return how much of each pixel lies in each of the cells that divide `side` pixels from `begin` on,
-    [cells, pixels].
-    """
+    """Return how much of each pixel lies in each cell, [cells, pixels]. The cells divide `side` pixels from `begin`."""
     edges = begin + side * np.arange(cells + 1) / cells
     places = np.arange(pixels)
     return np.asarray((np.minimum(edges[1:, None], places + 1) - np.maximum(edges[:-1, None], places)).clip(0))

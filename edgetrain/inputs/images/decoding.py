@@ -1,6 +1,9 @@
-"""Decode images, alike for every entrance.
+"""Decode images in the same way for imports, predictions and devices.
 
-Untrusted senders have JPEG and PNG. Nothing is decoded before its size is known.
+The type of an `ImageFile` says how far it is trusted. Plain `bytes` may come from anybody, so they have to be JPEG or
+PNG within the API's limits, and reach Pillow only as their *essence*: the file without metadata (`structure.py`). A
+`Path` or an `OwnImage` is its owner's, and may be larger or have any format that Pillow reads. Nothing is decoded
+before its size is known.
 """
 
 import io
@@ -116,9 +119,7 @@ class Shrunk:
 
 @dataclass(frozen=True)
 class OwnImage:
-    """The bytes of an image whose owner reads it: like a trusted file, it may be larger than the API allows,
-    or have another format.
-    """
+    """The bytes of an image that its owner reads. It may be larger than the API allows, or have another format."""
 
     body: bytes
 
@@ -150,11 +151,10 @@ def read_rgb(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb:
 
 
 def read_pixels(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb | Levels:
-    """Do the same as `read_rgb`, but return a grey image with more than 8 bits as `Levels`,
-    without rounding or clipping.
+    """Decode an image as `read_rgb` does, but keep the precision of a grey image with more than 8 bits.
 
-    Whole numbers are divided by 256, and floats stay.
-    The scale never depends on the pixels, so it is the same for all clients.
+    Such an image is returned as `Levels`: whole numbers are divided by 256, and floats stay as they are. The scale
+    never depends on the pixels, so it is the same for all clients.
 
     Raises:
         PictureInvalid: see `read_rgb`, or a pixel is not finite.
@@ -167,11 +167,9 @@ def read_pixels(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb | L
         if not np.isfinite(levels).all():
             raise PictureInvalid("a pixel is NaN or infinite: expected numbers")
         levels = levels if image.mode == "F" else levels / np.float32(256)
-        return (
-            levels
-            if size is None
-            else np.asarray(Image.fromarray(levels).resize(size[::-1], Image.Resampling.BILINEAR))
-        )
+        if size is None:
+            return levels
+        return np.asarray(Image.fromarray(levels).resize(size[::-1], Image.Resampling.BILINEAR))
 
 
 def read_thumbnail(file: ImageFile, side: int) -> Rgb | Levels:
@@ -349,15 +347,15 @@ def resize(rgb: Rgb, height: int, width: int) -> Rgb:
 
 
 def _stretch(image: Image.Image, size: tuple[int, int] | None) -> Image.Image:
-    """Stretch an image to (height, width) one pass at a time,
-    because Pillow's order of the passes depends on its version and the sizes.
+    """Stretch an image to (height, width), first along x and then along y.
+
+    Pillow could do both in one call, but its order of the two passes depends on its version and on the sizes.
     """
     if size is None:
         return image
     height, width = size
-    return image.resize((width, image.height), Image.Resampling.BILINEAR).resize(
-        (width, height), Image.Resampling.BILINEAR
-    )
+    widened = image.resize((width, image.height), Image.Resampling.BILINEAR)
+    return widened.resize((width, height), Image.Resampling.BILINEAR)
 
 
 def to_jpeg(image: Image.Image) -> bytes:

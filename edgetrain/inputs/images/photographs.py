@@ -22,10 +22,14 @@ from edgetrain.inputs.images.structure import END_OF_IMAGE, JPEG, damaged
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """An image's header: `width` and `height` are in pixels as stored, before EXIF's `orientation` is applied.
+    """An image's header.
 
-    `is_large`: the API and the training jobs do not accept such a file, so it has to be scaled.
-    `is_deep`: it has 16 bits per channel.
+    Attributes:
+        width: Its width in pixels as it is stored, before the `orientation` is applied.
+        height: The same for its height.
+        orientation: EXIF's orientation, from 1 to 8.
+        is_large: Whether it is too large for the API and the training jobs, so that it has to be scaled.
+        is_deep: Whether it has 16 bits per channel.
     """
 
     width: int
@@ -49,8 +53,7 @@ def read_header(body: bytes) -> Header:
 
 
 def scale(body: bytes) -> bytes:
-    """Convert an image of any size and format into an upright JPEG of at most `limits.DETECTION_SIDE` pixels in
-    width and height.
+    """Convert an image of any size and format into an upright JPEG with no side above `limits.DETECTION_SIDE`.
 
     Raises:
         PictureInvalid: see `read_header`, or a pixel cannot be decoded.

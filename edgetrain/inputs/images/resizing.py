@@ -15,24 +15,28 @@ COLOURED: Final = 3
 
 
 def example_of(image: ImageFile | Rgb, shape: Sequence[int]) -> tuple[npt.NDArray[Any], bool]:
-    """Return an image stretched to [height, width, colours] with pixels from 0 to 255,
-    and whether it has more than 8 bits.
+    """Return an image as an example of this `shape`, and whether it has more than 8 bits.
+
+    It is stretched to [height, width, colours], with pixels from 0 to 255 (but see `read_pixels`).
 
     Raises:
         PictureInvalid: see `read_pixels`.
     """
     height, width, colours = shape
-    pixels: npt.NDArray[Any] = (
-        resize(image, height, width) if isinstance(image, np.ndarray) else read_pixels(image, (height, width))
-    )
-    if pixels.ndim < COLOURED:
+    pixels: npt.NDArray[Any]
+    if isinstance(image, np.ndarray):
+        pixels = resize(image, height, width)
+    else:
+        pixels = read_pixels(image, (height, width))
+    if pixels.ndim < COLOURED:  # only grey with more than 8 bits comes without an axis of colours
         return pixels[..., None].repeat(colours, axis=2), True
     return pixels if colours == COLOURED else pixels.mean(axis=2, keepdims=True), False
 
 
 def fit_image(rgb: Rgb, shape: Sequence[int], fit: ImageFit) -> Rgb:
-    """Return an image as [height, width, colours], with the pixels that torchvision's `Resize` and `CenterCrop` give
-    for a Pillow image.
+    """Return an image as [height, width, colours], scaled and cropped as `fit` says.
+
+    The pixels are those that torchvision's `Resize` and `CenterCrop` give for a Pillow image.
     """
     height, width, colours = shape
     image = Image.fromarray(rgb).convert("RGB" if colours == COLOURED else "L")

@@ -1,4 +1,8 @@
-"""The description of images. Their endings are those that Pillow reads."""
+"""Declare images as a kind of input: the settings `Images`, and the registry's entry `IMAGES` (see `inputs/base.py`).
+
+The entry lists no endings, because they are all that Pillow reads (`decoding.own_formats`). Its `stored_as` and
+`served_as` are the names that stored data sets and the API have for images.
+"""
 
 from collections.abc import Sequence
 from typing import Any, ClassVar, Final

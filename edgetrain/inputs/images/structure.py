@@ -80,6 +80,7 @@ def damaged(why: str) -> PictureInvalid:
 
 
 def _jpeg(body: bytes) -> Essence:
+    """Return a JPEG file without its metadata. A segment is a marker, a length of two bytes, and its content."""
     kept = [body[:2]]
     at = 2
     size = None
@@ -127,6 +128,7 @@ def _scans(body: bytes, begin: int) -> bytes:
 
 
 def _png(body: bytes) -> Essence:
+    """Return a PNG file without its metadata. A chunk is a length, a name, its content and a checksum."""
     kept = [SIGNATURES[PNG]]
     at = len(SIGNATURES[PNG])
     size = None

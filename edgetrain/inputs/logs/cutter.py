@@ -65,7 +65,8 @@ class Cut:
 
 
 class Grid:
-    """Cuts rows that are in order.
+    """Cuts rows that are in order into windows.
+
     The first row after each gap starts a window, and further ones follow every `hop` samples.
     """
 

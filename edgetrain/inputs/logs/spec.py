@@ -4,7 +4,7 @@ A *log* is a table of readings in time, and each of its measured columns is a *c
 `length` evenly spaced samples of all channels. Its label is a class or a number from the log, or for a forecast a later
 reading of the first channel. `InputSettings` in `inputs/base.py` says who calls each method.
 
-The constants name *features* of the protocol. A device or site that lacks one cannot read a task that needs it, and is
+Some constants are *features* of the protocol. A device or site that lacks one cannot read a task that needs it, and is
 left out of its runs.
 """
 

@@ -1,4 +1,8 @@
-"""The steps of a log: fixed seconds, local days, working days or months (ADR 81)."""
+"""`Calendar`: what one step of a log is. It may be fixed seconds, local days, working days or months (ADR 81).
+
+A day may have 23 hours and a month 28 days, so such steps cannot be counted in seconds. `timetable.py` places their
+dates on an axis on which they can.
+"""
 
 from dataclasses import dataclass
 from typing import Final, Literal, get_args
@@ -20,10 +24,12 @@ EXACT: Final = 1e-9
 
 @dataclass(frozen=True)
 class Calendar:
-    """Steps at a `rate`. With a `unit`, each is a whole number of these on the log's own clock,
-    whatever seconds that takes.
+    """The steps from one sample of a log to the next.
 
-    With `working_days`, which count from 0 for Monday, a step leads to the next of them.
+    Attributes:
+        rate: The steps in a second. For months, it is based on their mean length.
+        unit: If set, each step is a whole number of days or months on the log's own clock, whatever seconds that takes.
+        working_days: If set, a step leads to the next of these weekdays. They count from 0 for Monday.
     """
 
     rate: float
@@ -32,9 +38,7 @@ class Calendar:
 
     @classmethod
     def from_rate(cls, rate: float) -> "Calendar":
-        """Return the calendar of dates at this rate: that of whole days or months if they fit,
-        or else one without a unit.
-        """
+        """Return a calendar of whole days or months if the rate fits one, and otherwise one without a unit."""
         days = 1 / rate / DAY
         if abs(round(days) / days - 1) < EXACT:
             return cls(1 / (round(days) * DAY), "days")
@@ -54,9 +58,9 @@ class Calendar:
         return self.unit == "months" or self.size >= len(WEEKDAYS)
 
     def count_steps(self, seconds: float) -> int:
-        """Return the steps in a duration.
+        """Return the number of steps in a duration.
 
-        Less than a week counts working days, and a week has only as many as there are.
+        With working days, `3d` means three of them, but a week has only as many steps as it has working days.
         """
         steps = seconds * self.rate
         if self.working_days and seconds >= WEEK:

@@ -26,10 +26,13 @@ LONE: Final = "First or last rows that give no forecast, because a long gap sepa
 
 @dataclass(frozen=True)
 class Tolerances:
-    """The seconds by which a row may be early or late,
-    and by which the rows on both sides of a stray may be out of order.
+    """The limits, in seconds, beyond which a row's time is suspicious.
 
-    A forecast's first or last row is of no use if it is more than `reach` away from the others.
+    Attributes:
+        lead: How far a row's time may be ahead of its neighbours'.
+        delay: How far it may be behind that of the row before it.
+        disorder: How far the two rows around a stray may be out of order themselves.
+        reach: A forecast's first or last row is of no use if it is further from the others.
     """
 
     lead: float
@@ -153,17 +156,18 @@ def find_lone_rows(seconds: Array, kept: Array, rows: Array) -> Array:
 
 
 def find_misplaced(seconds: Array, kept: Array, rows: Array, step: float) -> Array:
-    """Return the `rows` that were not `kept`, but fill holes between those.
+    """Return the `rows` that were dropped as strays, although their dates fill holes between the `kept` rows.
 
-    Their dates are right, and only their places wrong.
+    Their dates are right, and only their places in the file are wrong. `step` is the seconds from one sample to the
+    next.
     """
     if len(kept) == len(rows):
         return rows[:0]
     strays = np.setdiff1d(rows, kept)
     times = np.sort(seconds[kept])
-    own = seconds[strays]
+    stray_times = seconds[strays]
     padded = np.concatenate([[-np.inf], times, [np.inf]])
-    places = np.searchsorted(times, own)
-    distances = np.minimum(own - padded[places], padded[places + 1] - own)
-    is_inside = (own > times[0] - MAX_LEAD * step) & (own < times[-1] + MAX_LEAD * step)
+    places = np.searchsorted(times, stray_times)
+    distances = np.minimum(stray_times - padded[places], padded[places + 1] - stray_times)
+    is_inside = (stray_times > times[0] - MAX_LEAD * step) & (stray_times < times[-1] + MAX_LEAD * step)
     return np.asarray(strays[is_inside & (distances > step / 2)])

@@ -1,4 +1,7 @@
-"""The numbers by which the windows of logs are monitored."""
+"""Reduce each window of a log to a few numbers, whose distributions are monitored for drift.
+
+`inputs/summaries.py` says what depends on these formulas.
+"""
 
 from typing import Final
 
@@ -16,10 +19,12 @@ RECENT_STEPS: Final = 4
 
 
 def summarize(settings: Windows, x: Array) -> dict[str, Array]:
-    """Return each channel's mean, standard deviation and roughness, which is its mean step divided by that deviation.
+    """Return the summaries of the windows `x`, by name.
 
-    Each sensor also gets the root mean square of its axes' length, which stays the same if it is turned.
-    A forecast depends on no level and no unit, so its channels have only their relative steps.
+    Each channel has its mean, its standard deviation, and its roughness: its mean step divided by that deviation. Each
+    sensor also has the root mean square of the length of its axes' vector, which stays the same if it is turned.
+
+    A forecast depends on neither level nor unit, so its channels have only their relative steps.
     """
     if settings.is_forecast:
         return {RELATIVE_STEP_OF + name: measure_relative_step(x[..., at]) for at, name in enumerate(settings.channels)}
@@ -39,8 +44,9 @@ def summarize(settings: Windows, x: Array) -> dict[str, Array]:
 
 
 def measure_relative_step(series: Array) -> Array:
-    """Return the last step of each series [n, length] as a share of its recent steps' sizes:
-    from -1 to 1, and 0 if it rests.
+    """Return the last step of each series [n, length], divided by the sum of the sizes of its recent steps.
+
+    The result is from -1 to 1, and 0 for a series that does not change.
     """
     steps = np.diff(series[:, -RECENT_STEPS - 1 :].astype(float))
     total = np.abs(steps).sum(1)

@@ -1,4 +1,8 @@
-"""Read the clock of a log, and write times as the log has them."""
+"""Read the times of a log as seconds, and write seconds back in the log's own notation.
+
+Times may be dates, times of day, or plain numbers in some unit. Answers name their windows in the same notation, so
+that a user can find them in the log. Dates become seconds since the year 2000.
+"""
 
 import math
 import re
@@ -53,8 +57,16 @@ class Notation:
         return cls("time" if has_only_time(cell) else "date", zone)
 
     def read_seconds(self, table: Table, place: int, day_first: bool | None, *, alone: bool) -> Array:
-        """Return a column that is not one of numbers as seconds, with NaN for empty cells,
-        or raise `DataFileInvalid`.
+        """Return the texts of the column at `place` as seconds, with NaN for empty cells.
+
+        Args:
+            table: The log.
+            place: The position of its clock, which does not have plain numbers.
+            day_first: The order of dates such as `01/02/2024`, if it is known.
+            alone: Whether each cell is read without help from the others, as in a stream.
+
+        Raises:
+            DataFileInvalid: a cell is not a time.
         """
         if self.form == "minutes":
             return np.array([_read_minutes(table, row, place, cell) for row, cell in enumerate(table.columns[place])])

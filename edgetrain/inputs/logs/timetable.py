@@ -1,7 +1,10 @@
-"""Place a log's dates on an axis on which the steps of a calendar are equally long,
-and find the dates that forecasts are for.
+"""Place a log's dates on an axis on which all steps of a calendar are equally long, and convert back to dates.
 
-Local times are seconds since the year 2000 on the clock that a row shows. Positions are seconds on that even axis.
+On that axis, every month has the same length, and Monday follows Friday if weekends are not working days. So the cutter
+and the labels need no rules for months or weekends (ADR 81).
+
+A *local time* is the seconds since the year 2000 on the clock that a row shows. A *position* is the seconds on the even
+axis. `place_times` converts the first into the second, and `Timetable` finds the date that a forecast is for.
 """
 
 from calendar import monthrange
@@ -64,9 +67,9 @@ def _count_days(calendar: Calendar, day: int) -> int:
 
 
 def skips_holidays(calendar: Calendar, ahead: int) -> bool:
-    """Return whether a forecast for an absent day is for the next row instead.
+    """Return whether a forecast for a working day without a row applies to the next row instead.
 
-    Further ahead, that has a forecast of its own.
+    That holds only for one step ahead. With a longer horizon, the next row has a forecast of its own.
     """
     return bool(calendar.working_days) and ahead == 1
 
@@ -87,7 +90,11 @@ def find_rows(positions: Array, wanted: Array, step: float, *, or_later: bool = 
 
 
 class Timetable:
-    """The recent rows of a log. A time for which it has a row is that of the row, so that the two can be joined."""
+    """The recent rows of a log, from which it finds the dates of forecasts.
+
+    If the log has a row at such a date, that row's own time is used, because no rule knows every holiday or change of
+    the clocks. Otherwise the date is computed.
+    """
 
     def __init__(self, calendar: Calendar) -> None:
         self.calendar = calendar

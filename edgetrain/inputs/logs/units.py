@@ -24,8 +24,9 @@ ROWS: Final = re.compile("(row|sample|step)s?")
 
 
 class Length(NamedTuple):
-    """A stretch of a log, either in `seconds` or in `rows`. The other is 0.
-    `months` are given as mean ones in `seconds`, too.
+    """A duration that a user gives either in `seconds` or in `rows`. The other field is 0.
+
+    If it was given in `months`, `seconds` has that many months of mean length.
     """
 
     seconds: float = 0
@@ -62,8 +63,10 @@ def find_named_unit(name: str) -> TimeUnit | None:
 
 
 def parse_rate(given: object) -> float | None:
-    """Return the rows in a second of an option such as `50`, `2kHz` or `1/15min`, if it was given,
-    or raise `UsageError`.
+    """Return the rows in a second of an option such as `50`, `2kHz` or `1/15min`; None if it is not given.
+
+    Raises:
+        UsageError: it is not a rate, or is too high.
     """
     if given is None:
         return None

@@ -1,5 +1,8 @@
-"""Handle a log in another zone than those from which a forecast has learned:
-its hours get a note, and its days stay the same.
+"""Handle a log whose times are in another zone than those from which a forecast has learned.
+
+Its hours are not converted, and only get a note: the log may be from another place, whose own hours are the right ones.
+Daily and monthly rows are the exception. A row that is exactly at a midnight of the training logs was evidently
+converted, and is read as that day (ADR 81).
 """
 
 from collections.abc import Sequence
@@ -34,8 +37,9 @@ def list_zones(log: Table, place: int) -> set[str]:
 
 
 def restore_midnights(local: Array, utc: Array, zones: Sequence[str]) -> Array:
-    """Return local times in which a midnight of one of the `zones` that was converted to another zone is that
-    midnight again.
+    """Return local times in which each converted midnight of one of the `zones` is that midnight again.
+
+    For example, 23:00 UTC becomes 00:00 of the next day if the task has the zone +01:00.
     """
     offsets = [offset for offset in map(parse_zone, zones) if offset is not None]
     may_be_converted = (local % DAY != 0) & ((local == utc) | ~np.isin(local - utc, offsets))
@@ -45,9 +49,7 @@ def restore_midnights(local: Array, utc: Array, zones: Sequence[str]) -> Array:
 
 
 def describe_other_zone(zone: str, trained: Sequence[str]) -> str | None:
-    """Return a remark with the remedy for rows in a zone,
-    unless it fits one of those in which a model was `trained`.
-    """
+    """Return a remark with the remedy for rows in a `zone`, or None if it fits one in which the model was `trained`."""
     if not trained or any(_show_same_hours(zone, one) for one in trained):
         return None
     known = " or ".join(map(_describe_zone, trained))
