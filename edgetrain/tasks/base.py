@@ -1,4 +1,9 @@
-"""The base class of tasks."""
+"""The base class of tasks. A task says what is learned: the shape of an example, the labels, the loss and the model.
+
+Users subclass `Task`, or write a short file from which `edgetrain.tasks.files` derives a subclass. Settings are class
+attributes, and a task with other settings is made by `Task.changed`, which adds a further subclass. This module imports
+no TensorFlow, so that commands and sites can read a task quickly.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
@@ -21,7 +26,8 @@ from edgetrain.tasks import kinds
 if TYPE_CHECKING:
     import keras
 
-#: Origins of settings.
+#: The values in `Task.origins`. A setting is stated by the task, follows from the model's shapes, comes from the
+#: model's `compile`, or is a default.
 OF_THE_TASK: Final = "the task"
 OF_THE_MODEL: Final = "the model"
 COMPILE: Final = "compile"
@@ -50,9 +56,11 @@ class Examples:
 class ModelShapes:
     """The properties of a Keras model that a task needs.
 
-    `example` and `answer` are shapes without the batch. `ending` is the final softmax or sigmoid,
-    and `inputs` are the names of several inputs. `outputs` has a name for each number if a model has several outputs.
-    `sent` is the number of values in an update, and `frozen` the number of values in layers that are not trained.
+    - `example` and `answer` are the shapes of its input and its output, without the batch.
+    - `ending` is its final `softmax` or `sigmoid`, if it has one.
+    - `inputs` are the names of its inputs, if it has several.
+    - `outputs` has a name for each number, if it has several outputs.
+    - `sent` is the number of values in an update, and `frozen` that in layers which are not trained.
     """
 
     example: tuple[int, ...]

@@ -1,4 +1,8 @@
-"""Find tasks: those of Edgetrain and of installed packages by name, others by their file."""
+"""Find a task by what the user gives as `--task`.
+
+That is the path of a Python file, or a name. A name is looked up among Edgetrain's own tasks, then among those of
+installed packages, and last as `NAME.py` in the current folder.
+"""
 
 from collections.abc import Callable
 from functools import partial
@@ -126,8 +130,7 @@ def read_task_name(task: str) -> str:
 
 
 def find_external_task(task: str, note: Callable[[str], None] | None = None) -> Task | None:
-    """Return the task if it is defined outside this package, in a file or an installed package, and may have changed;
-    otherwise None.
+    """Return the task if it is defined in a file or an installed package, and so may have changed; otherwise None.
 
     Raises:
         TaskNotFound: the file does not exist.

@@ -17,7 +17,7 @@ from edgetrain.sdk.tasks.settings import list_settings
 from edgetrain.tables import Category, Columns, Date, Number
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.files import beside, memory, observations, recording, stand_ins, without_keras
-from edgetrain.tasks.files.loading import _run
+from edgetrain.tasks.files.loading import _execute_file
 from edgetrain.tasks.files.memory import forget, note_obstacle, recall, recorded, remember
 from edgetrain.tasks.files.plain_values import text_of, value_of
 from edgetrain.tasks.files.stand_ins import for_users, is_stand_in, real_task
@@ -60,7 +60,7 @@ def execute(file, source):
     file.write_text(source)
     notes = []
     with recorded(file):
-        _run(file)
+        _execute_file(file)
     remember(file, "topic", "value")
     note_obstacle(file, notes.append)
     new_process()
@@ -186,7 +186,7 @@ def test_a_file_that_changes_during_the_build_is_not_remembered(file):
     write("w", "1")
     file.write_text("open('w').close()")
     with recorded(file):
-        _run(file)
+        _execute_file(file)
     write("w", "2")
     remember(file, "topic", "value")
     write("w", "1")
