@@ -1,8 +1,8 @@
 """`ClientSource`, the interface that every reader of labelled data implements.
 
 A source yields *parts*: one client's training, validation or test examples. It yields one after the other, so that an
-import need not hold all clients in memory. A caller first sets what is known of the task's earlier data (the `earlier_`
-attributes), calls `fit`, and reads `read_parts`. The notes are complete only after that.
+import need not hold all clients in memory. Before an import calls `read_parts`, it calls `fit`, and sets what is known
+of the task's earlier data (the `earlier_` attributes). The notes are complete only after all parts were read.
 
 An example's *side* is whether it trains or tests. It keeps its side in later imports (ADR 61).
 """
