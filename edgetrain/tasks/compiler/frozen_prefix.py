@@ -33,8 +33,10 @@ SEED: Final = 17
 
 @dataclass(frozen=True)
 class Halves:
-    """`front` computes an example's features, and `head` computes the model's output from them.
-    They share the model's layers.
+    """A model cut in two parts, which share its layers.
+
+    `front` computes an example's features, and `head` computes the model's output from them. `is_rounded` says that the
+    front ends in `round_features`, so that hosts can store the features in bytes.
     """
 
     front: Any
@@ -192,8 +194,9 @@ def _over_joined(inputs: Sequence[Any], answer: Any) -> Any:
 
 
 def _is_repeatable(front: Any) -> bool:
-    """Return whether frozen layers give the same output during training and inference:
-    a user's layer may draw random numbers.
+    """Return whether frozen layers give the same output in training as in inference.
+
+    They may not, because a user's layer may draw random numbers.
     """
     (example,) = front.inputs
     x = np.random.default_rng(SEED).random((2, *example.shape[1:]), np.float32)

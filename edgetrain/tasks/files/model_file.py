@@ -87,8 +87,10 @@ class ShortTask(Task):
         return {self.model_name: type(self)._build}
 
     def load(self) -> Examples:
-        """Return the result of the file's `load`: `x, y`, or `(x, y), (test_x, test_y)` as in Keras's data sets,
-        or `Examples`.
+        """Return the examples that the file's `load` gives.
+
+        That function may return `Examples`, or `(x, y), (test_x, test_y)` as Keras's data sets do, or just `x, y`, of
+        which a part is held out as the test set.
 
         Raises:
             UsageError: the file has no `load`.

@@ -33,9 +33,7 @@ def should_call_predict(defined: Mapping[str, Any], mentions: Mentions, *, reads
 
 
 def warn_about_unused_predict(defined: Mapping[str, Any], mentions: Mentions, *, predicts: bool) -> Iterator[str]:
-    """Yield a warning if a trainer's `predict` is called neither by Edgetrain (`predicts` is False) nor by the
-    trainer's code.
-    """
+    """Yield a warning if neither Edgetrain (see `predicts`) nor the trainer's own code calls its `predict`."""
     if not predicts and callable(defined.get("predict")) and "predict" not in mentions.names:
         known = _list_built_in_metrics(defined)
         remedy = f"remove {', '.join(known)} from evaluate" if known else "add one such as accuracy to `metrics`"
@@ -43,11 +41,10 @@ def warn_about_unused_predict(defined: Mapping[str, Any], mentions: Mentions, *,
 
 
 def build_metric_attributes(defined: Mapping[str, Any], labels: Any, path: Path, *, predicts: bool) -> dict[str, Any]:
-    """Return those of the attributes `loss`, `metrics` and `predicts` that a trainer's functions
-    determine for its task.
+    """Return the task's attributes `loss`, `metrics` and `predicts`, as far as a trainer's functions determine them.
 
-    `predicts` is whether Edgetrain computes metrics from the outputs of `predict`.
-    An `evaluate` function becomes the task's `loss`.
+    `predicts` is whether Edgetrain computes metrics from the outputs of `predict`. An `evaluate` function becomes the
+    task's `loss`.
 
     Raises:
         TaskInvalid: the file has a metric that neither `evaluate` nor `predict` can provide,
@@ -76,9 +73,7 @@ def build_metric_attributes(defined: Mapping[str, Any], labels: Any, path: Path,
 
 
 def _check_metrics(metrics: tuple[Any, ...], kind: Kind, path: Path, *, has_evaluate: bool) -> None:
-    """Refuse a built-in metric that does not suit the kind of task,
-    and a custom metric without an `evaluate` to return it.
-    """
+    """Refuse a built-in metric that does not suit the kind of task, and a custom one if there is no `evaluate`."""
     for name in metrics:
         if _is_built_in_metric(name) and not can_measure(kind, name):
             raise TaskInvalid(
