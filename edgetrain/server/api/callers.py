@@ -17,13 +17,11 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 
 
 def belongs(request: Request, groups: Collection[str], scope: str) -> bool:
-    """Return whether the caller is in one of these `groups` of the user pool,
-    or is a machine user with `scope` or with all rights.
-    """
+    """Return whether the caller is a person in one of these `groups`, or a script with `scope` or with `admin`."""
     # API Gateway passes a list as text, `[first second]`; neither scopes nor groups have spaces in their names.
-    own = request.claims.get("cognito:groups", "").removeprefix("[").removesuffix("]").split()
+    caller_groups = request.claims.get("cognito:groups", "").removeprefix("[").removesuffix("]").split()
     scopes = request.claims.get("scope", "").split()
-    return any(group in own for group in groups) or not {written("admin"), written(scope)}.isdisjoint(scopes)
+    return any(group in caller_groups for group in groups) or not {written("admin"), written(scope)}.isdisjoint(scopes)
 
 
 def check_reviewer(request: Request) -> None:
@@ -46,9 +44,7 @@ def is_admin(request: Request) -> bool:
 
 
 def sees_sites(request: Request) -> bool:
-    """Return whether the caller may know which sites a version came from: administrators and operators,
-    and their scripts.
-    """
+    """Return whether the caller may know a version's sites. Administrators, operators and their scripts may."""
     return is_admin(request) or any(belongs(request, [], scope) for scope in ("release", "fleet"))
 
 
@@ -105,7 +101,9 @@ def site_of(request: Request) -> str:
 
 
 def changing(devices: DeviceStore, request: Request) -> str:
-    """Mark the token of a changing request as used, so that a replay of the request has no effect. Return the device.
+    """Use up the token of a device's request that changes something, and return the device's name.
+
+    Each token is accepted for one change only, so a replay of the request has no effect.
 
     Raises:
         RequestRefused: the token is for reading, or was used before.

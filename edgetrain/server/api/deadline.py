@@ -11,10 +11,10 @@ Result = TypeVar("Result")
 
 
 class Deadline:
-    """Runs calls with a time limit.
+    """Runs calls with a time limit, so that the caller gets our error with a time to retry.
 
-    A call that exceeds the limit continues until its own time-outs end it, and its result is dropped.
-    Therefore there are several threads.
+    Python cannot stop a thread. A call that exceeds the limit continues until its own time-outs end it, and its result
+    is dropped. There are several threads so that such a call does not block the next request.
     """
 
     THREADS = 4

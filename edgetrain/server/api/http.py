@@ -1,4 +1,9 @@
-"""Requests and responses as plain values, and the checks that all routes share."""
+"""Requests and responses as plain values, and the checks that all routes share.
+
+A route is a function from a `Request` to a `Response`, and knows nothing of Lambda or API Gateway. It refuses a request
+by raising `RequestRefused` with a code, whose HTTP status is in `refusals.py`. Input is read strictly: an unknown
+parameter or field is refused, so that a typo cannot go unnoticed.
+"""
 
 import math
 import re
@@ -25,6 +30,7 @@ MAX_PARAMETERS: Final = 20
 WHOLE: Final = re.compile(r"[0-9]{1,9}", re.ASCII)
 #: A number in JSON's notation.
 NUMBER: Final = re.compile(r"-?[0-9]{1,20}(?:\.[0-9]{1,400})?(?:[eE][+-]?[0-9]{1,4})?", re.ASCII)
+#: Keys of a JSON schema that `properties_of` drops.
 NOT_OF_VALUES: Final = frozenset({"anyOf", "title", "description", "examples"})
 #: How much of an invalid value an error message shows.
 SHOWN_CHARACTERS: Final = 60
@@ -86,7 +92,9 @@ def charset_of(request: Request) -> str | None:
 
 
 def parameters(request: Request, *known: str) -> dict[str, str]:
-    """Parse the query's parameters.
+    """Parse the query's parameters, which must be among the `known` ones.
+
+    A route without parameters calls `parameters(request)` only to refuse any that were sent.
 
     Raises:
         RequestRefused: a parameter is unknown or occurs twice, or the query is not UTF-8.
@@ -136,20 +144,21 @@ def page_after(items: Mapping[str, Item], last: str | None, size: int) -> tuple[
         if last not in items:
             raise refuse_next(last)
         ids = ids[ids.index(last) + 1 :]
-    return [items[one] for one in ids[:size]], ids[size - 1] if len(ids) > size else None
+    following = ids[size - 1] if len(ids) > size else None
+    return [items[item_id] for item_id in ids[:size]], following
 
 
 @cache
 def properties_of(kind: type[Contract]) -> dict[str, dict[str, Any]]:
     """Return the schema of each field of a query, without null, which a query cannot express."""
-    return {
-        name: {
-            key: value
-            for key, value in (schema | schema.get("anyOf", [{}])[0]).items()
-            if key not in NOT_OF_VALUES and value is not None
+    properties = {}
+    for name, schema in kind.model_json_schema()["properties"].items():
+        # Pydantic writes `X | None` as `anyOf: [X, null]`.
+        merged = schema | schema.get("anyOf", [{}])[0]
+        properties[name] = {
+            key: value for key, value in merged.items() if key not in NOT_OF_VALUES and value is not None
         }
-        for name, schema in kind.model_json_schema()["properties"].items()
-    }
+    return properties
 
 
 def _typed(name: str, text: str, kind: type[Contract]) -> str | float:
@@ -162,6 +171,7 @@ def _typed(name: str, text: str, kind: type[Contract]) -> str | float:
 
 
 def _described(name: str, schema: Mapping[str, Any]) -> str:
+    """Say in words which values a parameter may have, for an error message."""
     if "enum" in schema:
         return f"one of {', '.join(schema['enum'])}"
     if "minimum" in schema:
@@ -216,7 +226,7 @@ def read_number(request: Request, header: str, least: int, most: int) -> float |
     try:
         number = float(text)
     except ValueError:
-        number = math.nan
+        number = math.nan  # which is within no bounds
     if not least <= number <= most:
         raise RequestRefused(
             f"{header} is {shown(text)}: expected a number from {least} to {most}", code="parameter_invalid"

@@ -1,5 +1,7 @@
-"""The API's requests and responses as contracts.
-The OpenAPI document is generated from them, and its tests parse responses with them.
+"""The API's requests and responses about detections, feedback, versions and errors.
+
+The OpenAPI document is generated from these models, so their docstrings and descriptions are written for the API's
+users. Its tests parse responses with them. Other topics have a `messages.py` in their own folder.
 """
 
 from typing import Annotated, Any, Literal, Self

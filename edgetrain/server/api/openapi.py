@@ -91,10 +91,10 @@ def document(sign_in_url: str = SIGN_IN_URL) -> Json:
     types: list[Any] = [ErrorReply, GatewayReply]
     types += [route.body for route in ROUTES.values() if route.body]
     types += [reply.body for route in ROUTES.values() for reply in route.replies.values() if reply.body]
-    found, definitions = TypeAdapter.json_schemas(
+    references, definitions = TypeAdapter.json_schemas(
         [(kind, "validation", TypeAdapter(kind)) for kind in types], ref_template="#/components/schemas/{model}"
     )
-    schemas = {kind: schema for (kind, _), schema in found.items()}
+    schemas = {kind: schema for (kind, _), schema in references.items()}
     paths = dict[str, Json]()
     for name, route in ROUTES.items():
         method, path = route.key.split()
@@ -148,6 +148,7 @@ def _sign_in(url: str) -> Json:
 
 
 def _operation(name: str, route: ApiRoute, schemas: dict[Any, Json]) -> Json:
+    """Describe one route. `schemas` has the JSON schema of each type of body."""
     security = _security(route)
     errors = ("parameter_invalid", *(("body_invalid",) if route.body else ()), *route.errors)
     files = {kind: {"schema": {"type": "string", "contentMediaType": kind}} for kind in route.files}
@@ -168,11 +169,11 @@ def _operation(name: str, route: ApiRoute, schemas: dict[Any, Json]) -> Json:
 
 
 def _security(route: ApiRoute) -> list[Json]:
-    return [{"device": []}] if route.for_devices else [{"signIn": [scopes.written(one)]} for one in route.scopes]
+    return [{"device": []}] if route.for_devices else [{"signIn": [scopes.written(scope)]} for scope in route.scopes]
 
 
 def _parameters(route: ApiRoute) -> list[Json]:
-    found = [
+    entries = [
         {
             "name": name,
             "in": "path",
@@ -184,21 +185,20 @@ def _parameters(route: ApiRoute) -> list[Json]:
     if route.query is not None:
         for name, schema in properties_of(route.query).items():
             field = route.query.model_fields[name]
-            if (
-                name in Availability.model_fields and not field.is_required()
-            ):  # a client may send unknown values as null
+            # A client may send what it does not know about its availability as null.
+            if name in Availability.model_fields and not field.is_required():
                 schema = {**schema, "type": [schema["type"], "null"]}
-            described = {
+            entry = {
                 "name": name,
                 "in": "query",
                 "required": field.is_required(),
                 "description": field.description or "",
             }
-            found.append({**described, "schema": schema, **({"example": field.examples[0]} if field.examples else {})})
-    found += [
+            entries.append({**entry, "schema": schema, **({"example": field.examples[0]} if field.examples else {})})
+    entries += [
         {"name": name, "in": "header", "required": False, **header(about)} for name, about in route.headers.items()
     ]
-    return [*found, IF_NONE_MATCH] if 304 in route.replies else found
+    return [*entries, IF_NONE_MATCH] if 304 in route.replies else entries
 
 
 def _response(reply: Reply, schemas: dict[Any, Json]) -> Json:

@@ -35,20 +35,27 @@ def header(about: str) -> Json:
 
 
 def refusals(*codes: str, public: bool = False) -> Json:
-    """Return the error responses of a route: those of the application and those of API Gateway."""
+    """Return a route's error responses by status: those with its error `codes`, and those of API Gateway.
+
+    A `public` route needs no token, so API Gateway never answers it with 401 or 403.
+    """
     gateway = set(GATEWAY) - ({401, 403} if public else set())
-    ours = {status: [code for code in codes if CODES[code].status == status] for status in map(status_of, codes)}
-    return {
-        str(status): refusal(status, ours[status], status in gateway)
-        if status in ours
-        else {"$ref": f"#/components/responses/Gateway{status}"}
-        for status in sorted({*ours, *gateway})
-    }
+    by_status: dict[int, list[str]] = {}
+    for code in codes:
+        by_status.setdefault(status_of(code), []).append(code)
+    responses: Json = {}
+    for status in sorted({*by_status, *gateway}):
+        if status in by_status:
+            responses[str(status)] = refusal(status, by_status[status], status in gateway)
+        else:
+            responses[str(status)] = {"$ref": f"#/components/responses/Gateway{status}"}
+    return responses
 
 
 def refusal(status: int, codes: list[str], gateway: bool) -> Json:
-    """Return the error response for one status: the application's codes,
-    API Gateway's own body (`gateway`), or both.
+    """Return the error response for one status, with the application's `codes`.
+
+    With `gateway`, API Gateway can send this status too, with a body of its own.
     """
     about = [f"`{code}`: {CODES[code].about}" for code in codes]
     examples: Json = {code: {"value": {"error": {"code": code, "message": CODES[code].about}}} for code in codes}

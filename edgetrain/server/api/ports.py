@@ -1,4 +1,8 @@
-"""Interfaces of the services that the routes use. Their methods raise `ServiceBusy` when a service cannot answer."""
+"""The interfaces of the endpoints and buckets that the routes use.
+
+Routes depend on these protocols and not on AWS clients, so tests can pass fakes. Their methods raise `ServiceBusy` when
+a service cannot answer.
+"""
 
 from collections.abc import Collection, Iterator, Mapping
 from typing import Protocol

@@ -1,5 +1,6 @@
-"""The query parameters of the routes. `read_query` checks a request against one of these types,
-and OpenAPI shows it.
+"""The query parameters of the routes, one model for each.
+
+`http.read_query` checks a request against its model, and the OpenAPI document shows the fields' descriptions.
 """
 
 from typing import Annotated, Any, Final, Literal

@@ -24,9 +24,7 @@ class Meaning:
 
 
 def code_of_update(error: str) -> str:
-    """Return the code for an update that a check refused, derived from the check's class in `edgetrain.errors`:
-    `update_not_finite`.
-    """
+    """Return the API's code for the name of an update's error class: `UpdateNotFinite` gives `update_not_finite`."""
     return re.sub(r"(?<=[a-z])(?=[A-Z])", "_", error).lower()
 
 

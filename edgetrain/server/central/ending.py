@@ -1,4 +1,7 @@
-"""RejectModel and FailTraining: record why a training ended without a new live version."""
+"""RejectModel and FailTraining: record why a central training ended without a new live version.
+
+Every training ends with one outcome record, which `end_training` writes once; PromoteModel uses it too.
+"""
 
 import time
 from datetime import UTC, datetime
@@ -37,7 +40,17 @@ def end_training(
     version: int | None = None,
     error: str | None = None,
 ) -> TrainingOutcome:
-    """Record how the training ended. If a record exists, it is kept and returned."""
+    """Write the training's outcome, and return it. If one is stored already, that one is kept and returned.
+
+    Args:
+        stores: The deployment's stores.
+        training_id: The training that has ended.
+        status: How it ended.
+        why: The reason, as a sentence for people.
+        clock: Returns the time, in seconds since 1970.
+        version: The version that the training has registered, if it got that far.
+        error: The name of the error, for a training that has failed.
+    """
     outcome = TrainingOutcome(
         training_id=training_id,
         status=status,
@@ -51,14 +64,16 @@ def end_training(
 
 def reject_model(stores: RoundStores, request: RejectModelRequest, *, clock: Clock = time.time) -> TrainingRequest:
     """Reject a version: it stays in the registry, and the live version stays live."""
-    was_promoted = stores.runs.find(keys.training_file(request.training_id, keys.PROMOTION_FILE)) is not None
+    # PromoteModel writes this record before its self-test. If it exists, the rejection comes from that step.
+    has_tried_promotion = stores.runs.find(keys.training_file(request.training_id, keys.PROMOTION_FILE)) is not None
     end_training(stores, request.training_id, "REJECTED", request.why, clock, version=request.version)
     if not _awaits_stages(request):  # such a version is only postponed
-        stores.measures.add("RejectModelRejected", reason="EndpointFailed" if was_promoted else "WorseThanLive")
+        stores.measures.add("RejectModelRejected", reason="EndpointFailed" if has_tried_promotion else "WorseThanLive")
     return TrainingRequest(training_id=request.training_id)
 
 
 def _awaits_stages(request: RejectModelRequest) -> bool:
+    """Return whether the version is only held back until its roll-out has passed all stages."""
     if request.decision is None:  # the execution began before an upgrade
         return is_earlier_postponement(request.why)
     return isinstance(request.decision, RegisteredModel) and request.decision.awaits_stages

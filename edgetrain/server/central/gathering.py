@@ -1,4 +1,9 @@
-"""Add accepted feedback from people and devices to a detector's training data."""
+"""Add accepted feedback from people and devices to a detector's training data.
+
+*Feedback* is an image with corrected objects that a reviewer has accepted. StartTraining calls `with_feedback` if its
+input has `min_feedback`. Data sets never change, so the result is a new data set, whose COCO file for training has the
+additional images, and the task's pointer is moved to it.
+"""
 
 import hashlib
 import json
@@ -27,15 +32,22 @@ class AcceptedFeedback(Protocol):
 def with_feedback(
     data: ObjectStore, bucket: str, feedback: AcceptedFeedback, index: DataIndex, least: int, training_id: str
 ) -> DataIndex | None:
-    """Add the feedback accepted since the data set was made, and make the result current.
+    """Make a data set with the feedback that `index` lacks, and make it the task's current one.
 
-    Return None if it is fewer than `least` images.
+    Only the central training set grows. The test set stays the same, so that versions can be compared, and so do the
+    data of a federation's clients. Feedback on a test or validation image is left out, and counted. Objects of unknown
+    classes are left out. If an image was accepted twice, the later decision counts.
 
-    A second call for the same training returns the same data set.
+    Args:
+        data: The bucket of data sets.
+        bucket: That bucket's name, for SageMaker's manifest file.
+        feedback: The source of the accepted feedback.
+        index: The task's current data set.
+        least: The fewest new images for which a training is worthwhile.
+        training_id: The training that asks. A second call for the same training returns the same data set.
 
-    Only the training set grows: the test set stays the same, so that versions can be compared,
-    and so does the data of a federation's clients. Feedback on a test or validation image is left out, and counted.
-    Objects of unknown classes are left out. If an image was accepted twice, the later decision counts.
+    Returns:
+        The new data set's index, or None if there are fewer than `least` new images.
 
     Raises:
         InvalidRunInput: the task is not a detector.
@@ -50,6 +62,7 @@ def with_feedback(
         entry.sha256: entry
         for entry in sorted(feedback.accepted(index.task), key=lambda entry: entry.reviewed_at or "")
     }
+    # An image's file is named after its SHA-256, so the names show which feedback is on a held-out image.
     held_out = {
         image["file_name"].partition(".")[0]
         for file in filter(None, (index.pictures.test, index.pictures.validation))
@@ -57,16 +70,18 @@ def with_feedback(
     } & latest.keys()
     new = [entry for entry in latest.values() if entry.id not in known and entry.sha256 not in held_out]
     if len(new) < least:
+        # A retry finds nothing new, because the first attempt has already moved the pointer.
         was_made = index.source.get("feedback", {}).get("training_id") == training_id
         return index if was_made else None
-    names = [_keep(data, index.task, entry, feedback.image(entry)) for entry in new]
-    _extend(document, index.labels, dict(zip(names, new, strict=True)))
+    names = [_store_image(data, index.task, entry, feedback.image(entry)) for entry in new]
+    _add_to_coco(document, index.labels, dict(zip(names, new, strict=True)))
     ids = sorted(entry.id for entry in new)
     dataset_id = hashlib.sha256(json.dumps([index.dataset_id, ids]).encode()).hexdigest()[:ID_DIGITS]
     train, manifest = write_part(data, bucket, index.task, dataset_id, "train", document)
     images = index.pictures.model_copy(update={"train": train, "train_manifest": manifest})
     added = {"pictures": len(new), "added_to": index.dataset_id, "training_id": training_id}
-    added |= {"held_out": len(held_out)} if held_out else {}
+    if held_out:
+        added["held_out"] = len(held_out)
     changed = index.model_copy(
         update={"dataset_id": dataset_id, "pictures": images, "source": {**index.source, "feedback": added}}
     )
@@ -84,7 +99,7 @@ def count_training(data: ObjectStore, index: DataIndex) -> int:
     return len(json.loads(read_verified(data, index.pictures.train.key, index.pictures.train.sha256))["images"])
 
 
-def _keep(data: ObjectStore, task: str, feedback: Feedback, body: bytes) -> str:
+def _store_image(data: ObjectStore, task: str, feedback: Feedback, body: bytes) -> str:
     """Store the image with the data set's images unless it is there, and return its name, which is a content hash."""
     name = keys.image_name(feedback.sha256, feedback.picture_key.rsplit(".", 1)[-1])
     key = keys.images_prefix(task) + name
@@ -93,7 +108,7 @@ def _keep(data: ObjectStore, task: str, feedback: Feedback, body: bytes) -> str:
     return name
 
 
-def _extend(document: dict[str, Any], labels: tuple[str, ...], new: Mapping[str, Feedback]) -> None:
+def _add_to_coco(document: dict[str, Any], labels: tuple[str, ...], new: Mapping[str, Feedback]) -> None:
     """Add COCO entries for the new images. If an image exists already, its corrected objects replace the old ones."""
     replaced = {image["id"] for image in document["images"] if image["file_name"] in new}
     images = [image for image in document["images"] if image["id"] not in replaced]
@@ -111,6 +126,7 @@ def _extend(document: dict[str, Any], labels: tuple[str, ...], new: Mapping[str,
             if label not in labels:
                 continue
             annotation_id += 1
+            # Feedback has corners as fractions of the image; COCO wants a corner and a size in pixels.
             width = (xmax - xmin) * feedback.width
             height = (ymax - ymin) * feedback.height
             annotations.append(

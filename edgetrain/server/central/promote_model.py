@@ -1,4 +1,8 @@
-"""PromoteModel: test a version at its endpoint, and make it the live one."""
+"""PromoteModel: test a central training's version at its endpoint, and make it the live one.
+
+A task's *pointer* names its live version, and endpoints follow it. The pointer is moved only after the version has
+passed a self-test at the endpoint. A rejection is returned, not raised, and the state machine passes it to RejectModel.
+"""
 
 import time
 

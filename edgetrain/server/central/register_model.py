@@ -1,4 +1,8 @@
-"""RegisterModel: add the trained model to the registry as a new version, whether it is good enough or not."""
+"""RegisterModel: add the trained model to the registry as a new version, whether it is good enough or not.
+
+This step of a central training follows ScoreModel, which has already decided whether the model may go live. It copies
+the job's files to the version's folder, writes the manifest, and passes that decision on to the state machine.
+"""
 
 import hashlib
 import time
@@ -30,10 +34,12 @@ from edgetrain.storage.base import parse_record, read_record, write_record
 
 
 def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Clock = time.time) -> RegisteredModel:
-    """Store the files under the next version number. The manifest is written last: a version exists once it has one.
+    """Store the files under the next version number, and return whether the version should be promoted.
+
+    The manifest is written last, because a version exists once it has one. A retry claims the same number again.
 
     Raises:
-        InvalidRunInput: the data have a privacy budget by now.
+        InvalidRunInput: the data have been given a privacy budget since the training started.
     """
     training = read_training(stores, request.training_id)
     scored = read_record(stores.runs, keys.training_file(training.training_id, keys.SCORED_FILE), ScoredModel)
@@ -91,8 +97,10 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
 def _complete_files(
     stores: RoundStores, training: TrainingRecord, spec: TaskSpec, bodies: Mapping[str, bytes], kept: Thresholds | None
 ) -> dict[str, bytes]:
-    """Return the job's `task.json` and `reference.json` with what only the import knows, and with `kept` thresholds,
-    if they differ.
+    """Return the files that replace the job's `task.json` and `reference.json`; none if those are complete.
+
+    The job lacks two things: what only the import knows about the data, and the decision thresholds that are `kept`
+    from an earlier version.
     """
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
     complete = set_thresholds(complete_spec(spec, index), kept)

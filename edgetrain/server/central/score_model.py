@@ -1,4 +1,9 @@
-"""ScoreModel: measure the new model and the live version on the same test set, and store the gate's decision."""
+"""ScoreModel: measure the new model and the live version on the same test set, and store the gate's decision.
+
+This step follows the SageMaker job of a central training. It measures the exported model, as it would be served. The
+live version is measured again, because its stored metrics may come from other data. The *gate* (`server/comparison/`)
+decides whether the new model may replace it, and RegisterModel reads that decision from `scored.json`.
+"""
 
 import time
 
@@ -102,14 +107,17 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
 
 
 def _keep_earlier_thresholds(stores: RoundStores, training: TrainingRecord, spec: TaskSpec) -> KeptThresholds:
-    """Return what becomes of the thresholds of the live version, or of the one that the training has continued."""
+    """Return the decision thresholds that a classifier takes over from an earlier version, with notes on them.
+
+    That version is the live one, or the one that the training has continued.
+    """
     if spec.kind != "classification":
         return KeptThresholds()
     live = find_live(stores.models, training.task) or _find_version(stores, training.task, training.live_version)
     earlier = choose_predecessor(_find_version(stores, training.task, training.input.base_version), live)
-    if earlier is None or (own := read_own_spec(stores.models, earlier)) is None:
+    if earlier is None or (earlier_spec := read_own_spec(stores.models, earlier)) is None:
         return KeptThresholds()
-    return keep_thresholds(earlier, own, spec)
+    return keep_thresholds(earlier, earlier_spec, spec)
 
 
 def _find_version(stores: RoundStores, task: str, version: int | None) -> Manifest | None:

@@ -1,5 +1,7 @@
-"""ServeVersion: the only step of the state machine `Promotion`,
-which finishes a promotion even if its caller has gone.
+"""ServeVersion: make a version live.
+
+It is the only step of the state machine `Promotion`. Running it there means that a promotion finishes even if the
+command or request that started it has gone.
 """
 
 from edgetrain import keys
@@ -15,11 +17,11 @@ def serve_version(
 ) -> VersionPromotion:
     """Test the version at its endpoint, and make it the live one.
 
-    A schedule also promotes where only devices run models.
+    A schedule also promotes versions that only devices run. Without an endpoint, the test is skipped.
 
     Raises:
-        PromotionFailed: it has failed its self-test, or another promotion is in progress;
-            the previous version stays live.
+        PromotionFailed: it has failed its self-test, or another promotion is in progress; the previous version stays
+            live.
     """
     manifest = read_record(models, keys.model_file(request.task, request.version, keys.MANIFEST_FILE), Manifest)
     if endpoints.name_of(request.task) is not None:

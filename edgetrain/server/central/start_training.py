@@ -1,4 +1,11 @@
-"""StartTraining: check the input, fix the version of the data, and build the request for SageMaker."""
+"""StartTraining: check the input, fix the version of the data, and build the request for SageMaker.
+
+This is the first step of a central training. It does not start the job: it returns the request for CreateTrainingJob,
+which the state machine sends. Whatever can be refused is refused here, before an instance costs money.
+
+The step may run twice. So its choices (the data set, the base version, the defaults) go into a record that is written
+once, and the request is always built from the stored record.
+"""
 
 import time
 from collections.abc import Mapping
@@ -43,8 +50,13 @@ NAME_CHARACTERS: Final = 63
 class Platform:
     """The deployed resources that training jobs use.
 
-    `bucket_names` are those of `data` and `models`; `key_arn` is the account's customer-managed key for them,
-    if there is one.
+    Attributes:
+        image: The URI of the trainer's container image.
+        role_arn: The role with which a job runs.
+        instance_type: The instance type, unless a training names another.
+        bucket_names: The names of the buckets `data` and `models`.
+        trains_on_gpus: Whether the image supports GPUs.
+        key_arn: The customer-managed key of those buckets, if there is one.
     """
 
     image: str
@@ -63,10 +75,10 @@ def start_training(
     *,
     clock: Clock = time.time,
 ) -> StartedTraining:
-    """Create the training, or return the existing one with this `training_id`; the job's request is the same each time.
+    """Create the training, or find the existing one with this `training_id`, and return the request for its job.
 
-    With `min_feedback`, accepted feedback is added to the data first; if there is too little new feedback,
-    no training starts.
+    With `min_feedback`, accepted feedback is added to the data first. If there is too little new feedback, the result
+    has `is_due` false, and no training starts.
 
     Raises:
         InvalidRunInput: the message names the field and what was expected.
@@ -81,6 +93,7 @@ def start_training(
     refuse_without_privacy(stores.state_table.privacy_budget(run_input.task), INSTEAD_OF_CENTRAL)
     index: DataIndex | None = read_index(stores.data, run_input.task)
     known = find_record(stores.runs, keys.training_file(training_id, keys.TRAINING_FILE), TrainingRecord)
+    # Another version may be live by now. A repeated start keeps the one that `live` meant at first.
     if known is not None and known.input.base_version and run_input.base_version == LIVE_VERSION:
         run_input = run_input.model_copy(update={"base_version": known.input.base_version})
     run_input = resolve_base_version(stores.models, stores.devices, run_input)
@@ -124,27 +137,29 @@ class _OfProgram:
     spec: TaskSpec | None = None
 
 
-def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> _OfProgram:
-    """Return what the program of these data determines. A task in the trainer's container image needs no program.
+def _of_program(stores: RoundStores, index: DataIndex, run_input: TrainingInput) -> _OfProgram:
+    """Check the input against the task's training program, and return what that program determines.
+
+    A task that is part of the trainer's container image needs no program, so a missing one is not an error.
 
     Raises:
-        InvalidRunInput: the input names another model than that for which a detector's images were scaled, or has
-            views for another kind of task; or ScoreModel would not finish.
+        InvalidRunInput: the input names another model than that for which a detector's images were scaled, or has views
+            for another kind of task; or ScoreModel would not finish.
     """
     try:
         program, spec = read_program(stores.models, index)
     except (TaskNotBuilt, TaskChanged):
         return _OfProgram()
-    refuse_central_training(given.task, spec.learner)
+    refuse_central_training(run_input.task, spec.learner)
     is_detector = spec.kind == "detection"
-    if given.views and not is_detector:
-        raise InvalidRunInput(f"views is true: expected false for task {given.task!r}, which is not a detector")
-    if is_detector and given.model not in (None, spec.model):
+    if run_input.views and not is_detector:
+        raise InvalidRunInput(f"views is true: expected false for task {run_input.task!r}, which is not a detector")
+    if is_detector and run_input.model not in (None, spec.model):
         raise InvalidRunInput(
-            f"model is {given.model!r}: expected {spec.model!r}, for which the images were imported, "
-            f"or import them again with `{import_command(given.task, index.source)} --model {given.model}`"
+            f"model is {run_input.model!r}: expected {spec.model!r}, for which the images were imported, "
+            f"or import them again with `{import_command(run_input.task, index.source)} --model {run_input.model}`"
         )
-    if program.frozen_cost is not None and given.model in (None, spec.model):
+    if program.frozen_cost is not None and run_input.model in (None, spec.model):
         check_comparison_time(index, program.frozen_cost, further=index.validation_examples)
     archive_key = find_job_archive(stores.models, program)
     defaults = spec.training_defaults
@@ -158,7 +173,11 @@ def job_request(
 ) -> dict[str, Any]:
     """Build the request of SageMaker's CreateTrainingJob.
 
-    `base` has the keys of the base version's files by channel.
+    Args:
+        record: The training's stored record.
+        index: The data set that the record names.
+        platform: The deployed resources.
+        base: The keys of the base version's files by input channel; empty if the training starts from scratch.
     """
     run_input = record.input
     buckets = platform.bucket_names
@@ -170,7 +189,8 @@ def job_request(
     optional = {"model": run_input.model or record.model, "tune_backbone": run_input.tune_backbone}
     optional |= {"optimizer": run_input.optimizer}
     settings |= {name: value for name, value in optional.items() if value}
-    settings |= {} if run_input.views is None else {"views": run_input.views}
+    if run_input.views is not None:
+        settings["views"] = run_input.views
     output = {"S3OutputPath": f"s3://{buckets['models']}/{keys.job_output(record.training_id)}"}
     if platform.key_arn is not None:  # SageMaker ignores the bucket's default key, so checkpoints need it here too
         output["KmsKeyId"] = platform.key_arn
@@ -203,8 +223,9 @@ def job_request(
 def _channels(
     record: TrainingRecord, index: DataIndex, buckets: Mapping[str, str], base: Mapping[str, str]
 ) -> list[dict[str, Any]]:
-    """Return the job's input channels: the original images if there are any,
-    otherwise the data of all clients together.
+    """Return the job's input channels, which SageMaker copies to the instance as folders.
+
+    The job trains on the original images if there are any, and otherwise on the data of all clients together.
     """
     data = f"s3://{buckets['data']}"
     if index.pictures is not None:
@@ -213,9 +234,8 @@ def _channels(
             channel_keys["validation"] = index.pictures.validation_manifest.key
         kind = "ManifestFile"
     else:
-        clients = (
-            index.clients[0].key.rpartition("/")[0] + "/"
-        )  # after an erasure, they are those of an earlier data set
+        # The folder is taken from a client's key, because after an erasure it is that of an earlier data set.
+        clients = index.clients[0].key.rpartition("/")[0] + "/"
         channel_keys = {"train": clients, "test": index.test.key}
         kind = "S3Prefix"
     channels = {name: (kind, f"{data}/{key}") for name, key in channel_keys.items()}
@@ -228,10 +248,10 @@ def _channels(
         {
             "ChannelName": name,
             "DataSource": {
-                "S3DataSource": {"S3DataType": sort, "S3Uri": uri, "S3DataDistributionType": "FullyReplicated"}
+                "S3DataSource": {"S3DataType": data_type, "S3Uri": uri, "S3DataDistributionType": "FullyReplicated"}
             },
         }
-        for name, (sort, uri) in channels.items()
+        for name, (data_type, uri) in channels.items()
     ]
 
 
@@ -250,14 +270,14 @@ def _check_instance(instance_type: str | None, platform: Platform) -> None:
 
 
 def _check_base(
-    stores: RoundStores, index: DataIndex, given: TrainingInput, program: TrainingRecord | _OfProgram
+    stores: RoundStores, index: DataIndex, run_input: TrainingInput, program: TrainingRecord | _OfProgram
 ) -> dict[str, str]:
     """Return the keys of the base version's files by channel.
 
     Refuse a version that is known not to fit before an instance starts.
     """
     task = index.task
-    version = given.base_version
+    version = run_input.base_version
     if version is None:
         return {}
     key = partial(keys.model_file, task, version)
@@ -273,10 +293,9 @@ def _check_base(
         raise InvalidRunInput(other_model(version, base.model, program.model, index))
     spec = program.spec if isinstance(program, _OfProgram) else None
     # Only the job can run frozen layers, tune them, or build another model.
-    if spec is not None and not spec.constants and (given.model or base.model) == spec.model:
-        from edgetrain.server.state.base_weights import (
-            plan_for_version,
-        )  # here, so that other trainings start without NumPy
+    if spec is not None and not spec.constants and (run_input.model or base.model) == spec.model:
+        # Imported here, so that other trainings start without NumPy.
+        from edgetrain.server.state.base_weights import plan_for_version
 
         plan_for_version(version, base, spec)
     if base.features and stores.models.find(key(keys.PROGRAM_FILE)) is not None:

@@ -1,4 +1,8 @@
-"""The facts of a run from which reports, costs and plans are made."""
+"""The facts of a run from which reports, costs and plans are made.
+
+These classes only hold data. `reading.py` fills them from a run's stored records, and `redaction.py` removes what a
+private run must not show. So the code in `server/reports/` is made of pure functions of a `RunFacts`.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -25,10 +29,18 @@ from edgetrain.server.validation.validation import may_keep_best
 
 @dataclass(frozen=True, kw_only=True)
 class CountedRound:
-    """The work of a closed, open or planned round. Times are seconds since 1970, UTC.
+    """The work that a round has caused, from which its cost is computed. The round may be closed, open or planned.
 
-    `client_seconds`: total training time as reported by the accepted clients, and `device_seconds` the part of it that
-    was not spent in functions. `sealed_at` and `update_bytes` are None if the round has no sealed list.
+    Times are seconds since 1970, UTC.
+
+    Attributes:
+        clients: The clients that were asked to train.
+        accepted: The updates that counted.
+        tiles: The parts into which the aggregation was divided, each for one function.
+        state_arrays: The arrays in the strategy's stored state.
+        client_seconds: The total training time, as reported by the accepted clients.
+        device_seconds: The part of `client_seconds` that was not spent in functions.
+        update_bytes: The total size of the updates. None, like `sealed_at`, if the round has no sealed list.
     """
 
     clients: int
@@ -43,8 +55,8 @@ class CountedRound:
     closed_at: float
     evaluated_at: float | None
     device_seconds: float = 0.0
-    #: Its devices that measure. Each sends one tally for each of its rounds:
-    #: that of the first round in the last evaluation.
+    #: The number of its devices that also measure. A device sends as many tallies as it has rounds: it sends none in
+    #: the run's first round, but one in the final evaluation.
     tallies: int = 0
     architecture: Architecture = "x86_64"
     memory: FunctionMemory = field(default_factory=FunctionMemory)
@@ -78,10 +90,10 @@ class Participation:
 
 @dataclass
 class TicketOutcomes:
-    """Counts a run's tickets by outcome.
+    """Counts what became of the tickets that a run has given to devices and browsers, each good for one update.
 
-    `retried` counts the tickets of clients that were late in an earlier round,
-    and `caught_up` the accepted ones among them.
+    `retried` counts the tickets of clients that were late in an earlier round, and `caught_up` the accepted ones among
+    them.
     """
 
     given: int = 0
@@ -104,7 +116,11 @@ class TicketOutcomes:
 
 @dataclass(frozen=True, kw_only=True)
 class RunFacts:
-    """A run. `head_sha256` is that of the last `closed.json`; `status` may be one that only Step Functions knows."""
+    """Everything that a report shows about a run.
+
+    `status` may differ from that of the `row`, because only Step Functions knows that a run was stopped. `head_sha256`
+    is the checksum of the last round's `closed.json`.
+    """
 
     row: RunRow
     status: str
@@ -119,12 +135,12 @@ class RunFacts:
     head_sha256: str | None
     manifest_key: str | None
     conditions: tuple[PrivacyCondition, ...] = ()
-    #: Once its last round is measured.
+    #: The detailed results of its model, once its last round is measured.
     quality: RunQuality | None = None
     #: The round whose model is published, if validation examples have chosen it.
     choice: RoundChoice | None = None
     tickets: TicketOutcomes = field(default_factory=TicketOutcomes)
-    #: See `EvaluatedRound`.
+    #: How much each column matters to a model of trees (see `EvaluatedRound`).
     importance: Mapping[str, float] | None = None
     #: The results of a run without rounds.
     evaluation: Evaluation | None = None

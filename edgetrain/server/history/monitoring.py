@@ -1,4 +1,8 @@
-"""Read how a version has done in use, for its page and for `models show`."""
+"""Read how a version has done in use, for its page in the console and for `models show`.
+
+There are two series: judgements of drift, which compare the counts that devices and endpoints share with the version's
+reference histograms, and evaluations on labelled examples.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import TypeVar
@@ -16,6 +20,7 @@ def read_monitoring(store: MonitoringStore, manifest: Manifest) -> Monitoring:
     """Return a version's judgements and evaluations, with the latest ones in words."""
     drift = store.list_drift(manifest.task, manifest.version)
     evaluations = store.list_evaluations(manifest.task, manifest.version)
+    # A later point replaces an earlier one in each dictionary, which leaves the latest of each source.
     latest: list[DriftPoint | EvaluationPoint] = [
         *{point.place: point for point in drift}.values(),
         *{point.tested_by: point for point in evaluations}.values(),
@@ -39,10 +44,14 @@ def read_monitoring(store: MonitoringStore, manifest: Manifest) -> Monitoring:
 def _thin_points(
     points: Sequence[Point], name_line: Callable[[Point], str], rank: Callable[[Point], float]
 ) -> tuple[Point, ...]:
-    """Return all points, or if they are too many for a chart, each line's latest one and its worst of each day."""
+    """Return all points, or if they are too many for a chart, each line's latest one and its worst of each day.
+
+    `name_line` returns the chart's line that a point belongs to. An alarming point is worse than any other, and
+    otherwise the one with the higher `rank` is.
+    """
     if len(points) <= limits.MAX_CHART_POINTS:
         return tuple(points)
-    ranked = sorted(enumerate(points), key=lambda one: (one[1].is_alarming, rank(one[1])))
+    ranked = sorted(enumerate(points), key=lambda numbered: (numbered[1].is_alarming, rank(numbered[1])))
     worst = {(name_line(point), point.at[:10]): index for index, point in ranked}
     latest = {name_line(point): index for index, point in enumerate(points)}
     return tuple(points[index] for index in sorted({*worst.values(), *latest.values()}))

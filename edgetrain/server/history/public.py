@@ -1,4 +1,8 @@
-"""The rounds of runs as every caller of the API may see them. Nothing leaves this module without redaction."""
+"""The rounds of runs as every caller of the API may see them.
+
+`PublicHistory` wraps `RunHistory`, and passes each round through `redaction.py`. Routes read rounds through it, so that
+they cannot show by accident what the epsilon of a private run does not cover.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -48,8 +52,9 @@ class PublicHistory:
         return None if finished is None else public_result(self.record(run_id), finished.summary)
 
     def rows_to_read(self, run_id: str, number: int) -> int | None:
-        """Return the number of the state table's rows that `in_progress` reads for functions;
-        None before the clients are selected.
+        """Return how many clients' rows `in_progress` would read, or None before the clients are selected.
+
+        Only clients that are functions count. Callers use the number to decide how long to cache the round.
         """
         drawn = self._history.drawn(run_id, number)
         if drawn is None:

@@ -1,6 +1,9 @@
 """Collect a run's facts from RunsBucket, DataBucket, ModelsBucket and the state table.
 
-Models and updates are not read.
+Each step of a round leaves a small JSON record: the cohort that was selected, the sealed list of updates, the closed
+round and its evaluation. This module joins them into the classes of `facts.py`. Models and updates are not read.
+
+The result is not redacted. Pass it through `redaction.py` before it is shown.
 """
 
 from collections.abc import Mapping
@@ -54,7 +57,10 @@ class RunRecordStores(Protocol):
 
 @dataclass(frozen=True)
 class _ReadRound:
-    """A round, and its clients' contributions to their totals, which are dropped once they are added."""
+    """A round's facts, with its records that list single clients.
+
+    The records can be large, so callers add them to their totals and keep only `facts`.
+    """
 
     facts: RoundFacts
     cohort: Cohort
@@ -78,7 +84,7 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
     tickets = TicketOutcomes()
     for read in read_rounds(row.rounds, partial(_read_round, stores, history, record)):
         rounds.append(read.facts)
-        _add(participation, read)
+        _add_participation(participation, read)
         if read.sealed is not None and record.input.privacy is None:
             tickets.add(read.sealed)
     spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
@@ -86,9 +92,9 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
     manifest = keys.MANIFEST_FILE
     best = read_round_choice(stores.runs, record, row) if row.status == "SUCCEEDED" else None
     published = len(rounds) if best is None else best.round
-    kept = None
-    if spec.is_standalone and row.rounds_done:
-        kept = find_record(
+    evaluated = None
+    if spec.is_standalone and row.rounds_done:  # only trees have an importance of columns
+        evaluated = find_record(
             stores.runs, keys.evaluated_round(run_id, best.round if best else row.rounds_done), EvaluatedRound
         )
     return RunFacts(
@@ -103,19 +109,19 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
         open_round=history.in_progress(run_id, len(rounds) + 1, devices=record.input.devices > 0),
         participation=participation,
         tickets=tickets,
-        head_sha256=_head(stores.runs, run_id, len(rounds)),
+        head_sha256=_read_head_sha256(stores.runs, run_id, len(rounds)),
         manifest_key=None if row.model_version is None else keys.model_file(row.task, row.model_version, manifest),
         quality=read_quality(stores.runs, run_id, EVALUATION_ROUND if record.input.is_evaluation else published),
         choice=best,
-        importance=None if kept is None else kept.importance,
+        importance=None if evaluated is None else evaluated.importance,
         evaluation=read_evaluation(stores.runs, record, spec),
     )
 
 
 def read_current_facts(stores: RunRecordStores, state: RunState) -> RunFacts:
-    """Collect the facts of a run with this status, which the state table lacks if the run was stopped.
+    """Collect a run's facts, with the status from `state` in place of the state table's.
 
-    Raises as `read_facts` does.
+    The state table does not know that a run was stopped. This raises the same errors as `read_facts`.
     """
     return replace(read_facts(stores, state.row.run_id), status=state.status, error=state.error, cause=state.cause)
 
@@ -191,22 +197,26 @@ def _read_round(stores: RunRecordStores, history: RunHistory, record: RunRecord,
     return _ReadRound(facts, cohort, closed, receipts, sealed)
 
 
-def _add(participation: dict[str, Participation], round_: _ReadRound) -> None:
+def _add_participation(participation: dict[str, Participation], round_: _ReadRound) -> None:
+    """Add one round to each client's totals."""
     entries: list[UpdateEntry | Refusal] = [*round_.closed.updates, *round_.closed.refused]
+    # The cohort lists only the clients that functions train. Any other counts as drawn if it has sent an update.
     devices = {entry.client for entry in entries if is_remote(entry.kind)}
     for client in (*(member.client for member in round_.cohort.clients), *devices):
         participation.setdefault(client, Participation()).drawn += 1
     for entry in round_.closed.updates:
-        of = participation.setdefault(entry.client, Participation())
-        of.accepted += 1
-        of.examples += entry.num_examples
+        totals = participation.setdefault(entry.client, Participation())
+        totals.accepted += 1
+        totals.examples += entry.num_examples
         receipt = round_.receipts.get(entry.client)
-        of.seconds += (receipt.seconds if receipt else None) or 0.0
+        if receipt is not None:
+            totals.seconds += receipt.seconds or 0.0
     for refusal in round_.closed.refused:
         participation.setdefault(refusal.client, Participation()).refused += 1
 
 
-def _head(runs: ObjectStore, run_id: str, rounds: int) -> str | None:
+def _read_head_sha256(runs: ObjectStore, run_id: str, rounds: int) -> str | None:
+    """Return the SHA-256 of the last round's `closed.json`, or None if there is no such record."""
     try:
         return read_digested(runs, keys.closed_round(run_id, rounds), ClosedRound)[1] if rounds else None
     except ObjectNotFound:

@@ -1,7 +1,9 @@
 """Remove from a private run what its epsilon does not cover, before a route or a report sees it (ADR 25).
 
-Every caller of the API may see what the first epsilon covers: a round's metrics and its privacy loss. The readers of a
-report may also see what the second epsilon covers: who was drawn, and the work and time that follow from it.
+A run with privacy for clients has two epsilons, for two audiences. The first holds for people who do not know which
+clients were drawn. That is every caller of the API, who may see a round's metrics and its privacy loss. The second also
+holds for those who know it. They are the readers of a report, who may also see who was drawn, and the work and time
+that follow from it.
 """
 
 from dataclasses import replace
@@ -28,15 +30,19 @@ def expected_updates(run: RunRecord) -> dict[ClientKind, int]:
 
     In a private round they replace all counts of clients and updates.
     """
-    given = run.input
-    expected: dict[ClientKind, int] = {"lambda": given.functions, "site" if given.sites else "device": given.devices}
+    run_input = run.input
+    expected: dict[ClientKind, int] = {
+        "lambda": run_input.functions,
+        "site" if run_input.sites else "device": run_input.devices,
+    }
     return {kind: count for kind, count in expected.items() if count}
 
 
 def redact_summary(run: RunRecord, summary: RoundSummary) -> RoundSummary:
     """Return what anyone may see of a round.
 
-    Of a private one, that is epsilon and the metrics, whose origin StartRun has checked.
+    Of a private round that is only its epsilon and its metrics; StartRun has checked that those come from a source that
+    may be published. The new summary names what it keeps, so a field that is added later is hidden by default.
     """
     if not _is_private(run, summary):
         return summary
@@ -86,7 +92,7 @@ def redact_run(facts: RunFacts) -> RunFacts:
         facts,
         cause=redact_cause(facts.record, facts.cause),
         record=redact_record(facts.record),
-        data=_index(facts.data),
+        data=_redact_index(facts.data),
         rounds=tuple(redact_round(facts.record, round_) for round_ in facts.rounds),
         open_round=None,
         participation={client: Participation(drawn=taken.drawn) for client, taken in facts.participation.items()},
@@ -98,7 +104,7 @@ def redact_run(facts: RunFacts) -> RunFacts:
 def redact_cause(run: RunRecord, cause: str | None) -> str | None:
     """Return the message of a run's error for the API and for reports.
 
-    That of a private run may tell what its epsilon does not cover.
+    A private run's message is replaced, because it may reveal something that epsilon does not cover.
     """
     if not cause or run.input.privacy is None:
         return cause
@@ -106,9 +112,7 @@ def redact_cause(run: RunRecord, cause: str | None) -> str | None:
 
 
 def redact_record(run: RunRecord) -> RunRecord:
-    """Return a run's record, and that of a run with differential privacy without the id of its data,
-    which is their checksum.
-    """
+    """Return a run's record. With differential privacy it lacks the data's id, which is a checksum of the data."""
     return run.model_copy(update={"dataset_id": LEFT_OUT, "index_key": LEFT_OUT}) if run.is_protected else run
 
 
@@ -117,9 +121,10 @@ def _is_private(run: RunRecord, summary: RoundSummary) -> bool:
 
 
 def _without_checksums(facts: RunFacts) -> RunFacts:
-    """Return the facts of a run with `example_privacy`.
+    """Return the facts of a run with `example_privacy`, without anything that depends on a single example.
 
-    Its counts are public, but a checksum of the data would confirm a guess.
+    The numbers of examples are public in such a run. A checksum of the data is not: it would confirm a guess about
+    them.
     """
     source = {name: value for name, value in facts.data.source.items() if name in OPTIONS}
     return replace(
@@ -133,8 +138,8 @@ def _without_checksums(facts: RunFacts) -> RunFacts:
     )
 
 
-def _index(index: DataIndex) -> DataIndex:
-    """Return the clients' names and the import's options, and the test set if it is public."""
+def _redact_index(index: DataIndex) -> DataIndex:
+    """Return an index with only the clients' names, the import's options, and the test set if that is public."""
     nothing = {"key": LEFT_OUT, "sha256": "0" * 64}
     is_public = has_public_test(index)
     return DataIndex(

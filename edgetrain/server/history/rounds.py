@@ -1,4 +1,8 @@
-"""Read a run's closed rounds and its round in progress. Models and updates are not read."""
+"""Read a run's closed rounds and its round in progress from their records. Models and updates are not read.
+
+A round is *closed* once the next global model is computed, and *evaluated* once that model is measured. If sites or
+devices measure it, their metrics are *reported* later still. Nothing here is redacted: `public.py` does that.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -62,9 +66,9 @@ class RoundSummary:
     has_reported_metrics: bool = False
     #: From the selection of its clients to the evaluation of its model, or else to its closing.
     seconds: float = 0.0
-    #: Of a private run: its privacy loss until the end of this round,
-    #: and that of the model with all that it depends on.
+    #: In a private run: the run's privacy loss until the end of this round.
     epsilon: float | None = None
+    #: In a private run: the privacy loss of the model, with everything that it depends on.
     model_privacy: ModelPrivacy | None = None
 
     @property
@@ -226,7 +230,10 @@ class RunHistory:
 
 
 def read_rounds(rounds: int, read: Callable[[int], Found | None]) -> Iterator[Found]:
-    """Call `read` with the number of each round of a run, some side by side; yield in order, until one returns None."""
+    """Yield `read(1)`, `read(2)` and so on up to `read(rounds)`, and stop at the first None.
+
+    The rounds are read concurrently in batches, so that few are in memory and few are read in vain.
+    """
     with ThreadPoolExecutor(ROUNDS_AT_ONCE, thread_name_prefix="rounds") as pool:
         for first in range(1, rounds + 1, ROUNDS_AT_ONCE):
             numbers = range(first, min(first + ROUNDS_AT_ONCE, rounds + 1))

@@ -1,4 +1,8 @@
-"""Build the tables of a model's results by class or by number, and the section of its worst examples."""
+"""Build the tables of a model's results by class or by number, and the section of its worst examples.
+
+An `Assessment` holds the detailed results of a classifier or a regression on its test set. The reports of runs and of
+central trainings both show it with these functions.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -19,42 +23,42 @@ WORST_TITLE: Final = "Worst examples"
 MAX_ROWS: Final = 250
 
 
-def assessment_tables(found: Assessment) -> list[Markup]:
-    """Build the tables and plots of a model's results. Those for new clients come first."""
-    trades = [*map(_tabulate_trade, found.trades)]
-    if found.heads and not (found.classes or found.numbers):  # otherwise all heads fit into one table
-        return [
-            part
-            for name, one in found.heads.items()
-            for part in (element("h3", f"Head {name}"), *_build_tables(one, {}))
-        ]
-    if found.new_clients is None:
-        return [*_build_tables(found, found.plotted, found.timeline), *trades]
+def assessment_tables(results: Assessment) -> list[Markup]:
+    """Build the tables and plots of a model's results.
+
+    If it was also measured on clients that it has not trained on, those results come first.
+    """
+    trades = [*map(_tabulate_trade, results.trades)]
+    if results.heads and not (results.classes or results.numbers):  # otherwise all heads fit into one table
+        parts = list[Markup]()
+        for name, head in results.heads.items():
+            parts += [element("h3", f"Head {name}"), *_build_tables(head, {})]
+        return parts
+    if results.new_clients is None:
+        return [*_build_tables(results, results.plotted, results.timeline), *trades]
     return [
         element("h3", "New clients"),
-        *_build_tables(found.new_clients, {}),
+        *_build_tables(results.new_clients, {}),
         element("h3", "Known clients"),
-        *_build_tables(found, found.plotted),
+        *_build_tables(results, results.plotted),
         *trades,
     ]
 
 
 def _build_tables(
-    found: AnswerResults, plotted: Mapping[str, PlottedAnswers], timeline: Timeline | None = None
+    results: AnswerResults, plotted: Mapping[str, PlottedAnswers], timeline: Timeline | None = None
 ) -> list[Markup]:
-    """Build a table of the classes and the confusion matrix, or plots and a table of the numbers' errors,
-    as far as they are known.
-    """
+    """Build whatever these results have: tables of classes, a confusion matrix, or plots and errors of numbers."""
     parts = (
-        (found.classes, _tabulate_classes),
-        (found.confusion, _tabulate_confusion),
-        (found.numbers, _tabulate_errors),
-        (len(found.naive) > 1, _tabulate_naive),
+        (results.classes, _tabulate_classes),
+        (results.confusion, _tabulate_confusion),
+        (results.numbers, _tabulate_errors),
+        (len(results.naive) > 1, _tabulate_naive),
     )
-    tables = [build(found) for rows, build in parts if rows]
+    tables = [build(results) for rows, build in parts if rows]
     plots = [
-        draw_answers(name, one.truths, one.answers, f"chart-answers-{number}")
-        for number, (name, one) in enumerate(plotted.items())
+        draw_answers(name, points.truths, points.answers, f"chart-answers-{number}")
+        for number, (name, points) in enumerate(plotted.items())
     ]
     if timeline is not None:
         return [
@@ -90,35 +94,43 @@ def title_of_examples(verdict: Verdict | None) -> str:
     return seen_images.TITLE if verdict is None or verdict.assessment is None else WORST_TITLE
 
 
-def worst_examples(found: Assessment, inputs: Mapping[int, ShownInput], owners: Sequence[str] = ()) -> Markup | None:
-    """Build the section of the worst examples, with the `inputs` and `owners` of their rows if known;
-    None if there are none.
+def worst_examples(results: Assessment, inputs: Mapping[int, ShownInput], owners: Sequence[str] = ()) -> Markup | None:
+    """Build the section of the worst examples, or return None if there are none.
+
+    Args:
+        results: The results, which name the examples by their rows in the test set.
+        inputs: What to show of each row, as far as it is known: an image file, or a table's cells.
+        owners: The client of each row of the test set, if that may be shown.
     """
-    if not found.worst:
+    if not results.worst:
         return None
     caption = "The test examples whose right answers the model is furthest from"
     ending = ", as it receives them." if inputs else "."
     lead = element("p", caption + ending, class_="lead")
-    clients = {one.row: owners[one.row] for one in found.worst if owners}
+    clients = {example.row: owners[example.row] for example in results.worst if owners}
     if files := seen_images.select_images(inputs):
-        figures = [_draw_example(one, files[one.row], clients.get(one.row)) for one in found.worst if one.row in files]
+        figures = [
+            _draw_example(example, files[example.row], clients.get(example.row))
+            for example in results.worst
+            if example.row in files
+        ]
         return section("pictures", WORST_TITLE, lead, element("div", figures, class_="charts seen"))
-    cells = {row: one for row, one in inputs.items() if not isinstance(one, bytes)}
-    every = [*next(iter(cells.values()), ())]
-    names = every[:MAX_ROWS]
+    cells = {row: shown for row, shown in inputs.items() if not isinstance(shown, bytes)}
+    all_names = [*next(iter(cells.values()), ())]
+    names = all_names[:MAX_ROWS]
     rows = [
         [
-            clients.get(one.row, f"{one.row:,}"),
-            one.truth,
-            element("strong", one.answer),
-            *(cells.get(one.row, {}).get(name) for name in names),
+            clients.get(example.row, f"{example.row:,}"),
+            example.truth,
+            element("strong", example.answer),
+            *(cells.get(example.row, {}).get(name) for name in names),
         ]
-        for one in found.worst
+        for example in results.worst
     ]
     columns = ["client" if clients else "row of the test set", "correct", "answer", *names]
     title = "The worst first"
-    if names != every:
-        title += f", with {len(names)} of {len(every):,} columns"
+    if names != all_names:
+        title += f", with {len(names)} of {len(all_names):,} columns"
     return section("pictures", WORST_TITLE, lead, element("div", table(title, columns, rows), class_="inputs"))
 
 
@@ -128,23 +140,25 @@ def _draw_example(example: WorstExample, file: bytes, client: str | None) -> Mar
     image = element("image", href=seen_images.embed_png(file), width=side, height=side)
     drawing = element("svg", image, viewBox=f"0 0 {side} {side}", role="img", aria_label=label, class_="example")
     caption = ["Correct: ", example.truth, element("br"), "Answer: ", element("strong", example.answer)]
-    caption += [element("br"), "Client: ", client] if client else []
+    if client:
+        caption += [element("br"), "Client: ", client]
     return element("figure", drawing, element("figcaption", caption))
 
 
-def _tabulate_classes(found: AnswerResults) -> Markup:
+def _tabulate_classes(results: AnswerResults) -> Markup:
     def share(value: float | None) -> str:
         return "-" if value is None else format_percent(value, space=NO_BREAK)
 
     rows = [
-        [name, f"{one.examples:,}", share(one.recall), share(one.precision), f"{one.answers:,}"]
-        for name, one in [*found.classes.items()][:MAX_ROWS]
+        [name, f"{result.examples:,}", share(result.recall), share(result.precision), f"{result.answers:,}"]
+        for name, result in [*results.classes.items()][:MAX_ROWS]
     ]
-    caption = "Results by class, the weakest first" + shown_of(len(found.classes), MAX_ROWS)
+    caption = "Results by class, the weakest first" + shown_of(len(results.classes), MAX_ROWS)
     return table(caption, ["class", "examples", "recall", "precision", "answers"], rows, numbers=range(1, 5))
 
 
 def _tabulate_trade(trade: Trade) -> Markup:
+    """Build the table of how a class's results change with its decision threshold. The row in use is bold."""
     rows = [
         [element("strong", cell) if row.is_current else cell for cell in cells]
         for row, cells in zip(trade.rows, list_trade_cells(trade, space=NO_BREAK), strict=True)
@@ -153,26 +167,26 @@ def _tabulate_trade(trade: Trade) -> Markup:
     return element("div", table(name_trade(trade), columns, rows, numbers=range(1, 4)), class_="trade")
 
 
-def _tabulate_confusion(found: AnswerResults) -> Markup:
-    names = [*dict.fromkeys([*found.confusion, *found.classes])]
+def _tabulate_confusion(results: AnswerResults) -> Markup:
+    names = [*dict.fromkeys([*results.confusion, *results.classes])]
 
     def cell(truth: str, answer: str) -> Markup | str:
-        count = found.confusion.get(truth, {}).get(answer)
+        count = results.confusion.get(truth, {}).get(answer)
         return "0" if count is None else element("strong" if truth == answer else "em", f"{count:,}")
 
-    rows = [[truth, *(cell(truth, answer) for answer in names)] for truth in found.confusion]
+    rows = [[truth, *(cell(truth, answer) for answer in names)] for truth in results.confusion]
     caption = "Confusion matrix: the answers (columns) for each correct class (rows)"
     return element(
         "div", table(caption, ["correct", *names], rows, numbers=range(1, len(names) + 1)), class_="confusion"
     )
 
 
-def _tabulate_naive(found: AnswerResults) -> Markup:
-    rows = [[name, numbers.plain(errors[MAE]), numbers.plain(errors[RMSE])] for name, errors in found.naive.items()]
+def _tabulate_naive(results: AnswerResults) -> Markup:
+    rows = [[name, numbers.plain(errors[MAE]), numbers.plain(errors[RMSE])] for name, errors in results.naive.items()]
     return table("Errors of the naive answers", ["answer", "MAE", "RMSE"], rows, numbers=range(1, 3))
 
 
-def _tabulate_errors(found: AnswerResults) -> Markup:
+def _tabulate_errors(results: AnswerResults) -> Markup:
     columns = [
         "number",
         "mean of the labels",
@@ -183,10 +197,10 @@ def _tabulate_errors(found: AnswerResults) -> Markup:
         "9 of 10 errors within",
     ]
     rows = [
-        [name, *map(numbers.plain, (one.mean, one.deviation, one.rmse, one.bias, one.mae, one.p90))]
-        for name, one in [*found.numbers.items()][:MAX_ROWS]
+        [name, *map(numbers.plain, (errors.mean, errors.deviation, errors.rmse, errors.bias, errors.mae, errors.p90))]
+        for name, errors in [*results.numbers.items()][:MAX_ROWS]
     ]
-    caption = "Labels and errors of each number" + shown_of(len(found.numbers), MAX_ROWS)
+    caption = "Labels and errors of each number" + shown_of(len(results.numbers), MAX_ROWS)
     if len(rows) == 1:  # as a column, it fits on a phone
         columns, *rows = ([*pair] for pair in zip(columns, rows[0], strict=True))
     return table(caption, columns, rows, numbers=range(1, len(columns)))

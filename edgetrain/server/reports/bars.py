@@ -67,19 +67,18 @@ def _hatch(identity: str) -> Markup:
 
 
 def _bar(left: float, room: float, values: tuple[int, int], y: Scale, identity: str) -> Markup:
-    added, refused = values
+    """Draw one bar in the width `room` that begins at `left`. SVG's y grows downwards, so `low` is the largest."""
+    accepted, refused = values
     gap = min(2.0, room / 5)
     place = {"x": round(left + gap / 2, 2), "width": round(room - gap, 2)}
-    low, middle, high = (y.at(value) for value in (0.0, float(added), float(added + refused)))
-    return element(
-        "g",
-        element("rect", **place, y=middle, height=round(low - middle, 1), class_="bar") if added else None,
-        element(
-            "rect", **place, y=high, height=round(middle - high, 1), class_="refused", fill=f"url(#{identity}-hatch)"
-        )
-        if refused
-        else None,
-    )
+    low, middle, high = (y.at(value) for value in (0.0, float(accepted), float(accepted + refused)))
+    boxes = []
+    if accepted:
+        boxes.append(element("rect", **place, y=middle, height=round(low - middle, 1), class_="bar"))
+    if refused:
+        hatch = f"url(#{identity}-hatch)"
+        boxes.append(element("rect", **place, y=high, height=round(middle - high, 1), class_="refused", fill=hatch))
+    return element("g", boxes)
 
 
 def _key(bars: Bars, identity: str) -> list[Markup]:
@@ -92,7 +91,10 @@ def _key(bars: Bars, identity: str) -> list[Markup]:
 
 
 def draw_shares(shares: Sequence[float | None]) -> Markup:
-    """Draw one bar below the other. The numbers are shown next to them."""
+    """Draw small horizontal bars for shares from 0 to 1, one below the other.
+
+    Screen readers skip them, because the numbers are shown next to them.
+    """
     bars = [
         element("rect", y=7 * number, width=round(100 * share, 1), height=6, class_=f"share-{number}")
         for number, share in enumerate(shares)

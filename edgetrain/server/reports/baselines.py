@@ -1,4 +1,9 @@
-"""Show what federating is worth: its table and its conclusion, as text and as a section of the report."""
+"""Show what federating is worth: its table and its conclusion, as text and as a section of the report.
+
+A simulation also trains *baselines* (ADR 72): one model on the pooled data, each client's model alone, and the shared
+model without some clients, to see how it does for new ones. Each baseline is a *row* of `Baselines`, with its scores,
+the run's scores on the same examples, and the outcome of that comparison. This module only puts them into words.
+"""
 
 from typing import Final, NamedTuple
 
@@ -16,8 +21,8 @@ from edgetrain.server.reports.work import command
 TITLE: Final = "What federating is worth"
 #: Further advice is only in the report, and shown with `--verbose`.
 MAX_ADVICE: Final = 3
-#: A row's field -> the words of the conclusion if it is better than the run, worse, or similar;
-#: and the question if that is unclear.
+#: For each baseline, the words of the conclusion if it is better than the run, if it is worse, and if it is similar;
+#: then the open question if the test cannot tell.
 ROWS: Final = {
     "pooled": (
         "pooling the data would give a better model",
@@ -107,9 +112,7 @@ def _conclude_for_personal(row: PersonalBaseline, *, is_strategy_personal: bool)
 
 
 def explain_personal_score(baselines: Baselines) -> list[str]:
-    """Return why personal models can have a worse score than the run,
-    if that matters although some clients keep its model.
-    """
+    """Return a note if personal models score worse than the run although some clients keep the run's model."""
     row = baselines.personal
     name = baselines.metric
     if row is None or "shared" not in row.choices or row.outcome not in ("worse", "unclear"):
@@ -118,7 +121,10 @@ def explain_personal_score(baselines: Baselines) -> list[str]:
 
 
 def compare_for_new_clients(baselines: Baselines, folds: AnswerResults | None) -> list[str]:
-    """Return a sentence on what federating is worth for new clients, if the run has the results of `folds`."""
+    """Return a sentence on what federating is worth for new clients.
+
+    `folds` are the run's results on clients that were held out of its training. Without them there is no sentence.
+    """
     if folds is None or baselines.alone.for_others is None:
         return []
     sentence = (
@@ -140,8 +146,10 @@ def list_lines(baselines: Baselines) -> list[str]:
     shown = []
     for test, lines in tests.items():
         shown.append(f"  Tested on {test}:")
-        shown += [f"    {one.model:<{model_width}}  {one.score:>{score_width}}  {one.remark}".rstrip() for one in lines]
-    advice = [line for one in baselines.advice for line in (one.text, f"  {one.command}")]
+        shown += [
+            f"    {line.model:<{model_width}}  {line.score:>{score_width}}  {line.remark}".rstrip() for line in lines
+        ]
+    advice = [line for hint in baselines.advice for line in (hint.text, f"  {hint.command}")]
     return [
         f"{TITLE} ({_describe_metric(baselines.metric)}):",
         *shown,
@@ -174,9 +182,10 @@ def _list_rows(baselines: Baselines) -> dict[str, Baseline]:
 
 
 def _group_by_test(baselines: Baselines) -> dict[str, list[Line]]:
-    """Return the measured rows under the words for their test examples.
+    """Return the table's lines, grouped under a description of the examples on which they were tested.
 
-    Each group begins with the run's score on these.
+    Baselines are tested on different examples, and only scores on the same ones are comparable. So each group begins
+    with the run's own score on its examples.
     """
     metric = baselines.metric
     of_run = "the strategy's personal models" if baselines.is_personal else "the shared model"
@@ -185,18 +194,17 @@ def _group_by_test(baselines: Baselines) -> dict[str, list[Line]]:
     for name, row in _list_rows(baselines).items():
         if row.reason is not None:
             continue
-        own, run = (
-            format_metric(metric, one[metric]) if metric in one else "-" for one in (row.metrics, row.federated)
-        )
-        key = (row.examples, run)
+        score = format_metric(metric, row.metrics[metric]) if metric in row.metrics else "-"
+        run_score = format_metric(metric, row.federated[metric]) if metric in row.federated else "-"
+        key = (row.examples, run_score)
         if key not in groups:
             test = _describe_test(row, baselines.clients)
             tests[key] = f"other {test}" if test in tests.values() else test
-            groups[key] = [Line(of_run, run)]
+            groups[key] = [Line(of_run, run_score)]
         model = MODELS[name]
         if name == "personal" and baselines.is_personal:
             model = "those models after the local step"
-        groups[key].append(Line(model, own, _count_clients(row)))
+        groups[key].append(Line(model, score, _count_clients(row)))
     return {tests[key]: lines for key, lines in groups.items()}
 
 
@@ -206,6 +214,7 @@ def _count_clients(row: Baseline) -> str:
         return describe_choices(row.choices, noun="tested client")
     if row.gaining is None or row.losing is None:
         return ""
+    # `losing` and `gaining` count clients by what federating does for them, so the baseline is better for the former.
     return f"better for {counted(row.losing, 'client')}, worse for {row.gaining:,}"
 
 
@@ -225,10 +234,8 @@ def _describe_metric(name: str) -> str:
 
 def _describe_test(row: Baseline, clients: int) -> str:
     words = counted(row.examples, "example")
-    if row.clients:
-        words += (
-            f" of {len(row.clients)} of the {clients:,} clients"
-            if len(row.clients) < clients
-            else f" of all {clients} clients"
-        )
-    return words
+    if not row.clients:
+        return words
+    if len(row.clients) < clients:
+        return f"{words} of {len(row.clients)} of the {clients:,} clients"
+    return f"{words} of all {clients} clients"

@@ -1,4 +1,9 @@
-"""Compare a planned round with its deadline and with the account's quota, and find settings that are enough."""
+"""Compare a planned round with its deadline and with the account's quota, and find settings that are enough.
+
+`planning.py` estimates how long clients train, and gets the warnings of `edgetrain plan` from here. A round can be late
+in three ways: all clients together need longer than its deadline, the largest client does, or one invocation, which
+trains a *batch* of clients in turn, exceeds Lambda's time limit.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -15,7 +20,11 @@ HEADROOM: Final = 1.2
 
 @dataclass(frozen=True, kw_only=True)
 class Capacity:
-    """The limits on functions that compute concurrently. `quota` is None if it is unknown, and `processors` on AWS."""
+    """The limits on how many functions compute at the same time.
+
+    `quota` is the account's quota of concurrent Lambda executions, or None if it is unknown. `processors` are those of
+    the embedded cloud's machine, or None on AWS.
+    """
 
     quota: int | None
     processors: int | None
@@ -49,9 +58,7 @@ class Training:
 
 
 def capacity_warnings(run: RunInput, training: Training, capacity: Capacity) -> Iterator[str]:
-    """Yield a warning if a round, or a part of it, is likely to be late,
-    and if its functions exceed the account's quota.
-    """
+    """Yield warnings if a round or some of its clients are likely to be late, or if Lambda would throttle the run."""
     deadline = run.round_timeout_seconds
     seconds = training.seconds(run, capacity)
     if seconds > deadline:
@@ -72,11 +79,12 @@ def capacity_warnings(run: RunInput, training: Training, capacity: Capacity) -> 
             f"and round_timeout_seconds is {deadline}. {_remedies(run, training, capacity)}"
         )
     functions = min(run.max_concurrency, run.functions)
+    needed = _describe_needed_quota(functions, capacity)
     if capacity.quota is None and functions > limits.DEFAULT_MAX_CONCURRENCY:
-        yield f"The run needs {_quota(functions, capacity)}."
+        yield f"The run needs {needed}."
     elif capacity.quota is not None and functions > capacity.quota:
         yield (
-            f"Lambda will throttle clients and the API: the run needs {_quota(functions, capacity)}. Raise the quota"
+            f"Lambda will throttle clients and the API: the run needs {needed}. Raise the quota"
             + (f", or use max_concurrency {capacity.quota}." if capacity.quota else ".")
         )
 
@@ -86,9 +94,9 @@ def _remedies(run: RunInput, training: Training, capacity: Capacity) -> str:
     functions = _enough_functions(run, training)
     deadline = _enough_time(run, training, capacity)
     if functions is None:
-        more = f"No max_concurrency is enough for this deadline (the account's quota {_known(capacity)})."
+        more = f"No max_concurrency is enough for this deadline (the account's quota {_describe_quota(capacity)})."
     else:
-        more = f"It needs max_concurrency {functions} and {_quota(functions, capacity)}."
+        more = f"It needs max_concurrency {functions} and {_describe_needed_quota(functions, capacity)}."
         if capacity.processors is not None and functions > capacity.processors:
             more += (
                 f" That helps only on AWS: the embedded cloud computes at most {capacity.processors} at a time here."
@@ -100,8 +108,9 @@ def _remedies(run: RunInput, training: Training, capacity: Capacity) -> str:
 
 
 def _enough_functions(run: RunInput, training: Training) -> int | None:
-    """Return the least `max_concurrency` that meets the deadline,
-    also if a default deadline becomes shorter with it.
+    """Return the least `max_concurrency` that meets the deadline, or None if no value does.
+
+    The default deadline depends on `max_concurrency`, so each value is tested against the shorter of the two.
     """
     counts = range(1, min(run.functions, limits.MAX_CONCURRENCY) + 1)
     for other in (with_concurrency(run, count) for count in counts):
@@ -125,11 +134,11 @@ def _deadlines_from(seconds: float) -> Iterable[int]:
     return range(60 * ceil(seconds / 60), limits.MAX_ROUND_TIMEOUT_SECONDS + 1, 60)
 
 
-def _quota(functions: int, capacity: Capacity) -> str:
-    return f"a quota of {functions:,} concurrent Lambda executions (the account's {_known(capacity)})"
+def _describe_needed_quota(functions: int, capacity: Capacity) -> str:
+    return f"a quota of {functions:,} concurrent Lambda executions (the account's {_describe_quota(capacity)})"
 
 
-def _known(capacity: Capacity) -> str:
+def _describe_quota(capacity: Capacity) -> str:
     return (
         "is unknown without the permission lambda:GetAccountSettings"
         if capacity.quota is None

@@ -1,4 +1,9 @@
-"""Draw charts as inline SVG, without side effects. Lines differ by dashes and marks; colour is an additional help."""
+"""Draw the charts of reports as inline SVG, without side effects.
+
+A report is one HTML file without scripts, so its charts are built here from elements. Positions are in the units of a
+`WIDTH` by `HEIGHT` view box, whose y grows downwards. Lines differ by dashes and marks, so that they can be told apart
+without colour, and each chart has a description in words for screen readers.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -76,7 +81,11 @@ def draw(chart: Chart, identity: str) -> Markup:
     if not ys:
         return element("p", "There are no data yet.", class_="note")
     is_constant_share = chart.percent and min(ys) == max(ys)
-    ys += [0.0, 1.0] if is_constant_share else [0.0] if chart.from_zero else []
+    # Values that are added here only widen the axis.
+    if is_constant_share:
+        ys += [0.0, 1.0]
+    elif chart.from_zero:
+        ys.append(0.0)
     x_ticks = _whole_ticks(min(xs), max(xs))
     y_ticks = ticks(min(ys), max(ys))
     labels = label_ticks(y_ticks, percent=chart.percent)
@@ -151,6 +160,7 @@ def ticks(low: float, high: float, wanted: int = 5) -> list[float]:
     rough = (high - low) / (wanted - 1)
     power = 10.0 ** floor(log10(rough))
     step = next(factor * power for factor in (1, 2, 2.5, 5, 10) if factor * power >= rough * 0.999)
+    # The small margins here and above keep rounding errors from adding a tick or choosing a larger step.
     first = floor(low / step + 1e-6)
     last = ceil(high / step - 1e-6)
     return [float(f"{index * step:.12g}") for index in range(first, max(last, first + 1) + 1)]
@@ -186,6 +196,7 @@ def thinned(items: Sequence[Item], most: int = MAX_POINTS) -> list[Item]:
 
 
 def _extent(chart: Chart) -> tuple[list[float], list[float]]:
+    """Return the x values and the y values of all finite points, which the axes have to cover."""
     points = [point for line in chart.lines for point in line.points if isfinite(point[1])]
     edges = [
         (x, value) for band in chart.bands for x, low, high in band.points for value in (low, high) if isfinite(value)

@@ -1,5 +1,8 @@
-"""Build the report's section with the results by client: those of the published model,
-and the course of global and own models.
+"""Build the report's section "Results by client".
+
+A model that is good on average can be bad for some clients. The section ranks the clients by the published model's
+result on their own test examples. If clients were measured after each round, it also charts the spread of their
+results, for the global model and for their personal models.
 """
 
 from collections.abc import Sequence
@@ -33,54 +36,60 @@ def results_by_client(
     command: Markup | None = None,
     personal: Sequence[Markup] = (),
 ) -> Markup | None:
-    """Build the section; None if it would be empty.
+    """Build the section, or return None if it would be empty.
 
-    A `command` that writes the ranking takes its place. `personal` is its end.
+    Args:
+        verdict: The judgement of the published model, which has the ranking of clients.
+        rounds: The run's rounds. Those with results by client are charted.
+        command: If the ranking has to be withheld, the command that writes a report with it.
+        personal: The part about personal models, which ends the section.
     """
-    found = None if verdict is None else verdict.by_client
+    results = None if verdict is None else verdict.by_client
     parts = list[object]()
-    if found is not None:
-        parts += _describe_ranking(found) if command is None else [element("p", WITHHELD, class_="lead"), command]
+    if results is not None:
+        parts += _describe_ranking(results) if command is None else [element("p", WITHHELD, class_="lead"), command]
     if measured := [round_ for round_ in rounds if round_.spread]:
         parts += [element("h3", "Round by round") if parts else None, *_describe_rounds(measured)]
     parts += personal
     return section("clients", TITLE, *parts) if parts else None
 
 
-def _describe_ranking(found: ClientResults) -> list[object]:
-    low, middle, high = (numbers.metric(found.metric, value) for value in (found.p10, found.p50, found.p90))
+def _describe_ranking(results: ClientResults) -> list[object]:
+    low, middle, high = (numbers.metric(results.metric, value) for value in (results.p10, results.p50, results.p90))
     lead = (
-        f"On their own test examples, the {found.clients:,} clients have a median "
-        f"{name_metric(found.metric)} of {middle}."
+        f"On their own test examples, the {results.clients:,} clients have a median "
+        f"{name_metric(results.metric)} of {middle}."
     )
-    first = found.weakest[:FIRST_CLIENTS]
-    rest = found.weakest[FIRST_CLIENTS:]
+    first = results.weakest[:FIRST_CLIENTS]
+    rest = results.weakest[FIRST_CLIENTS:]
     if rest:
         lead += f" Eight of ten are between {low} and {high}."
-    if any(one.examples < MIN_EXAMPLES for one in first):
+    if any(result.examples < MIN_EXAMPLES for result in first):
         lead += f" A result on fewer than {MIN_EXAMPLES} examples is uncertain."
-    others = f"The {'other' if len(found.weakest) == found.clients else 'next'} {numbers.counted(len(rest), 'client')}"
+    others = (
+        f"The {'other' if len(results.weakest) == results.clients else 'next'} {numbers.counted(len(rest), 'client')}"
+    )
     return [
         element("p", lead, class_="lead"),
-        _tabulate_clients("The weakest first", found, first),
-        folded(others, _tabulate_clients(f"From rank {FIRST_CLIENTS + 1} on", found, rest)) if rest else None,
+        _tabulate_clients("The weakest first", results, first),
+        folded(others, _tabulate_clients(f"From rank {FIRST_CLIENTS + 1} on", results, rest)) if rest else None,
     ]
 
 
-def _tabulate_clients(caption: str, found: ClientResults, clients: Sequence[ClientResult]) -> Markup:
-    largest = max(one.value for one in found.weakest)
-    full = largest if metric_of(found.metric).is_error and largest > 0 else max(largest, 1)
+def _tabulate_clients(caption: str, results: ClientResults, clients: Sequence[ClientResult]) -> Markup:
+    largest = max(result.value for result in results.weakest)
+    full_bar = largest if metric_of(results.metric).is_error and largest > 0 else max(largest, 1)
     has_bias = clients[0].bias is not None
     rows = [
         [
-            one.client,
-            f"{one.examples:,}",
-            [numbers.metric(found.metric, one.value), draw_shares([max(one.value, 0) / full])],
-            *([numbers.plain(one.bias)] if has_bias else []),
+            result.client,
+            f"{result.examples:,}",
+            [numbers.metric(results.metric, result.value), draw_shares([max(result.value, 0) / full_bar])],
+            *([numbers.plain(result.bias)] if has_bias else []),
         ]
-        for one in clients
+        for result in clients
     ]
-    columns = ["client", "examples", name_metric(found.metric)]
+    columns = ["client", "examples", name_metric(results.metric)]
     if has_bias:
         columns.append("mean error")
     return element("div", table(caption, columns, rows, numbers=range(1, 4)), class_="ranking")
@@ -148,15 +157,18 @@ def _spread_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
 
 
 def _personal_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
-    own = [(round_.number, round_.personal_spread[name].mean) for round_ in rounds if name in round_.personal_spread]
+    personal = [
+        (round_.number, round_.personal_spread[name].mean) for round_ in rounds if name in round_.personal_spread
+    ]
     shared = [(round_.number, round_.spread[name].mean) for round_ in rounds if name in round_.spread]
     return Chart(
         title=f"{metric_of(name).title} of own models",
         description=(
-            f"The mean {name} over the clients after each round. At the end, it is {numbers.metric(name, own[-1][1])} "
+            f"The mean {name} over the clients after each round. "
+            f"At the end, it is {numbers.metric(name, personal[-1][1])} "
             f"with their own models, and {numbers.metric(name, shared[-1][1])} with the global one."
         ),
-        lines=[Line("own models", own), Line("global model", shared)],
+        lines=[Line("own models", personal), Line("global model", shared)],
         percent=metric_of(name).is_share,
     )
 

@@ -23,7 +23,7 @@ CONTENTS: Final = {"curves": "Curves", "results": "Results", "differ": "Differen
 
 
 def comparison(runs: Sequence[RunFacts]) -> str:
-    """Return the file's text."""
+    """Return the HTML of a report that compares these runs. Private runs are redacted first."""
     runs = [redact_run(run) for run in runs]
     names = ", ".join(run.run_id for run in runs)
     heading = [
@@ -53,13 +53,7 @@ def _curves(runs: Sequence[RunFacts]) -> Markup:
     charts = []
     for index, name in enumerate(metrics):
         by_round = [Line(_named(run, [name]), _points(run, name)) for run in runs]
-        by_examples = [
-            Line(
-                _named(run, [name]),
-                [] if run.is_private or not run.data.clients or not run.data.is_counted else _by_examples(run, name),
-            )
-            for run in runs
-        ]
+        by_examples = [Line(_named(run, [name]), _by_examples(run, name)) for run in runs]
         charts.append(draw(_chart(name, by_round, "round"), f"chart-{index}"))
         charts.append(draw(_chart(name, by_examples, PASSES), f"chart-{index}-passes"))
     rows = [
@@ -80,9 +74,7 @@ def _curves(runs: Sequence[RunFacts]) -> Markup:
 
 
 def _named(run: RunFacts, metrics: Iterable[str]) -> str:
-    """Return a run's id for a line or a row with these metrics,
-    of which some may be means over clients only in this run.
-    """
+    """Return the label of a run's line or row: its id, with a remark if these metrics are means over its clients."""
     return run.run_id + means_words(metrics, run.client_means)
 
 
@@ -91,10 +83,14 @@ def _points(run: RunFacts, name: str) -> list[Point]:
 
 
 def _by_examples(run: RunFacts, name: str) -> list[Point]:
-    """Return a metric over the number of passes that the clients made over all examples (`epochs` are
-    counted, `steps` not).
+    """Return the points of a metric over the passes through all examples, which measure work better than rounds.
+
+    A round counts its clients' examples once for each epoch, or once if it trains by `steps`. There are no points if
+    the numbers of examples are private or unknown.
     """
-    whole = sum(client.num_examples for client in run.data.clients)
+    if run.is_private or not run.data.clients or not run.data.is_counted:
+        return []
+    all_examples = sum(client.num_examples for client in run.data.clients)
     settings = run.record.client
     epochs = 1 if settings.full_batch or settings.steps is not None else settings.epochs
     points = []
@@ -102,7 +98,7 @@ def _by_examples(run: RunFacts, name: str) -> list[Point]:
     for round_ in run.rounds:
         trained += epochs * round_.examples
         if name in round_.metrics:
-            points.append((trained / whole, round_.metrics[name]))
+            points.append((trained / all_examples, round_.metrics[name]))
     return points
 
 
@@ -154,7 +150,7 @@ def _differences(runs: Sequence[RunFacts]) -> Markup:
 
 def _costs(runs: Sequence[RunFacts]) -> Markup:
     costs = [cost_of(run) for run in runs]
-    whats = [line.what for line in costs[0].lines]
+    items = [line.what for line in costs[0].lines]
     rows: list[list[object]] = [
         [
             what,
@@ -163,7 +159,7 @@ def _costs(runs: Sequence[RunFacts]) -> Markup:
                 for run, cost in zip(runs, costs, strict=True)
             ),
         ]
-        for index, what in enumerate(whats)
+        for index, what in enumerate(items)
     ]
     rows.append([element("strong", "total"), *(element("strong", numbers.dollars(cost.dollars)) for cost in costs)])
     columns = ["item", *(run.run_id for run in runs)]

@@ -1,8 +1,12 @@
 """Estimate the cost of a run on AWS by list prices: each line with its calculation, from the run's records only.
 
-It is an upper estimate. A function is assumed to run for the whole time between two records,
-with the memory that was deployed; for training functions the time comes from the clients' own reports. Not included:
-cold starts, failed attempts, clients that were refused while they trained, logs and traces, and the free tier.
+Reports, plans and the API all call `lines_of`, with recorded or with planned rounds. Requests are not recorded, so they
+are computed from the numbers of rounds, clients and tiles. Each `CostLine` spells that calculation out for the reader,
+and its text is also the key to the constants in the formula next to it.
+
+It is an upper estimate. A function is assumed to run for the whole time between two records, with the memory that was
+deployed; for training functions the time comes from the clients' own reports. Not included: cold starts, failed
+attempts, clients that were refused while they trained, logs and traces, and the free tier.
 """
 
 import itertools
@@ -63,8 +67,9 @@ class CostLine:
 
 @dataclass(frozen=True)
 class Cost:
-    """The cost of a run. `kept_bytes` is the size of its objects in RunsBucket,
-    which cost money for as long as they are stored.
+    """The cost of a run or a training.
+
+    `kept_bytes` is the size of its stored objects, which cost money for as long as they are kept.
     """
 
     lines: tuple[CostLine, ...]
@@ -121,13 +126,19 @@ def cost_of(facts: RunFacts) -> Cost:
 
 def dollars_of_round(round_: CountedRound, run_input: RunInput, model_bytes: int) -> float:
     """Return the cost of one round, without the run's beginning and end."""
-    return sum(line.dollars for line in lines_of([round_], run_input, model_bytes)) - sum(
-        line.dollars for line in lines_of([], run_input, model_bytes)
-    )
+    with_round = sum(line.dollars for line in lines_of([round_], run_input, model_bytes))
+    without_round = sum(line.dollars for line in lines_of([], run_input, model_bytes))
+    return with_round - without_round
 
 
 def lines_of(rounds: Sequence[CountedRound], run_input: RunInput, model_bytes: int) -> tuple[CostLine, ...]:
-    """Return the lines for consecutive rounds, with a run's beginning and end."""
+    """Return the lines of the estimate for consecutive rounds, with a run's beginning and end.
+
+    Args:
+        rounds: The recorded or planned rounds.
+        run_input: The run's input.
+        model_bytes: The size of a global model, which is also that of a plain update.
+    """
     counts = _Counts.of(rounds, run_input)
     return (
         *_functions(rounds),
@@ -149,14 +160,16 @@ def kept_bytes(rounds: Sequence[CountedRound], model_bytes: int) -> int:
 
     Records and tallies are not included.
     """
+    # Sums and the strategy's arrays have eight bytes for each number, so each is twice as large as a model.
     return model_bytes + sum(
         (round_.update_bytes or 0) + model_bytes * (1 + 2 * round_.tiles + 2 * round_.state_arrays) for round_ in rounds
     )
 
 
 def _functions(rounds: Sequence[CountedRound]) -> tuple[CostLine, ...]:
-    """Return the lines for each architecture and memory:
-    a run may be resumed after a deployment that has changed them.
+    """Return the lines for the running time of functions, once for each architecture and memory size.
+
+    There can be several, because a run may be resumed after a deployment has changed them.
     """
     deployments = dict.fromkeys(map(_deployment, rounds)) or [("x86_64", FunctionMemory())]
     return tuple(line for deployment in deployments for line in _functions_on(deployment, rounds))
@@ -191,6 +204,7 @@ def _time(architecture: str, what: str, memory: int, seconds: float, meaning: st
 
 
 def _step(start: float | None, end: float | None) -> float:
+    """Return the seconds between two records that count as a function's work; 0 if one of them is missing."""
     return 0.0 if start is None or end is None else min(max(0.0, end - start), MAX_STEP_SECONDS)
 
 
@@ -202,9 +216,7 @@ def _requests(n: _Counts, run_input: RunInput) -> CostLine:
 
 
 def _transitions(n: _Counts, run_input: RunInput) -> CostLine:
-    """Count every state that is entered; a round with devices has one more,
-    and so has one with differential privacy.
-    """
+    """Count every state that is entered. Devices add one state to a round, and so does differential privacy."""
     a_round = STATES_OF_A_ROUND + (run_input.devices > 0) + (run_input.privacy is not None)
     arithmetic = (
         f"{STATES_OF_A_RUN} of the run + {a_round} x {n.rounds:,} rounds + 2 x {n.trainings:,} batches + "
@@ -216,16 +228,19 @@ def _transitions(n: _Counts, run_input: RunInput) -> CostLine:
 
 def _puts(n: _Counts, model_bytes: int) -> CostLine:
     """Count the objects written. The records of a round are cohort, batches, sealed, closed and evaluated."""
-    a_model = _parts(model_bytes)
-    a_sum = _parts(2 * model_bytes)
-    amount = 7 + n.updates + n.rounds * (5 + a_model) + n.tiles * (1 + a_sum) + n.arrays * a_sum
+    puts_per_model = _parts(model_bytes)
+    puts_per_sum = _parts(2 * model_bytes)
+    amount = 7 + n.updates + n.rounds * (5 + puts_per_model) + n.tiles * (1 + puts_per_sum) + n.arrays * puts_per_sum
     arithmetic = (
-        f"7 of the run + {n.updates:,} updates + {n.rounds:,} rounds x (5 records + {a_model} of the model) + "
-        f"{n.tiles:,} tiles x (1 record + {a_sum} of the sum)"
-        + (f" + {n.arrays:,} arrays of the strategy x {a_sum}" if n.arrays else "")
+        f"7 of the run + {n.updates:,} updates + "
+        f"{n.rounds:,} rounds x (5 records + {puts_per_model} of the model) + "
+        f"{n.tiles:,} tiles x (1 record + {puts_per_sum} of the sum)"
+        + (f" + {n.arrays:,} arrays of the strategy x {puts_per_sum}" if n.arrays else "")
     )
-    arithmetic += f" + {n.states:,} clients' states x 2 (written and listed)" if n.states else ""
-    arithmetic += f" + {n.tallies:,} devices' tallies" if n.tallies else ""
+    if n.states:
+        arithmetic += f" + {n.states:,} clients' states x 2 (written and listed)"
+    if n.tallies:
+        arithmetic += f" + {n.tallies:,} devices' tallies"
     return CostLine("S3, PUT requests", amount + 2 * n.states + n.tallies, prices.S3_PUT, arithmetic)
 
 
@@ -235,6 +250,7 @@ def _parts(size: int) -> int:
 
 
 def _gets(n: _Counts, model_bytes: int, tests: int) -> CostLine:
+    """Count the reads. A model is read in pieces, and `tests` is the number of clients that evaluate each round."""
     pieces = 1 + ceil(model_bytes / READ_BYTES)
     a_round = 22 + pieces + tests
     amount = (
@@ -251,8 +267,10 @@ def _gets(n: _Counts, model_bytes: int, tests: int) -> CostLine:
         f"data + {n.updates:,} updates x {1 + pieces} + {n.tiles:,} tiles x {6 + pieces}"
         + (f" + {n.arrays:,} arrays x {pieces}" if n.arrays else "")
     )
-    arithmetic += f" + {n.states:,} clients' states" if n.states else ""
-    arithmetic += f" + {n.tallies:,} devices' tallies" if n.tallies else ""
+    if n.states:
+        arithmetic += f" + {n.states:,} clients' states"
+    if n.tallies:
+        arithmetic += f" + {n.tallies:,} devices' tallies"
     return CostLine("S3, GET and HEAD requests", amount + n.states + n.tallies, prices.S3_GET, arithmetic)
 
 

@@ -1,5 +1,6 @@
-"""Build the report's section about the metrics that devices have reported: how many have measured each model,
-and what is missing.
+"""Build the report's section about the metrics that devices have reported.
+
+Its table shows how many devices have measured each round's model, and why a round has no metrics.
 """
 
 from edgetrain.server.history.facts import RunFacts
@@ -13,10 +14,10 @@ def device_metrics(facts: RunFacts) -> Markup | None:
     if not facts.record.devices_report:
         return None
     reports = [round_.reported for round_ in facts.rounds if round_.reported is not None]
-    rows: list[list[object]] = [
-        [one.round, *((len(one.devices), f"{one.examples:,}") if one.metrics else ("", "")), "; ".join(one.remarks())]
-        for one in thinned(reports, MAX_ROUNDS)
-    ]
+    rows: list[list[object]] = []
+    for report in thinned(reports, MAX_ROUNDS):
+        counts = (len(report.devices), f"{report.examples:,}") if report.metrics else ("", "")
+        rows.append([report.round, *counts, "; ".join(report.remarks())])
     lead = (
         "Devices measure each model on examples that they have held out, and send "
         f"{'masked ' if facts.record.masks else ''}counts and sums. "

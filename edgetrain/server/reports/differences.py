@@ -26,10 +26,15 @@ def differences(runs: Sequence[RunRecord], *, names_clients: bool = True) -> dic
 
 
 def _settings(run: RunRecord, names_clients: bool, only_used: bool) -> dict[str, Any]:
+    """Return everything that can make a run differ: its input, its clients' settings, data, program and code.
+
+    With `only_used`, a run with a trainer has only the client settings that its trainer takes.
+    """
     run_input = run.input.model_dump(mode="json", exclude={"client", "run_id"})
-    for name, noun in () if names_clients else (("sites", "site"), ("cohorts", "cohort")):
-        if run_input.get(name):
-            run_input[name] = numbers.counted(len(run_input[name]), noun)
+    if not names_clients:
+        for name, noun in (("sites", "site"), ("cohorts", "cohort")):
+            if run_input.get(name):
+                run_input[name] = numbers.counted(len(run_input[name]), noun)
     made_of = {"data": run.dataset_id, "program": run.program_id, "code": run.code_version}
     client = (
         run.trainer_settings if only_used and run.trainer_settings is not None else run.client.model_dump(mode="json")

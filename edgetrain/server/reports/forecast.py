@@ -1,8 +1,8 @@
-"""Predict the duration of a round from rounds recorded in the same cloud.
+"""Predict the duration of a round from rounds recorded in the same cloud, for `planning.py`.
 
-A phase of a round takes c . x seconds, where x counts the work in it,
-and c is fitted by least squares of the relative errors. Recorded rounds are often similar and do not determine c:
-then it keeps the proportions that were measured in an embedded cloud.
+A phase of a round is modelled as the dot product `c . x` seconds. `x` counts the work in it, such as invocations and
+bytes, and the coefficients `c` are fitted by least squares of the relative errors. Recorded rounds are often so similar
+that they do not determine `c`. A weak prior then keeps the proportions that were measured in an embedded cloud.
 """
 
 from collections.abc import Sequence
@@ -72,9 +72,16 @@ def _of_closing(work: Work) -> tuple[float, ...]:
 def fitted(
     usual: Sequence[float], counts: Sequence[Sequence[float]], seconds: Sequence[float], planned: Sequence[float]
 ) -> float:
-    """Return c . `planned`, with c fitted to recorded `counts` and `seconds`.
+    """Return the predicted seconds `c . planned`, with `c` fitted to the recorded rounds.
 
-    The unknowns are factors of `usual`, all 1 without data.
+    First `usual` is scaled to match the recorded total. Then each coefficient gets a factor `f`, by ridge regression
+    towards 1: it minimises `sum((predicted / measured - 1)^2) + PRIOR * sum((f - 1)^2)`. Negative factors become 0.
+
+    Args:
+        usual: The usual coefficients, in seconds for each unit of work.
+        counts: The units of work of each recorded round.
+        seconds: The duration of each recorded round.
+        planned: The units of work of the planned round.
     """
     measured = np.maximum(np.array(seconds, np.float64), 1e-3)
     expected = np.array(counts, np.float64) * np.array(usual)

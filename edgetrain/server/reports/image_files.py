@@ -1,5 +1,7 @@
-"""Read the inputs of the examples that a report shows from a data set's samples:
-images, rows of tables, text and numbers.
+"""Read the examples that a report shows from a data set's test or validation file, and make them readable.
+
+Stored examples are arrays of numbers. They are turned back into what the user knows: an image, a row of a table with
+its column names, or a text. Anything else is shown as its first few numbers.
 """
 
 from math import prod
@@ -24,7 +26,7 @@ from edgetrain.storage.base import ObjectStore
 MAX_PIXELS: Final = 400
 #: An array with a shorter side is not an image.
 MIN_PIXELS: Final = 8
-#: Of inputs without names.
+#: The most numbers that are shown of an input whose columns have no names.
 MAX_NUMBERS: Final = 12
 CHANNELS: Final = 3
 TYPES: Final = {stored: name for name, stored in SAFETENSORS_NAME.items()}
@@ -33,8 +35,9 @@ TYPES: Final = {stored: name for name, stored in SAFETENSORS_NAME.items()}
 def read_inputs(
     store: ObjectStore, index: DataIndex, spec: TaskSpec | None, results: RunQuality | ScoredModel
 ) -> dict[int, ShownInput]:
-    """Return the inputs of a model's worst examples by their rows, read by ranges;
-    none if the file is missing or has other content.
+    """Return the inputs of a model's worst examples by their rows; none if the file is missing or has other content.
+
+    Only the bytes of those rows are read, and not the whole file.
     """
     worst = results.quality.worst if isinstance(results.quality, Assessment) else results.pictures
     file = index.test if results.images_of == "test" else index.validation
@@ -47,7 +50,7 @@ def read_inputs(
         return {}
     inputs = {}
     kind = np.dtype(TYPES[x.dtype])
-    for row in (one.row for one in worst if one.row < x.shape[0]):
+    for row in (example.row for example in worst if example.row < x.shape[0]):
         body = bytearray(prod(x.shape[1:]) * kind.itemsize)
         source.read_into(x.begin + row * len(body), memoryview(body))
         inputs[row] = describe_input(np.frombuffer(body, kind).reshape(x.shape[1:]), index, spec)
@@ -55,9 +58,9 @@ def read_inputs(
 
 
 def images_of(data: ObjectStore, facts: RunFacts) -> dict[int, ShownInput]:
-    """Read the inputs of a run's worst examples.
+    """Read the inputs of a run's worst examples, for a report that is written on request.
 
-    The report that a run stores has none, so it outlasts the erasure of a client.
+    The report that a run stores leaves them out, so that it can be kept when a client's data are erased.
     """
     worst = facts.quality
     return {} if worst is None else read_inputs(data, facts.data, facts.spec, worst)
@@ -65,15 +68,15 @@ def images_of(data: ObjectStore, facts: RunFacts) -> dict[int, ShownInput]:
 
 def describe_input(example: Array, index: DataIndex, spec: TaskSpec | None) -> ShownInput:
     """Return an example as a PNG, or as texts by the names of its columns."""
-    known = {} if spec is None else spec.preprocessing
+    preprocessing = {} if spec is None else spec.preprocessing
     flat = example.ravel()
-    if (pixels := _find_pixels(example, is_drawing="ink" in known)) is not None:
+    if (pixels := _find_pixels(example, is_drawing="ink" in preprocessing)) is not None:
         return png(_reduced(pixels))
-    if TABLE_COLUMNS in known and (columns := Columns.of_json(known[TABLE_COLUMNS])).width == len(flat):
+    if TABLE_COLUMNS in preprocessing and (columns := Columns.of_json(preprocessing[TABLE_COLUMNS])).width == len(flat):
         return decode_row(columns, flat)
     if spec is not None and len({*index.columns} - {""}) == len(flat):
         return decode_row(Columns(*map(Number, index.columns)), flat)
-    if isinstance(alphabet := known.get("characters"), str) and 0 <= flat.min() <= flat.max() < len(alphabet):
+    if isinstance(alphabet := preprocessing.get("characters"), str) and 0 <= flat.min() <= flat.max() < len(alphabet):
         return {"text": "".join(alphabet[int(code)] for code in flat).replace("\n", " ")}
     more = f", and {len(flat) - MAX_NUMBERS:,} more" if len(flat) > MAX_NUMBERS else ""
     return {"numbers": ", ".join(map(format_input, flat[:MAX_NUMBERS])) + more}

@@ -1,4 +1,4 @@
-"""Build the section on the columns that a forest relies on."""
+"""Build the report's section on the columns that a model of boosted trees relies on."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -15,7 +15,7 @@ MEANING: Final = (
 
 
 def build_section(shares: Mapping[str, float] | None) -> Markup | None:
-    """Build it from the largest shares of the gain; None for a model without splits."""
+    """Build the section from each column's share of the gain; None for a model without splits."""
     if not shares or not (largest := max(shares.values())):
         return None
 

@@ -18,9 +18,7 @@ class Markup(str):
 
 
 def escaped(text: object) -> Markup:
-    """Escape text for elements and attributes;
-    characters that documents may not contain become replacement characters.
-    """
+    """Escape text for elements and attributes. Characters that documents may not contain are replaced."""
     return text if isinstance(text, Markup) else Markup(html.escape(printable(str(text))))
 
 
@@ -59,26 +57,22 @@ def table(
 ) -> Markup:
     """Build a table that scrolls by itself and can be reached by keyboard.
 
-    The first cell of a row is its heading; `numbers` are columns.
+    The first cell of each row is its heading. `numbers` are the indexes of the columns that are aligned right.
     """
-    right = set(numbers)
+    number_columns = set(numbers)
 
-    def of(index: int) -> str | None:
-        return "number" if index in right else None
+    def class_of(index: int) -> str | None:
+        return "number" if index in number_columns else None
 
-    head = element("tr", [element("th", name, scope="col", class_=of(index)) for index, name in enumerate(columns)])
-    body = [
-        element(
-            "tr",
-            [
-                element("th", cell, scope="row", class_=of(index))
-                if index == 0
-                else element("td", cell, class_=of(index))
-                for index, cell in enumerate(row)
-            ],
-        )
-        for row in rows
-    ]
+    def body_cell(index: int, content: Child) -> Markup:
+        if index == 0:
+            return element("th", content, scope="row", class_=class_of(index))
+        return element("td", content, class_=class_of(index))
+
+    head = element(
+        "tr", [element("th", name, scope="col", class_=class_of(index)) for index, name in enumerate(columns)]
+    )
+    body = [element("tr", [body_cell(index, cell) for index, cell in enumerate(row)]) for row in rows]
     drawn = element("table", element("caption", caption), element("thead", head), element("tbody", body))
     return element("div", drawn, class_="scroller", tabindex=0, role="region", aria_label=caption)
 

@@ -1,4 +1,12 @@
-"""Build one run's report as a self-contained HTML file without scripts or requests."""
+"""Build one run's report as a self-contained HTML file without scripts or requests.
+
+`report` redacts the run's facts, asks the other modules of this package for their sections, and puts them below a
+heading with the key figures. A section that does not apply is None, and is left out of the contents too.
+
+There are two kinds of report. The one that a run stores at its end shows no single example, so that it can be kept when
+a client's data are erased. The one that `edgetrain report` writes on request also shows the worst examples. The code
+tells them apart by `images`, which is None for a stored report.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
@@ -58,17 +66,21 @@ def report(
     worth: Baselines | None = None,
     notes: Sequence[str] = (),
 ) -> str:
-    """Return the file's text. All names and texts from outside are escaped.
+    """Return the HTML of a run's report. All names and texts from outside are escaped.
 
-    `images` are the inputs of the worst examples. Without them, it is a report to store:
-    it has nothing that an erasure must remove.
-    `notes` are those of the import, which a private run's report leaves out.
+    Args:
+        facts: The run's facts. They are redacted here.
+        images: The inputs of the worst examples by row. None makes a report to store, without anything that an erasure
+            would have to remove.
+        worth: The baselines that show what federating is worth, if they were measured.
+        notes: The notes of the import, which a private run's report leaves out.
     """
     facts = redact_run(facts)
     if facts.record.input.is_evaluation:
         return _report_evaluation(facts, images)
     cost = cost_of(facts)
     is_plain = not facts.is_private
+    # One entry for each key of `CONTENTS`, in the same order.
     body = [
         _how_good(facts, images),
         None if facts.record.is_protected else baselines.build_section(worth),
@@ -93,7 +105,7 @@ def report(
     present = {name: title for name, title in titles.items() if name not in absent}
     heading = [
         element("h1", f"Run {facts.run_id}"),
-        element("p", f"{facts.spec.title}: {_strategy(facts)}", class_="lead"),
+        element("p", f"{facts.spec.title}: {_summarize_run(facts)}", class_="lead"),
         element("ul", badges(facts), class_="badges"),
         _failure(facts),
         _note_deletion(facts),
@@ -104,7 +116,9 @@ def report(
 
 
 def _list_notes(notes: Sequence[str]) -> Markup:
-    return sections.section("notes", CONTENTS["notes"], element("ul", [element("li", shortened(one)) for one in notes]))
+    return sections.section(
+        "notes", CONTENTS["notes"], element("ul", [element("li", shortened(note)) for note in notes])
+    )
 
 
 def _note_deletion(facts: RunFacts) -> Markup | None:
@@ -118,16 +132,20 @@ def _note_deletion(facts: RunFacts) -> Markup | None:
 
 def _report_evaluation(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> str:
     """Return the report of a run without rounds."""
-    given = facts.record.input
-    found = facts.evaluation
-    where = f"on {numbers.counted(given.devices, 'device')}" if given.devices else "on the imported test set"
-    where = f"at {', '.join(given.sites)}" if given.sites else where
+    run_input = facts.record.input
+    evaluation = facts.evaluation
+    if run_input.sites:
+        where = f"at {', '.join(run_input.sites)}"
+    elif run_input.devices:
+        where = f"on {numbers.counted(run_input.devices, 'device')}"
+    else:
+        where = "on the imported test set"
     started = facts.record.created_at[:19].replace("T", " ")
     heading = [
         element("h1", f"Run {facts.run_id}"),
         element(
             "p",
-            f"{facts.spec.title}: version {given.base_version}, measured {where}, started {started} UTC",
+            f"{facts.spec.title}: version {run_input.base_version}, measured {where}, started {started} UTC",
             class_="lead",
         ),
         element("ul", badges(facts), class_="badges"),
@@ -135,16 +153,16 @@ def _report_evaluation(facts: RunFacts, images: Mapping[int, ShownInput] | None)
         _note_deletion(facts),
         verdict.warning(facts.verdict),
     ]
-    if found is not None:
-        noise = noise_words(found.metrics_deviation)
+    if evaluation is not None:
+        noise = noise_words(evaluation.metrics_deviation)
         heading += [
             figures(
-                (heading_of(name, facts.client_means), numbers.metric(name, found.metrics[name]), noise)
-                for name in numbers.metrics_in([found.metrics])
+                (heading_of(name, facts.client_means), numbers.metric(name, evaluation.metrics[name]), noise)
+                for name in numbers.metrics_in([evaluation.metrics])
             ),
-            *(element("p", f"{note}.", class_="note") for note in found.notes),
+            *(element("p", f"{note}.", class_="note") for note in evaluation.notes),
         ]
-    again = sections.section("again", "Measure again", work.command(evaluate_command(given)))
+    again = sections.section("again", "Measure again", work.command(evaluate_command(run_input)))
     parts = {
         "verdict": _how_good(facts, images),
         "clients": _results_by_client(facts, images),
@@ -157,30 +175,32 @@ def _report_evaluation(facts: RunFacts, images: Mapping[int, ShownInput] | None)
     return document(f"Run {facts.run_id}", heading, contents, [*parts.values()], has_images=has_images)
 
 
-def _how_good(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup | None:
-    found = facts.verdict
-    return verdict.how_good(drop_examples(found) if found is not None and files is None else found)
+def _how_good(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> Markup | None:
+    judgement = facts.verdict
+    if judgement is not None and images is None:
+        judgement = drop_examples(judgement)
+    return verdict.how_good(judgement)
 
 
-def _results_by_client(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup | None:
-    is_withheld = files is None and not facts.record.input.sites  # an erasure does not concern sites
+def _results_by_client(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> Markup | None:
+    is_withheld = images is None and not facts.record.input.sites  # an erasure does not concern sites
     command = work.command(f"edgetrain report {facts.run_id}") if is_withheld else None
     return client_tests.results_by_client(facts.verdict, facts.rounds, command, _locate_personal_models(facts))
 
 
 def _locate_personal_models(facts: RunFacts) -> list[Markup]:
     """Return where the clients of a run with `personal` get their models."""
-    given = facts.record.input
-    if not given.personal:
+    run_input = facts.record.input
+    if not run_input.personal:
         return []
     where = "Each device makes its own with"
     command = "edgetrain device run --personal"
-    if given.sites:
+    if run_input.sites:
         where = "Each site has made its own, and saves it with"
         command = f"edgetrain site model {facts.run_id}"
-    elif given.functions:
+    elif run_input.functions:
         where = "A saved simulation has these models in its folder clients. In a deployment, one is made by"
-        command = f"edgetrain models download {given.task} --version VERSION --client NAME"
+        command = f"edgetrain models download {run_input.task} --version VERSION --client NAME"
     lead = (
         "Each client keeps the best of the shared model, a personal model made from it and its own examples, and one "
         f"trained alone. The other results in this section are those of the shared model. {where}:"
@@ -188,25 +208,30 @@ def _locate_personal_models(facts: RunFacts) -> list[Markup]:
     return [element("h3", "Personal models"), element("p", lead), work.command(command)]
 
 
-def _images(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup | None:
+def _images(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> Markup | None:
     worst = facts.quality
     if worst is not None and isinstance(worst.quality, Assessment):
-        return (
-            None if files is None else worst_examples(worst.quality, files, facts.data.test_row_owners)
-        )  # a stored report shows no single example
+        if images is None:  # a stored report shows no single example
+            return None
+        return worst_examples(worst.quality, images, facts.data.test_row_owners)
     if worst is None or not worst.pictures:
         return None
-    if files is not None:
-        return seen_images.seen(worst.pictures, worst.images_of, select_images(files), facts.spec.labels)
+    if images is not None:
+        return seen_images.seen(worst.pictures, worst.images_of, select_images(images), facts.spec.labels)
     where = f"A stored report has no images. To write one with the worst {worst.images_of} images:"
     command = work.command(f"edgetrain report {facts.run_id}")
     return sections.section("pictures", seen_images.TITLE, element("p", where, class_="lead"), command)
 
 
 def document(title: str, heading: object, contents: dict[str, str], body: object, *, has_images: bool = False) -> str:
-    """Build a whole page: its head with the policy, a link that skips the contents, and the sections.
+    """Build a whole page, with its content security policy and a link that skips the table of contents.
 
-    Images are embedded.
+    Args:
+        title: The page's title.
+        heading: The markup above the table of contents.
+        contents: The title of each section by its id.
+        body: The sections.
+        has_images: Whether the policy has to allow embedded images.
     """
     links = [element("li", element("a", text, href=f"#{name}")) for name, text in contents.items()]
     head = element(
@@ -238,7 +263,7 @@ def badges(facts: RunFacts) -> list[Markup]:
     return labels
 
 
-def _strategy(facts: RunFacts) -> str:
+def _summarize_run(facts: RunFacts) -> str:
     run_input = facts.record.input
     clients = f"{run_input.clients_per_round} of {len(facts.data.clients):,} clients in each round"
     if run_input.sites:
@@ -278,19 +303,20 @@ def figures(shown: Iterable[tuple[str, str, str]]) -> Markup:
 
 
 def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
+    """Return the key figures at the top of the report, each as (term, value, remark)."""
     last = facts.last
     metrics = {} if last is None else last.metrics
-    rounds = "" if last is None else f"after round {last.number}{noise_words(last.metrics_deviation)}"
+    remark = "" if last is None else f"after round {last.number}{noise_words(last.metrics_deviation)}"
     shown: list[tuple[str, str, str]] = []
     if (judged := facts.verdict) is not None and (new := judged.new_clients) is not None:
         score = name_main_score(new)
         shown.append((heading_of(score, ()), numbers.metric(score, new.scores[score]), "for new clients"))
-        rounds = "for known clients"
+        remark = "for known clients"
     shown += [
-        (spell_metric(name) + means_words([name], facts.client_means), numbers.metric(name, metrics[name]), rounds)
+        (spell_metric(name) + means_words([name], facts.client_means), numbers.metric(name, metrics[name]), remark)
         for name in numbers.metrics_in([metrics])
     ]
-    taken = sum(round_.accepted for round_ in facts.rounds)
+    accepted = sum(round_.accepted for round_ in facts.rounds)
     refused = facts.refused
     time = ("time", numbers.duration(facts.seconds), f"of {numbers.counted(len(facts.rounds), 'round')}")
     cost = ("cost", numbers.dollars(dollars), "on AWS, by list prices")
@@ -298,16 +324,14 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
         note = "for each training example" if facts.record.trainer is None else AS_DECLARED
         shown.append(("epsilon per example", f"{per_example:.3g}", note))
     if facts.is_private:
-        loss = facts.rounds[-1].model_privacy.loss if facts.rounds and facts.rounds[-1].model_privacy else None
-        epsilon = (
-            []
-            if loss is None
-            else [("epsilon", f"{loss.epsilon:.3g}", f"{loss.cohort_epsilon:.3g} for readers of this report")]
-        )
-        return [*shown, *epsilon, time, cost]
+        model_privacy = facts.rounds[-1].model_privacy if facts.rounds else None
+        if model_privacy is not None and (loss := model_privacy.loss) is not None:
+            # The report says who was drawn, so the larger of the two epsilons applies to its readers.
+            shown.append(("epsilon", f"{loss.epsilon:.3g}", f"{loss.cohort_epsilon:.3g} for readers of this report"))
+        return [*shown, time, cost]
     return [
         *shown,
-        ("updates accepted", f"{taken:,}", f"from {numbers.counted(len(facts.participation), 'client')}"),
+        ("updates accepted", f"{accepted:,}", f"from {numbers.counted(len(facts.participation), 'client')}"),
         ("updates refused", f"{len(refused):,}", sections.reasons_in_short(refused) or "none"),
         time,
         ("sent by clients", numbers.size(bytes_out_of_clients(facts.rounds)), "updates"),

@@ -1,4 +1,12 @@
-"""Estimate the time, data transfer and cost of a run before it starts."""
+"""Estimate the time, data transfer and cost of a run before it starts, for `edgetrain plan` and the console.
+
+`estimate` works in three steps:
+
+1. It finds the seconds that a client needs for one example. Recent runs of the same program have recorded that; without
+any, it trains on a few examples here.
+2. It predicts the phases of a round from the recorded rounds of recent runs of any task (`forecast.py`).
+3. It makes up the run's rounds with those times, and prices them as a report prices real ones (`costs.py`).
+"""
 
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -73,11 +81,14 @@ UNRECORDED_ON_AWS: Final = Duration(training=7.5, closing=1.0, evaluating=0.5, b
 
 @dataclass(frozen=True, kw_only=True)
 class Platform:
-    """Where a run would take place. `is_local`: in an embedded cloud on this machine.
+    """Where a run would take place.
 
-    A planner without `reads_examples` has no access to the test set,
-    and measures the training time on generated examples.
-    `concurrency_quota` reads the account's quota of concurrent executions.
+    Attributes:
+        architecture: The processor architecture of the functions.
+        memory: The memory of the functions, if it is known.
+        is_local: Whether it is an embedded cloud on this machine.
+        reads_examples: Whether the planner may read the test set. If not, it measures on generated examples.
+        concurrency_quota: Reads the account's quota of concurrent executions.
     """
 
     architecture: Architecture
@@ -106,9 +117,7 @@ class _Recorded:
     rounds: Sequence[RoundFacts]
 
     def seconds_of_an_example(self, platform: Platform) -> float | None:
-        """Return the clients' mean training time for one example in one pass on a whole processor,
-        or None if it was not reported.
-        """
+        """Return the clients' mean seconds for one example in one pass on a whole processor; None if unreported."""
         known = [round_ for round_ in self.rounds if round_.accepted and round_.client_seconds]
         trained = sum(_trained(round_.examples / round_.accepted, round_.accepted, self.run.client) for round_ in known)
         seconds = sum(round_.client_seconds * platform.processor_share(round_.memory) for round_ in known)
@@ -165,28 +174,35 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
     spec = checked.spec
     settings = checked.client
     recorded = list(_recorded(stores))
-    alike = [run for run in recorded if run.run.program_id == program.program_id]
-    as_fast = [run for run in alike if (run.run.client.example_privacy is None) == (settings.example_privacy is None)]
-    known = [rate for run in as_fast if (rate := run.seconds_of_an_example(platform)) is not None]
+    same_program = [run for run in recorded if run.run.program_id == program.program_id]
+    # DP-SGD changes the time for an example, so only runs that agree on it count.
+    as_fast = [
+        run for run in same_program if (run.run.client.example_privacy is None) == (settings.example_privacy is None)
+    ]
+    rates = [rate for run in as_fast if (rate := run.seconds_of_an_example(platform)) is not None]
     test = index.test if platform.reads_examples else None
     sizes = [client.num_examples for client in index.clients] or [0]
     examples = mean(sizes)
-    is_measured = wanted.functions > 0 and not known
-    rate = _measured(stores, test, program, spec, settings, examples) if is_measured else median(known or [0.0])
+    is_measured = wanted.functions > 0 and not rates
+    # `rate` is in seconds for one example in one pass.
+    rate = _measured(stores, test, program, spec, settings, examples) if is_measured else median(rates or [0.0])
     rate /= platform.processor_share(platform.memory)
-    a_model = spec.exchanged(settings).model_bytes
+    model_bytes = spec.exchanged(settings).model_bytes
     capacity = platform.capacity()
     rounds = [
-        (run.work(one, capacity), duration)
+        (run.work(round_, capacity), duration)
         for run in recorded
-        for one, duration in zip(run.rounds, durations(run.rounds), strict=True)
+        for round_, duration in zip(run.rounds, durations(run.rounds), strict=True)
     ]
     timing = _Timing(
         recorded=rounds,
         is_local=platform.is_local,
         client_seconds=rate * _trained(examples, 1, settings) if wanted.functions else 0.0,
         update_bytes=_update_bytes(
-            alike, wanted, spec.exchanged(settings), wanted.count_most_examples(index.clients[: wanted.functions])
+            same_program,
+            wanted,
+            spec.exchanged(settings),
+            wanted.count_most_examples(index.clients[: wanted.functions]),
         ),
     )
     work = timing.work(wanted, capacity)
@@ -200,12 +216,11 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
     )
     arrays = len(state_names(get_strategy(wanted.strategy, code=checked.strategy_code)))
     rounds_of_plan = _rounds(wanted, work, expected, arrays, platform)
-    lines = lines_of(rounds_of_plan, wanted, a_model)
-    warnings = (
-        (*capacity_warnings(wanted, training, capacity), *_warnings(wanted, work))
-        if wanted.functions
-        else (_without_functions(wanted),)
-    )
+    lines = lines_of(rounds_of_plan, wanted, model_bytes)
+    if wanted.functions:
+        warnings = [*capacity_warnings(wanted, training, capacity), *_warnings(wanted, work)]
+    else:
+        warnings = [_without_functions(wanted)]
     return PlanDocument(
         task=wanted.task,
         rounds=wanted.rounds,
@@ -213,7 +228,7 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
         seconds=round(wanted.rounds * expected.seconds, 1),
         seconds_per_round=round(expected.seconds, 2),
         update_bytes=wanted.rounds * work.update_bytes,
-        kept_bytes=kept_bytes(rounds_of_plan, a_model),
+        kept_bytes=kept_bytes(rounds_of_plan, model_bytes),
         dollars=round(sum(line.dollars for line in lines), 6),
         prices_of=prices.DATE,
         recorded_runs=tuple(run.run.run_id for run in recorded),
@@ -237,9 +252,7 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
 
 
 def _planned_clients(run: RunInput) -> int:
-    """Return the clients of a round that an estimate covers:
-    those of functions, or the devices or sites if they train alone.
-    """
+    """Return how many clients of a round the estimate covers: the functions, or without any the devices or sites."""
     return run.functions or run.most_updates
 
 
@@ -315,6 +328,7 @@ def _update_bytes(alike: Sequence[_Recorded], wanted: RunInput, exchanged: TaskS
         if round_.update_bytes and round_.accepted and not round_.refused
     ]
     if not sizes and (learner := exchanged.learner) is not None:
+        # Sums take four bytes each if those of an average client fit into 32 bits, and otherwise eight.
         return learner.sums * (4 if examples * learner.max_term < 2**31 * wanted.clients_per_round else 8)
     return round(median(sizes)) if sizes else FORMATS[wanted.update_format].expected_size(exchanged)
 
@@ -327,9 +341,13 @@ def _measured(
     settings: ClientSettings,
     of_client: float,
 ) -> float:
-    """Train on some examples of the `test` set, or on generated ones, on this machine.
+    """Train briefly on this machine, and return the seconds for one example in one pass.
 
-    Returns the seconds for one example in one pass.
+    The examples come from the `test` set. Without one they are generated, and the time is limited, because a request to
+    the API is waiting. `of_client` is the number of examples of an average client.
+
+    Raises:
+        UsageError: the time limit was reached.
     """
     files = [file_of(program, name) for name in (keys.PROGRAM_FILE, keys.WEIGHTS_FILE)]
     body, base = (read_verified(stores.models, entry.key, entry.sha256) for entry in files)
@@ -349,7 +367,7 @@ def _measured(
         # Features would then come from the cache.
         count = len(x) if spec.features else min(ceil(of_client), ceil(SUMMED_NUMBERS / spec.x.size))
         rows = np.arange(count) % len(x)
-        return _time_sums(trainer, base, x[rows], {name: one[rows] for name, one in y.items()}) / count
+        return _time_sums(trainer, base, x[rows], {name: labels[rows] for name, labels in y.items()}) / count
     if settings.example_privacy is not None:  # with a share of so few examples, the noise would take most of the time
         whole = settings.example_privacy.model_copy(update={"sampling_rate": 1.0})
         settings = settings.model_copy(update={"steps": MEASURED_STEPS, "example_privacy": whole})
@@ -376,8 +394,9 @@ def _measured(
 
 
 def _time_sums(program: TrainingProgram, base: bytes, x: Array, y: dict[str, Array]) -> float:
-    """Return the seconds that a learner needs for these examples after a few rounds,
-    since its first ones may do less.
+    """Return the seconds that a learner needs to sum over these examples.
+
+    It runs a few rounds and times the last, because the first ones may do less work.
     """
     learner = load_learner(program.spec)
     model = weights.decode_as_views(base)
@@ -385,10 +404,10 @@ def _time_sums(program: TrainingProgram, base: bytes, x: Array, y: dict[str, Arr
     rounds = min(learner.rounds, SUMMED_ROUNDS)
     for number in range(1, rounds + 1):
         began = time.perf_counter()
-        found = sum_examples(program, model, x, y, Step(number, 0))
+        result = sum_examples(program, model, x, y, Step(number, 0))
         seconds = time.perf_counter() - began
-        if found is not None and number < rounds:
-            model = learner.compute_next_model(model, found.sums, Step(number, 0))
+        if result is not None and number < rounds:
+            model = learner.compute_next_model(model, result.sums, Step(number, 0))
     return seconds
 
 
@@ -404,19 +423,22 @@ def _generated(spec: TaskSpec) -> dict[str, Any]:
     label = A_BOX if spec.kind == "detection" else 0
     count = _measured_examples(spec)
     x = np.random.default_rng(0).random((count, *spec.x.shape), np.float32)
-    y = {y.name: np.full((count, *y.shape), 1 if at else label, y.dtype) for at, y in enumerate(spec.y)}
+    y = {
+        tensor.name: np.full((count, *tensor.shape), label if position == 0 else 1, tensor.dtype)
+        for position, tensor in enumerate(spec.y)
+    }
     return {"x": x, **y}
 
 
 def _rounds(wanted: RunInput, work: Work, expected: Duration, arrays: int, platform: Platform) -> list[CountedRound]:
     """Return the planned rounds in the form that reports use. `arrays`: number of arrays in the strategy's state."""
-    found = []
+    rounds = []
     clients = _planned_clients(wanted)
     for number in range(wanted.rounds):
         started = number * expected.seconds
         sealed = started + expected.training
         closed = sealed + expected.closing
-        found.append(
+        rounds.append(
             CountedRound(
                 clients=clients,
                 accepted=clients,
@@ -432,4 +454,4 @@ def _rounds(wanted: RunInput, work: Work, expected: Duration, arrays: int, platf
                 memory=platform.memory or FunctionMemory(),
             )
         )
-    return found
+    return rounds

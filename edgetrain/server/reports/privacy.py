@@ -1,4 +1,8 @@
-"""Build the report's sections about a private run: its privacy loss, and who was drawn."""
+"""Build the report's sections about a private run: its privacy loss, and who was drawn.
+
+A run protects either whole clients (`privacy`) or single examples (`example_privacy`), and each has its own section.
+The former has two epsilons. The larger holds for those who know which clients were drawn, as a report's readers do.
+"""
 
 from edgetrain.federated.privacy.conditions import describe_example_epsilon, describe_privacy_loss
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
@@ -19,7 +23,9 @@ def privacy(facts: RunFacts) -> Markup | None:
         return None
     last = facts.rounds[-1]
     losses = [
-        (one.number, one.model_privacy.loss) for one in facts.rounds if one.model_privacy and one.model_privacy.loss
+        (round_.number, round_.model_privacy.loss)
+        for round_ in facts.rounds
+        if round_.model_privacy and round_.model_privacy.loss
     ]
     text = "The model has no epsilon."
     lines = []
@@ -30,17 +36,20 @@ def privacy(facts: RunFacts) -> Markup | None:
             Line("epsilon", [(number, loss.epsilon) for number, loss in losses]),
             Line("cohort known", [(number, loss.cohort_epsilon) for number, loss in losses]),
         ]
-    elif last.model_privacy is None:
+    elif last.model_privacy is None:  # the record has only the run's own epsilon
         text = (
             f"After round {last.number}, epsilon is {last.epsilon:.3g} at delta {settings.delta:g}. "
             "See what it leaves out."
         )
-        lines = [Line("epsilon", [(one.number, one.epsilon or 0.0) for one in facts.rounds])]
+        lines = [Line("epsilon", [(round_.number, round_.epsilon or 0.0) for round_ in facts.rounds])]
     description = f"Maximum privacy loss per client after each round. {text}"
     chart = Chart(title="Epsilon", description=description, lines=lines, from_zero=True)
-    by_whom = (
-        "its clients" if settings.where == "client" else "the mask keeper" if facts.record.masks else "the service"
-    )
+    if settings.where == "client":
+        by_whom = "its clients"
+    elif facts.record.masks:
+        by_whom = "the mask keeper"
+    else:
+        by_whom = "the service"
     return section(
         "privacy",
         "Privacy",
@@ -65,7 +74,7 @@ def privacy(facts: RunFacts) -> Markup | None:
 
 def _of_examples(facts: RunFacts, delta: float) -> Markup:
     """Build the section of a run that protects single examples."""
-    epsilons = [(one.number, compute_run_example_epsilon(facts.record, one.number)) for one in facts.rounds]
+    epsilons = [(round_.number, compute_run_example_epsilon(facts.record, round_.number)) for round_ in facts.rounds]
     words = describe_example_epsilon(epsilons[-1][1], delta, is_declared=facts.record.trainer is not None)
     text = f"After round {epsilons[-1][0]} the model has {words}."
     points = [(number, epsilon) for number, epsilon in epsilons if epsilon is not None]
@@ -94,7 +103,7 @@ def _of_examples(facts: RunFacts, delta: float) -> Markup:
 
 
 def _conditions(facts: RunFacts) -> Markup:
-    rows = [[one.name, one.state, one.why] for one in facts.conditions]
+    rows = [[condition.name, condition.state, condition.why] for condition in facts.conditions]
     return table("What epsilon has to cover", ["part", "state", "why"], rows)
 
 
@@ -103,9 +112,9 @@ def drawn_clients(facts: RunFacts) -> Markup:
     counts = sorted(
         ((client, taken.drawn) for client, taken in facts.participation.items()), key=lambda row: (-row[1], row[0])
     )
-    title = "Clients, the most often drawn first" + (
-        f" ({MAX_CLIENTS} of {len(counts):,})" if len(counts) > MAX_CLIENTS else ""
-    )
+    title = "Clients, the most often drawn first"
+    if len(counts) > MAX_CLIENTS:
+        title += f" ({MAX_CLIENTS} of {len(counts):,})"
     return section(
         "participation",
         "Participation",

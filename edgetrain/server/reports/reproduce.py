@@ -1,4 +1,8 @@
-"""Build the commands that reproduce a run."""
+"""Build the shell commands that reproduce a run, for the last section of its report.
+
+A stored input has all its defaults filled in. To keep a command short, it names only the fields that differ from the
+defaults, by their options. Fields without an option are passed as JSON on standard input.
+"""
 
 import json
 import shlex
@@ -21,28 +25,35 @@ ALWAYS: Final = ("task", "rounds", "clients_per_round", "seed", "run_id")
 def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any]:
     """Return the fields that have to be given to get exactly this input, by their dotted names.
 
-    `names_strategy`: even FedAvg.
+    With `names_strategy`, the strategy is included even if it is the default, FedAvg.
     """
     wanted = flat(run_input.model_dump(mode="json", exclude_none=True))
     usual = flat(RunInput(task=run_input.task, sites=run_input.sites).model_dump(mode="json", exclude_none=True))
     usual["round_timeout_seconds"] = run_input.default_deadline
     strategy = run_input.strategy
-    own = StrategySettings(name=strategy.name)
-    if own.server_learning_rate != strategy.server_learning_rate:
+    # Each strategy has its own default rate and schedule, so these two are compared with that strategy's.
+    strategy_defaults = StrategySettings(name=strategy.name)
+    if strategy_defaults.server_learning_rate != strategy.server_learning_rate:
         del usual["strategy.server_learning_rate"]
-    if own.schedule is not None and strategy.schedule is None:
+    if strategy_defaults.schedule is not None and strategy.schedule is None:
         wanted["strategy.schedule"] = None
-        usual["strategy.schedule"] = own.schedule
-    always = {*ALWAYS, "sites", *(["strategy.name"] if names_strategy else [])} - (
-        {"clients_per_round"} if run_input.sites else set()
-    )
+        usual["strategy.schedule"] = strategy_defaults.schedule
+    always = {*ALWAYS, "sites"}
+    if names_strategy:
+        always.add("strategy.name")
+    if run_input.sites:  # all of them train in every round
+        always.discard("clients_per_round")
     return {name: value for name, value in wanted.items() if name in always or usual.get(name) != value}
 
 
 def federate_command(run_input: RunInput, defaults: RunDefaults | None = None, *, states_masks: bool = False) -> str:
     """Return the command that starts a run with exactly this input.
 
-    `defaults` are the task's own. `states_masks`: also if it has none.
+    Args:
+        run_input: The run's input.
+        defaults: The task's own defaults, if any. They may have another strategy, so the command then names it.
+        states_masks: Whether to add `--no-secure-aggregation` for a run without masks, which would otherwise get them
+            by default.
     """
     typed = stated_fields(run_input, names_strategy=defaults is not None)
     words = ["edgetrain", "federate"]
@@ -77,18 +88,18 @@ def evaluate_command(run_input: RunInput) -> str:
 
 
 def simulate_command(run_input: RunInput, defaults: RunDefaults | None, data: DataIndex, file: str) -> str:
-    """Return the command that simulates a run of the trainer in this `file` on its clients' folders,
-    with placeholders for them.
-    """
+    """Return the command that simulates a run of the trainer in `file`, with placeholders for the data's folders."""
     words = ["edgetrain", "simulate", "--task", file, "--data", "DIR", *(["--test", "DIR"] if data.test.size else [])]
-    words += ["--test-share", str(data.source["hold_out"]["share"])] if "hold_out" in data.source else []
+    if "hold_out" in data.source:
+        words += ["--test-share", str(data.source["hold_out"]["share"])]
     start = shlex.join(["edgetrain", "federate", "--task", run_input.task])
     return shlex.join(words) + federate_command(run_input, defaults).removeprefix(start)
 
 
 def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...]:
-    """Return the commands that recreate the data set, as far as its index describes them;
-    `model` is the task's model for clients.
+    """Return the commands that recreate the data set, as far as its index describes them.
+
+    There are none if the data are at sites or on devices. `model` is the task's model, for the option `--model`.
     """
     if data.dataset_id == AT_SITES:
         return ()
@@ -102,13 +113,15 @@ def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...
     elif kind == "generated":
         held = source.get("hold_out") or {}
         words += ["--generate-writers", str(source.get("writers")), "--seed", str(source.get("seed"))]
-        words += ["--test-share", str(held.get("share"))] if "share" in held else []
+        if "share" in held:
+            words += ["--test-share", str(held.get("share"))]
     elif isinstance(kind, str):
         words = shlex.split(import_command(data.task, source))
     elif "split" in source:
         for name in ("clients", "alpha", "seed"):
             words += [f"--{name}", str(source.get(name))]
-    words += ["--model", model] if model else []
+    if model:
+        words += ["--model", model]
     commands = [shlex.join(words)]
     later = source.get("held_out")
     if isinstance(later, Mapping):

@@ -1,4 +1,8 @@
-"""Build the report's sections about learning and participation, as pure functions from facts to markup."""
+"""Build the sections of a run's report about learning, participation and refused updates.
+
+Each is a pure function from the run's redacted facts to markup, and `page.py` puts them together. The helpers `section`
+and `shown_of` also serve the other modules of this package.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
@@ -15,7 +19,8 @@ from edgetrain.server.reports.markup import Markup, element, facts_list, folded,
 #: Rows of a table. The report says how many it leaves out; the records have them.
 MAX_ROUNDS: Final = 250
 MAX_CLIENTS: Final = 250
-#: Devices that were late once hardly ever count if at most this share of at least so many further tickets does.
+#: The report warns that slow devices hardly ever count if devices that were late once have had at least `MIN_RETRIED`
+#: further tickets, and at most the share `HARDLY_EVER` of those has counted.
 HARDLY_EVER = 0.2
 MIN_RETRIED = 5
 MAX_REFUSALS: Final = 100
@@ -35,6 +40,7 @@ def learning(facts: RunFacts) -> Markup:
     """Build the section with the global model's metrics after each round, and the clients' own losses."""
     rounds = facts.rounds
     means = facts.client_means
+    # A private run without a public test set gets no curves, only its last scores and the reason.
     if facts.record.origins is not None and facts.record.origins.metrics != "public":
         why = next(condition.why for condition in facts.conditions if condition.name == "metrics")
         scores = "" if facts.last is None else f"After round {facts.last.number}: {_scores(facts.last, means)}. "
@@ -56,7 +62,7 @@ def learning(facts: RunFacts) -> Markup:
         columns = columns[: len(metrics) + 2]
         rows = [row[: len(metrics) + 2] for row in rows]
     elif not facts.spec.has_learning_rate:
-        del columns[-2]
+        del columns[-2]  # "rate"
         rows = [[*row[:-2], row[-1]] for row in rows]
     return section(
         "learning",
@@ -77,21 +83,22 @@ def learning(facts: RunFacts) -> Markup:
 
 
 def _learned(facts: RunFacts) -> str:
+    """Return the section's first sentence: the last scores and where they were measured, or why there are none."""
     last = facts.last
     if last is None:
         reasons = (round_.reported.why for round_ in reversed(facts.rounds) if round_.reported is not None)
-        why = next(reasons, None) or ("no round's model was measured" if facts.rounds else None)
-        return "No round has been evaluated yet." if why is None else f"There are no metrics: {why}."
+        if not facts.rounds:
+            return "No round has been evaluated yet."
+        why = next(reasons, None) or "no round's model was measured"
+        return f"There are no metrics: {why}."
     if last.has_reported_metrics:
         return (
             f"After round {last.number}: {_scores(last, facts.client_means)}, on {_test_data(facts)}, "
             "as they have reported it."
         )
-    examples = (
-        ""
-        if facts.is_private or not facts.data.is_counted
-        else f"{numbers.counted(facts.data.test_examples, 'example')} in "
-    )
+    examples = ""
+    if facts.data.is_counted and not facts.is_private:
+        examples = f"{numbers.counted(facts.data.test_examples, 'example')} in "
     return f"After round {last.number}: {_scores(last, facts.client_means)}, on {examples}{_test_data(facts)}."
 
 
@@ -111,14 +118,19 @@ def _scores(round_: RoundFacts, means: Sequence[str]) -> str:
 
 
 def _metric_chart(name: str, rounds: Sequence[RoundFacts], test_data: str, means: Sequence[str]) -> Chart:
-    points, constant = (
-        [(round_.number, round_.metrics[of]) for round_ in rounds if of in round_.metrics]
-        for of in (name, CONSTANT_AP50)
-    )
+    """Describe the chart of one metric. A detector's ap50 is shown next to that of always answering the same box."""
+
+    def points_of(metric: str) -> list[tuple[int, float]]:
+        return [(round_.number, round_.metrics[metric]) for round_ in rounds if metric in round_.metrics]
+
+    points = points_of(name)
+    lines = [Line("test set", points)]
+    if name == "ap50" and (constant := points_of(CONSTANT_AP50)):
+        lines.append(Line("constant box", constant))
     return Chart(
         title=metric_of(name).title + means_words([name], means),
         description=f"{name} of the global model on {test_data} after each round. {_course(points, name)}",
-        lines=[Line("test set", points), *([Line("constant box", constant)] if constant and name == "ap50" else [])],
+        lines=lines,
         percent=metric_of(name).is_share,
     )
 
@@ -155,9 +167,9 @@ def _course(points: Sequence[tuple[float, float]], name: str) -> str:
     if not points:
         return "No round has been evaluated."
     first, first_value = points[0]
-    last, ended = points[-1]
+    last, last_value = points[-1]
     return (
-        f"It is {numbers.metric(name, first_value)} after round {first:g} and {numbers.metric(name, ended)} after "
+        f"It is {numbers.metric(name, first_value)} after round {first:g} and {numbers.metric(name, last_value)} after "
         f"round {last:g}."
     )
 
@@ -178,19 +190,19 @@ def _round_row(round_: RoundFacts, metrics: Sequence[str]) -> list[object]:
 
 def participation(facts: RunFacts) -> Markup:
     """Build the section about participation: which clients were selected, how often, and with which result."""
-    taken = facts.participation
-    known = len(facts.record.input.sites or facts.data.clients)
-    never = known - len(taken)
+    by_name = facts.participation
+    population = len(facts.record.input.sites or facts.data.clients)
+    never_selected = population - len(by_name)
     by_round = Bars(
         title="Updates by round",
-        description=f"Accepted and refused updates of each round. {_added(facts)}",
+        description=f"Accepted and refused updates of each round. {_describe_totals(facts)}",
         values=[(round_.accepted, len(round_.refused)) for round_ in thinned(facts.rounds, MAX_BARS)],
         x_title="rounds",
     )
     by_client = Bars(
         title="Updates by client",
-        description=f"Accepted and refused updates of each client, in descending order. {_added(facts)}",
-        values=_by_client(taken),
+        description=f"Accepted and refused updates of each client, in descending order. {_describe_totals(facts)}",
+        values=_by_client(by_name),
         x_title="clients, the most active first",
     )
     columns = ["client", "selected", "accepted", "refused", "examples", "seconds"]
@@ -199,8 +211,8 @@ def participation(facts: RunFacts) -> Markup:
         "Participation",
         element(
             "p",
-            f"{numbers.counted(len(taken), 'client')}{f' of {known:,}' if known else ''} took part"
-            + (f"; {never:,} were never selected." if never > 0 else "."),
+            f"{numbers.counted(len(by_name), 'client')}{f' of {population:,}' if population else ''} took part"
+            + (f"; {never_selected:,} were never selected." if never_selected > 0 else "."),
             class_="lead",
         ),
         *ticket_paragraphs(facts.tickets),
@@ -208,9 +220,9 @@ def participation(facts: RunFacts) -> Markup:
         folded(
             "Table of the clients",
             table(
-                "Clients, those with refused updates first" + shown_of(len(taken), MAX_CLIENTS),
+                "Clients, those with refused updates first" + shown_of(len(by_name), MAX_CLIENTS),
                 columns,
-                [_client_row(*entry) for entry in _worst_first(taken.items())],
+                [_client_row(*entry) for entry in _worst_first(by_name.items())],
                 numbers=range(1, 6),
             ),
         ),
@@ -238,14 +250,14 @@ def ticket_paragraphs(tickets: TicketOutcomes) -> list[Markup]:
     return paragraphs
 
 
-def _added(facts: RunFacts) -> str:
-    added = sum(round_.accepted for round_ in facts.rounds)
+def _describe_totals(facts: RunFacts) -> str:
+    accepted = sum(round_.accepted for round_ in facts.rounds)
     refused = sum(len(round_.refused) for round_ in facts.rounds)
-    return f"{added:,} were accepted and {refused:,} refused."
+    return f"{accepted:,} were accepted and {refused:,} refused."
 
 
 def _by_client(taken: Mapping[str, Participation]) -> list[tuple[int, int]]:
-    """Return the updates of each client, the most active first; of many clients every k-th."""
+    """Return (accepted, refused) for each client, the most active first. Of too many, an even sample is kept."""
     counts = sorted(
         ((participation.accepted, participation.refused) for participation in taken.values()),
         key=lambda pair: (-sum(pair), pair),

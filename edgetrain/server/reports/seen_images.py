@@ -26,7 +26,14 @@ MAX_NAMED: Final = 4
 def seen(
     images: Sequence[SeenPicture], part: ShownPart, files: Mapping[int, bytes], labels: Sequence[str]
 ) -> Markup | None:
-    """Build the section; None if there are no `files` of the images."""
+    """Build the section; None if there are no `files` of the images.
+
+    Args:
+        images: The images' true and detected objects, with their rows in the data.
+        part: Whether they are from the test set or the validation set.
+        files: The PNG of each image by its row.
+        labels: The names of the classes.
+    """
     shown = [image for image in images if image.row in files]
     if not shown:
         return None
@@ -48,7 +55,7 @@ def seen(
 
 
 def embed_png(file: bytes) -> str:
-    """Return the address that contains an image."""
+    """Return a data URL that contains the image."""
     return "data:image/png;base64," + base64.b64encode(file).decode()
 
 
@@ -75,6 +82,7 @@ def _figure(image: SeenPicture, part: ShownPart, file: bytes, labels: Sequence[s
 
 
 def _box(row: Sequence[float], kind: str) -> Markup:
+    """Draw an object, given as (class, score, xmin, ymin, xmax, ymax) with corners as fractions of the image."""
     _, _, xmin, ymin, xmax, ymax = row
     return _outline(kind, *(round(SIDE * fraction, 1) for fraction in (xmin, ymin, xmax - xmin, ymax - ymin)))
 
@@ -96,4 +104,4 @@ def _names_of(labels: Sequence[str], rows: Sequence[Sequence[float]], *, scores:
 
 def select_images(inputs: Mapping[int, ShownInput]) -> dict[int, bytes]:
     """Return those inputs that are PNGs."""
-    return {row: one for row, one in inputs.items() if isinstance(one, bytes)}
+    return {row: shown for row, shown in inputs.items() if isinstance(shown, bytes)}

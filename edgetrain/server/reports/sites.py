@@ -9,7 +9,7 @@ from edgetrain.server.reports import numbers
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.sections import section
 
-#: Name of a refusal's error -> what the site was.
+#: The word for a site's state in the table, by the name of the error with which it missed a round.
 STATES = {"SiteRefused": "refused", "SiteUnreachable": "gone", "UpdateLate": "slow", "UpdateMissing": "silent"}
 
 
@@ -19,13 +19,13 @@ def sites(facts: RunFacts) -> Markup | None:
     if not names or facts.is_private:
         return None
     last = next((round_.reported for round_ in reversed(facts.rounds) if round_.reported is not None), None)
-    own = {} if last is None else {client.client: client.metrics for client in last.clients}
-    metrics = numbers.metrics_in([*own.values(), *([] if last is None else [last.metrics])])
+    by_site = {} if last is None else {client.client: client.metrics for client in last.clients}
+    metrics = numbers.metrics_in([*by_site.values(), *([] if last is None else [last.metrics])])
     rows: list[list[object]] = [
         [
             site,
             f"{getattr(facts.participation.get(site), 'accepted', 0)} of {len(facts.rounds)}",
-            *(numbers.metric(name, own[site].get(name)) if site in own else "not shared" for name in metrics),
+            *(numbers.metric(name, by_site[site].get(name)) if site in by_site else "not shared" for name in metrics),
             _events(facts, site),
         ]
         for site in names
@@ -62,6 +62,6 @@ def sites(facts: RunFacts) -> Markup | None:
 
 
 def _events(facts: RunFacts, site: str) -> str:
-    events = Counter(STATES.get(one.error, "invalid update") for one in facts.refused if one.client == site)
+    events = Counter(STATES.get(refusal.error, "invalid update") for refusal in facts.refused if refusal.client == site)
     events.update("woken again" for round_ in facts.rounds if site in round_.woken_again)
     return ", ".join(f"{event} in {numbers.counted(count, 'round')}" for event, count in events.items())

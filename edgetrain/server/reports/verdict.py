@@ -1,4 +1,8 @@
-"""Build the parts of a report that say how good a model is, for central trainings and for runs."""
+"""Build the parts of a report that say how good a model is, for central trainings and for runs.
+
+A `Verdict` has that judgement as sentences, with the results behind it: `quality` for a detector, and `assessment` for
+other models. This module only lays them out.
+"""
 
 from typing import Final
 
@@ -44,10 +48,12 @@ def _marked_up(sentence: str) -> list[str]:
 
 
 def _by_class(quality: Quality) -> Markup:
+    """Build a detector's table of found objects and wrong boxes by class, on test and on training images."""
     test = quality.test
     training = quality.training
     columns = ["class", "objects", "found", "boxes", "wrong"]
-    columns += [] if training is None else ["found in training", "wrong in training"]
+    if training is not None:
+        columns += ["found in training", "wrong in training"]
 
     def row(name: str, counts: BoxCounts, trained: BoxCounts | None) -> list[str]:
         found, wrong = _shares(counts)

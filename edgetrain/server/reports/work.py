@@ -1,4 +1,8 @@
-"""Build the report's sections about time, bytes, cost, settings, lineage and reproduction."""
+"""Build the last sections of a run's report: time and bytes, cost, settings, origin, and how to reproduce it.
+
+Each is a pure function from the run's redacted facts to markup, and `page.py` puts them together. The report of a
+central training shares `cost_table`, `pairs` and `command`.
+"""
 
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -20,20 +24,20 @@ def steps(facts: RunFacts) -> Markup:
     """Build the section with seconds and bytes of each step of a round, from the times and sizes in the records."""
     columns = ["step", "median", "all rounds", "read", "written"]
     rounds = facts.rounds
-    tested = facts.data.test.size
-    a_model = facts.model_bytes
-    a_sum = 2 * facts.model_bytes
+    test_bytes = facts.data.test.size
+    model_bytes = facts.model_bytes
+    sum_bytes = 2 * facts.model_bytes  # eight bytes for each number, where a model has four
     if facts.spec.learner is not None:
-        a_model = facts.spec.model_bytes
+        model_bytes = facts.spec.model_bytes
     updates = bytes_out_of_clients(rounds)
-    sums = sum(round_.tiles for round_ in rounds) * a_sum
-    states = sum(round_.state_arrays for round_ in rounds) * a_sum
+    all_sums = sum(round_.tiles for round_ in rounds) * sum_bytes
+    all_states = sum(round_.state_arrays for round_ in rounds) * sum_bytes
     rows = [
         [
             "select and train",
             *_seconds(rounds, lambda round_: _between(round_.started_at, round_.sealed_at)),
             numbers.size(
-                sum(batches(facts.record.input, round_) * a_model for round_ in rounds)
+                sum(batches(facts.record.input, round_) * model_bytes for round_ in rounds)
                 + facts.example_bytes * sum(round_.examples for round_ in rounds)
             ),
             numbers.size(updates),
@@ -41,13 +45,13 @@ def steps(facts: RunFacts) -> Markup:
         [
             "seal, sum and close",
             *_seconds(rounds, lambda round_: _between(round_.sealed_at, round_.closed_at)),
-            numbers.size(updates + sums + len(rounds) * a_model + states),
-            numbers.size(sums + len(rounds) * a_model + states),
+            numbers.size(updates + all_sums + len(rounds) * model_bytes + all_states),
+            numbers.size(all_sums + len(rounds) * model_bytes + all_states),
         ],
         [
             "evaluate",
             *_seconds(rounds, lambda round_: _between(round_.closed_at, round_.evaluated_at)),
-            numbers.size(sum(a_model + tested for round_ in rounds if round_.evaluated_at is not None)),
+            numbers.size(sum(model_bytes + test_bytes for round_ in rounds if round_.evaluated_at is not None)),
             numbers.size(0),
         ],
         ["whole round", *_seconds(rounds, lambda round_: round_.seconds), "", ""],
@@ -101,6 +105,7 @@ def steps(facts: RunFacts) -> Markup:
 
 
 def _growing(rounds: Sequence[RoundFacts]) -> list[tuple[float, float]]:
+    """Return, for each round, the megabytes of all updates up to it."""
     points = []
     total = 0
     for round_ in rounds:
@@ -114,6 +119,7 @@ def _between(start: float | None, end: float | None) -> float | None:
 
 
 def _seconds(rounds: Iterable[RoundFacts], of: Callable[[RoundFacts], float | None]) -> tuple[str, str]:
+    """Return the median and the total of a duration over the rounds that have it, formatted."""
     known = [seconds for round_ in rounds if (seconds := of(round_)) is not None]
     return (numbers.duration(median(known)), numbers.duration(sum(known))) if known else ("-", "-")
 
@@ -175,9 +181,9 @@ def settings(facts: RunFacts) -> Markup:
 
 
 def describe_trainer_settings(used: Mapping[str, Any] | None) -> str | None:
-    """List a trainer's settings in one line, its own as `--set` takes them: `dropout=0.2, epochs=3`.
+    """List a trainer's settings in one line, such as `dropout=0.2, epochs=3`; None if there are none.
 
-    None if there are none.
+    The settings that the trainer declares itself are named as `--set` takes them.
     """
     return ", ".join(f"{name.removeprefix('tunable.')}={value}" for name, value in pairs(used or {})) or None
 
@@ -188,9 +194,11 @@ def pairs(document: Mapping[str, Any]) -> Iterable[tuple[str, str]]:
 
 
 def _spelled(value: Any) -> str:
-    if isinstance(value, bool) or not isinstance(value, int | float):
-        return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
-    return numbers.exact(value)
+    if isinstance(value, str):
+        return value
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        return numbers.exact(value)
+    return json.dumps(value, ensure_ascii=False)
 
 
 def lineage(facts: RunFacts) -> Markup:
@@ -207,19 +215,8 @@ def lineage(facts: RunFacts) -> Markup:
         facts_list(
             [
                 ("data", f"{record.dataset_id}: {_kind(facts)}" if has_data and not facts.is_private else _kind(facts)),
-                (
-                    "clients",
-                    ", ".join(record.input.sites)
-                    or ("" if facts.data.clients else "devices and browsers")
-                    or f"{len(facts.data.clients):,}"
-                    + ("" if facts.is_private else f", {len(facts.data.client_tests):,} with their own test set"),
-                ),
-                (
-                    "test set",
-                    None
-                    if facts.is_private or not facts.data.test_examples or not facts.data.is_counted
-                    else numbers.counted(facts.data.test_examples, "example"),
-                ),
+                ("clients", _describe_clients(facts)),
+                ("test set", _describe_test_set(facts)),
                 ("masks", _masks(facts)),
                 ("program", f"{record.program_id}: {facts.spec.model}{size}"),
                 ("initial weights", element("code", f"SHA-256 {record.initial_sha256}")),
@@ -236,6 +233,23 @@ def lineage(facts: RunFacts) -> Markup:
         ),
         folded("Source of the data set", facts_list(pairs(_short(source)))) if source else None,
     )
+
+
+def _describe_clients(facts: RunFacts) -> str:
+    data = facts.data
+    if facts.record.input.sites:
+        return ", ".join(facts.record.input.sites)
+    if not data.clients:
+        return "devices and browsers"
+    if facts.is_private:
+        return f"{len(data.clients):,}"
+    return f"{len(data.clients):,}, {len(data.client_tests):,} with their own test set"
+
+
+def _describe_test_set(facts: RunFacts) -> str | None:
+    if facts.is_private or not facts.data.test_examples or not facts.data.is_counted:
+        return None
+    return numbers.counted(facts.data.test_examples, "example")
 
 
 def _masks(facts: RunFacts) -> str | None:
@@ -259,12 +273,9 @@ def _kind(facts: RunFacts) -> str:
 def _short(source: Mapping[str, Any]) -> dict[str, Any]:
     """Shorten a data set's source: of many files give only the number."""
     files = source.get("files")
-    many = isinstance(files, Mapping | list) and len(files) > 10
-    return (
-        {**source, "files": f"{len(files)} files, each with its SHA-256 in the index"}
-        if many and files is not None
-        else dict(source)
-    )
+    if isinstance(files, Mapping | list) and len(files) > 10:
+        return {**source, "files": f"{len(files)} files, each with its SHA-256 in the index"}
+    return dict(source)
 
 
 def again(facts: RunFacts) -> Markup:
@@ -284,19 +295,7 @@ def again(facts: RunFacts) -> Markup:
         "Reproduce and verify",
         element("p", f"With edgetrain {record.code_version}, {where}:"),
         [command(arguments) for arguments in commands],
-        element(
-            "p",
-            "A private run draws new noise and new clients, so it gives another model."
-            if facts.is_private
-            else "Clients draw new noise and new batches, so another run gives another model."
-            if record.client.example_privacy is not None
-            else (
-                "The same processor and versions give identical bytes; "
-                "on another type of processor, the last bits differ. The run's id does not affect the model: "
-                "in the cloud with the original run, choose another id."
-            ),
-            class_="note",
-        ),
+        element("p", _describe_repeatability(facts), class_="note"),
         element("p", "Recompute every round from its updates, and check that no object has changed:"),
         command(f"edgetrain verify {record.run_id}"),
         element(
@@ -305,6 +304,19 @@ def again(facts: RunFacts) -> Markup:
             class_="note",
         ),
         command(f"edgetrain report {record.run_id}"),
+    )
+
+
+def _describe_repeatability(facts: RunFacts) -> str:
+    """Say whether repeating the run gives the same model."""
+    if facts.is_private:
+        return "A private run draws new noise and new clients, so it gives another model."
+    if facts.record.client.example_privacy is not None:
+        return "Clients draw new noise and new batches, so another run gives another model."
+    return (
+        "The same processor and versions give identical bytes; "
+        "on another type of processor, the last bits differ. The run's id does not affect the model: "
+        "in the cloud with the original run, choose another id."
     )
 
 

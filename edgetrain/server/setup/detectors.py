@@ -1,6 +1,7 @@
-"""Makes the pretrained detectors of a new deployment live.
+"""Make the pretrained detectors of a new deployment live, so that it answers before anything is trained.
 
-Each step can be repeated, and none replaces anything of the user's.
+There are two: a small one for the task `objects`, and a larger one that is downloaded, for the task `coco`. Each step
+can be repeated, and none replaces anything of the user's.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -25,8 +26,9 @@ from edgetrain.storage.base import ObjectStore
 
 @dataclass(frozen=True, kw_only=True)
 class FirstDetectors:
-    """Serves the detectors in a deployment that has the shared endpoint.
-    `own_endpoints` are the tasks that have another one.
+    """Serves the pretrained detectors on the shared endpoint.
+
+    `own_endpoints` are the tasks that have an endpoint of their own. `say` shows progress to the user.
     """
 
     data: ObjectStore
@@ -55,6 +57,10 @@ class FirstDetectors:
         self, detector: PretrainedDetector, *, is_wanted: bool = True
     ) -> Literal["live", "name_taken", "skipped"]:
         """Register and promote a detector as task `coco`, unless the user has a task of this name.
+
+        Returns:
+            "live" if the detector is live, "name_taken" if the task is the user's, and otherwise, without `is_wanted`,
+                "skipped".
 
         Raises:
             UsageError: the user has taken the name while the detector was loaded.
@@ -88,7 +94,11 @@ class FirstDetectors:
         )
 
     def _promote_first(self, manifest: Manifest) -> None:
-        """Promote a version. Raises `PromotionFailed` if another one has been promoted meanwhile, which stays live."""
+        """Promote a version, and retry while the endpoint is still starting.
+
+        Raises:
+            PromotionFailed: another version has been promoted meanwhile, which stays live.
+        """
         cold_start = ColdStart(self.say)  # this is the first request to a new endpoint
         while True:
             try:

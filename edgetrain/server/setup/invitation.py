@@ -1,4 +1,4 @@
-"""Gives the owner of an e-mail address the operator role.
+"""Give the owner of an e-mail address an account with the operator role, when a deployment is set up.
 
 Cognito mails the first password, so that no log or output has it.
 """
@@ -77,7 +77,10 @@ class OperatorInvitation:
         return values.get("email") == self._address and values.get("email_verified") == "true"
 
     def _create_person(self) -> str:
-        """Create the account, and return its name. Another person of that name must not become an operator."""
+        """Create the account, and return its name.
+
+        A name that belongs to someone else is skipped, so that this other person does not become an operator.
+        """
         pages = self._idp.get_paginator("list_user_pool_clients").paginate(UserPoolId=self._pool_id)
         machine_users = {client["ClientName"] for page in pages for client in page["UserPoolClients"]}
         names = list_names(self._address)
@@ -106,9 +109,9 @@ class OperatorInvitation:
 
 
 def list_names(address: str) -> tuple[str, str]:
-    """Return the names that an address can get, the better one first.
+    """Return the two user names that an address can get, the preferred one first.
 
-    A name cannot be an address, because that is its alias.
+    The name cannot be the address itself, because the user pool uses addresses as aliases.
     """
     name = re.sub(r"[^a-z0-9._-]", "-", address.partition("@")[0]).lstrip("._-")[:MAX_NAME_CHARACTERS] or "operator"
     return name, f"{name}-{hashlib.sha256(address.encode()).hexdigest()[:6]}"

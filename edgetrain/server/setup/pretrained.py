@@ -1,6 +1,7 @@
-"""Registers a pretrained detector as a version of a task.
+"""Register a pretrained detector as a version of a task, as if a training had published it.
 
-Each function can be repeated, and continues an interrupted call.
+Each function can be repeated, and continues an interrupted call: the version's number is claimed for the detector's
+source, its files are written once, and the manifest, which makes it a version, comes last.
 """
 
 import hashlib
@@ -29,8 +30,13 @@ Clock = Callable[[], float]
 
 @dataclass(frozen=True, kw_only=True)
 class PretrainedDetector:
-    """A detector with its origin, and its expected detections in `golden_image`.
-    `load` is only called if its files are needed.
+    """A pretrained detector.
+
+    Attributes:
+        lineage: Its origin, for the manifest. The entry `source` identifies it.
+        golden: The detections that it must give for `golden_image`, as its self-test at an endpoint.
+        golden_image: The image of that test.
+        load: Returns its files by name. That may be a download, so it is only called if they are needed.
     """
 
     lineage: Mapping[str, Any]

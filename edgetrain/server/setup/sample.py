@@ -1,4 +1,8 @@
-"""Adds the sample task's data and program to a deployment that does not use that task yet."""
+"""Add the sample task's data and program to a deployment that does not use that task yet.
+
+A `Sample` holds the objects that an import of the sample has written elsewhere. Copying them gives a new deployment
+something to train at once, without importing or compiling there.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -58,10 +62,10 @@ def is_sample_in_use(data: ObjectStore, models: ObjectStore) -> bool:
 
 
 def add_sample(data: ObjectStore, models: ObjectStore, load: Callable[[], Sample], say: Callable[[str], None]) -> bool:
-    """Store the sample, unless its task has data, versions or a program of the user's. Returns whether it did.
+    """Store the sample, unless its task has data, versions or a program of the user's. Return whether it did.
 
-    The pointers are written last, and only where there are none:
-    runs never see a part, and an import of the user's wins.
+    The pointers are written last, so that a run never sees half of the sample. They are written only where there are
+    none, so that a concurrent import of the user's wins.
 
     Raises:
         DataInvalid: a stored object of the sample was modified.
@@ -75,9 +79,9 @@ def add_sample(data: ObjectStore, models: ObjectStore, load: Callable[[], Sample
     dataset_key = keys.dataset_pointer(SAMPLE_TASK)
     program_pointer = model_objects.pop(program_key)
     dataset_pointer = data_objects.pop(dataset_key)
-    own_ids = (ProgramPointer.model_validate_json(program_pointer).program_id, sample.bare_program_id)
+    sample_ids = (ProgramPointer.model_validate_json(program_pointer).program_id, sample.bare_program_id)
     current = find_record(models, program_key, ProgramPointer)
-    if current is not None and current.program_id not in own_ids:
+    if current is not None and current.program_id not in sample_ids:
         return False
     index = DataIndex.model_validate_json(
         data_objects.pop(DatasetPointer.model_validate_json(dataset_pointer).index_key)

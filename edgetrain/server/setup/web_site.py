@@ -1,4 +1,8 @@
-"""Publishes the web app: uploads files to the site's bucket, and invalidates CloudFront's cache."""
+"""Publish the web app: upload its files to the site's bucket, and invalidate CloudFront's cache.
+
+Publishing must not break a page that is open or loading. So `index.html` is uploaded last, when all files that it names
+are there. The files of the previous build are only tagged at first, and a later publishing deletes them after a week.
+"""
 
 import hashlib
 import json
@@ -74,8 +78,10 @@ def make_config(sign_in_url: str, client_id: str, own_endpoints: Iterable[str]) 
 
 @dataclass(frozen=True, kw_only=True)
 class Published:
-    """A change of a site: the keys that were `uploaded` and `removed`, the number of other files,
-    and the id of the invalidation.
+    """What publishing has changed.
+
+    `uploaded` and `removed` are keys, `unchanged` is the number of the other files, and `invalidation` is the id of
+    CloudFront's invalidation, if there was one.
     """
 
     url: str
@@ -132,9 +138,13 @@ class SitePublisher:
         self._clock = clock
 
     def publish(self, bundle: Mapping[str, bytes], say: Say, *, is_custom: bool = False) -> Published:
-        """Update the site to the files of a built web app, by their keys, and upload only new and changed ones.
+        """Update the site to the files of a built web app, uploading only new and changed ones.
 
-        `is_custom`: they are from a folder of the user's, and not from the application.
+        Args:
+            bundle: The content of each file by its key.
+            say: Shows progress to the user.
+            is_custom: Whether the files are from a folder of the user's. Later deployments then leave the page as it
+                is.
         """
         files = _order_files(bundle, self._site.config, is_custom=is_custom)
         stored = dict(self._list_objects())
@@ -178,9 +188,9 @@ class SitePublisher:
         )
 
     def _upload(self, file: WebFile, stored: Mapping[str, str], say: Say) -> bool:
-        """Upload a file, unless it is stored as it should be.
+        """Upload a file unless it is stored as it should be, and return whether it was uploaded.
 
-        `stored` has the entity tags. Return whether it was uploaded.
+        `stored` has the entity tag of each object in the bucket.
         """
         if self._is_stored(file, stored.get(file.key)):
             return False
@@ -232,5 +242,5 @@ class SitePublisher:
         if self._site.distribution is None:
             return None
         batch: Any = {"Paths": {"Quantity": 1, "Items": ["/*"]}, "CallerReference": str(uuid.uuid4())}
-        made = self._cloudfront.create_invalidation(DistributionId=self._site.distribution, InvalidationBatch=batch)
-        return made["Invalidation"]["Id"]
+        response = self._cloudfront.create_invalidation(DistributionId=self._site.distribution, InvalidationBatch=batch)
+        return response["Invalidation"]["Id"]

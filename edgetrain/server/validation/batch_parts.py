@@ -1,4 +1,8 @@
-"""Tell when a client's step differs from Keras's, because the program normalises a batch in parts."""
+"""Warn when a client's training step differs from Keras's because of batch normalisation.
+
+A compiled training program takes a fixed number of examples at once, `program_batch`, so a larger batch goes through it
+in parts. Batch normalisation then computes its statistics from each part, while Keras would use the whole batch.
+"""
 
 from edgetrain.contracts import ClientSettings, TaskSpec
 

@@ -1,6 +1,8 @@
-"""The settings of a run's clients, from its input, its task and its strategy.
+"""Work out the settings with which a run's clients train, from its input, its task and its strategy.
 
-Only runs with a client side import NumPy here.
+The input overrides the task. A strategy may add a *client side*: work that each client does before and after its
+training, such as SCAFFOLD's corrections. The strategies are imported only for such runs, so that the others start
+without NumPy.
 """
 
 from collections.abc import Sequence
@@ -67,9 +69,10 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
 
 
 def merged_settings(run_input: RunInput, of_task: ClientSettings) -> ClientSettings:
-    """Return the task's settings with the input's.
+    """Return the task's client settings, overridden by those of the input.
 
-    A task's `shared_moments` apply only with Adam, and where the run allows them.
+    A task's `shared_moments` are only a default. They are switched off without Adam, and if the run has a feature that
+    conflicts with them.
     """
     settings = run_input.client.over(of_task)
     if run_input.strategy.name == "fedprox" and run_input.client.proximal_mu is None and not settings.proximal_mu:
@@ -79,6 +82,7 @@ def merged_settings(run_input: RunInput, of_task: ClientSettings) -> ClientSetti
 
 
 def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings, code: bytes) -> ClientHalf | None:
+    """Return what clients do in addition to training, for the run's strategy or its `local_layers`; or None."""
     wanted = run_input.strategy
     if not run_input.local_layers and wanted.name not in {*WITH_CLIENT_SIDE, CUSTOM_STRATEGY}:
         return None
@@ -96,11 +100,9 @@ def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings,
         client_side = describe_client_side(wanted.name, strategy, wanted.code)
         if client_side is not None and (optimizers := getattr(strategy.strategy, "optimizers", None)) is not None:
             _check_optimizers(client_side, optimizers, spec, client)
-    return (
-        describe_local_layers(run_input.local_layers, spec)
-        if client_side is None and run_input.local_layers
-        else client_side
-    )
+    if client_side is None and run_input.local_layers:
+        return describe_local_layers(run_input.local_layers, spec)
+    return client_side
 
 
 def _check_optimizers(

@@ -1,4 +1,4 @@
-"""Check that a run has no two features that conflict."""
+"""Check a run against the table in `conflicts.py`, which lists the pairs of features that cannot be combined."""
 
 from edgetrain.server.validation.conflicts import CONFLICTS
 from edgetrain.server.validation.features import Draft, Feature
@@ -18,5 +18,9 @@ def check_combinations(run: Draft) -> None:
 
 def has_room_for(feature: Feature, run: Draft) -> bool:
     """Return whether a feature could be added to a run."""
-    pairs = (pair for one in CONFLICTS for pair in ((one.first, one.second), (one.second, one.first)))
-    return not any(other.is_in(run) for one, other in pairs if one is feature)
+    for conflict in CONFLICTS:
+        if conflict.first is feature and conflict.second.is_in(run):
+            return False
+        if conflict.second is feature and conflict.first.is_in(run):
+            return False
+    return True

@@ -1,4 +1,11 @@
-"""The table of features that a run cannot combine, with the refusals. `make generate` writes it into the manual."""
+"""The table of features that a run cannot combine, with the refusals.
+
+A *feature* (`features.py`) is a named test of a run, such as "has privacy" or "its task has a trainer". Each row of
+`CONFLICTS` has two of them, a reason for the manual, and the message of the refusal. `combinations.py` refuses a run
+with the first row whose two features it has, so the order of the rows decides which message a user sees.
+
+`make generate` writes the table into the manual, so the two cannot disagree.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -68,6 +75,7 @@ def _trainer(run: Draft) -> str:
 
 
 def _uncovered(run: Draft) -> str:
+    """Return why the epsilon of `example_privacy` would not hold for the run's task."""
     return str(run.spec and find_task_obstacle(run.spec))
 
 
@@ -94,7 +102,7 @@ def _local_statistics_of_trainer(run: Draft) -> str:
     )
 
 
-#: What sites leave no room for, by its field.
+#: The features that a run with sites cannot have, by the name of their field.
 _NOT_WITH_SITES: Final = {
     "cohort": Feature("`cohort`", lambda run: (run.input.functions, run.input.devices) != (0, len(run.input.sites))),
     "device_goal": field_feature("device_goal"),
@@ -103,7 +111,7 @@ _NOT_WITH_SITES: Final = {
         "`privacy.device_rounds`", lambda run: run.input.privacy and run.input.privacy.device_rounds
     ),
 }
-#: What allows only weights in an update: the reason, and the end of a message.
+#: Features that allow nothing but weights in an update, each with the reason and the end of a refusal's message.
 _ONLY_WEIGHTS: Final[tuple[tuple[Feature, str, Callable[[Draft], str]], ...]] = (
     (
         PRIVACY,
@@ -122,6 +130,7 @@ _NO_MOMENTS: Final = "client.shared_moments is true: expected false, or nothing,
 
 
 def _ending(start: Callable[[Draft], str], end: Callable[[Draft], str]) -> Callable[[Draft], str]:
+    """Return a function that builds a message from these two parts."""
     return lambda run: f"{start(run)} {end(run)}"
 
 
@@ -152,11 +161,12 @@ def _find_changed(field: str, run: Draft) -> str | None:
     default = RunInput.model_fields[field].default
     if not isinstance(value, Contract):
         return None if value == default else field
-    changed = (name for name, own in value if own != type(value).model_fields[name].default)
+    changed = (name for name, setting in value if setting != type(value).model_fields[name].default)
     return next((f"{field}.{name}" for name in changed), field if default is None else None)
 
 
 def _refuse_for_learner(field: str, why: str, remedy: str, run: Draft) -> str:
+    """Return the message for a field that a learner (trees, or a solved linear layer) has no use for."""
     name = _find_changed(field, run) or field
     learner = run.spec and run.spec.learner and run.spec.learner.name
     option = f" ({FLAGS[name]})" if name in FLAGS else ""

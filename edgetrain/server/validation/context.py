@@ -1,4 +1,8 @@
-"""What the checks of a new run may ask about its deployment or simulation."""
+"""What the checks of a new run may ask about its deployment or simulation.
+
+The checks in this package read nothing themselves: they get every fact through a `RunContext`. That is why a real run,
+a plan and a simulation can share them, and refuse the same inputs with the same words.
+"""
 
 from typing import Any, Protocol
 
@@ -42,9 +46,10 @@ class RunContext(Protocol):
         ...
 
     def add_task_devices(self, given: Any) -> dict[str, Any]:
-        """Return an input with its task's devices, if only they have data.
+        """Return a raw input with the task's devices as its clients, if only they have data.
 
-        Raises `DataNotFound` if none of them may train.
+        Raises:
+            DataNotFound: none of them may train.
         """
         ...
 

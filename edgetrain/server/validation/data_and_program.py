@@ -1,4 +1,9 @@
-"""Checks that a task's data and its training program match. Either may be older than the task's last change."""
+"""Check that a task's imported data and its training program match.
+
+Data are encoded when they are imported, and the program is compiled when the task is built. If the task changes in
+between, they disagree about labels, shapes or columns. The messages say how, and give the command that imports the data
+again.
+"""
 
 import hashlib
 import json
@@ -22,8 +27,13 @@ IMPORT_OPTIONS: Final = "options"
 def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> None:
     """Check that a data set was stored for the labels and shapes of `trained`.
 
-    `whose` names the program or the file in the message, and `task` is the argument with which the data are imported
-    again. Fields that a data set of an earlier version lacks are not compared.
+    Fields that a data set of an earlier version lacks are not compared.
+
+    Args:
+        index: The data set.
+        trained: The task, or the description of its program.
+        whose: How the message names `trained`, such as the task's file.
+        task: The task's name or file, for the import command in the message.
 
     Raises:
         TaskChanged: they differ. The message has both values, and the command that fixes it.
@@ -51,9 +61,7 @@ def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> 
 
 
 def other_model(version: int, base: str, current: str, index: DataIndex) -> str:
-    """Return why a detector's version of the model `base` cannot be the base of a training of `current`,
-    with the remedies.
-    """
+    """Return the message for a detector's base version that has another model (`base`) than the task (`current`)."""
     has_data = index.dataset_id != AT_SITES
     command = import_command(index.task, index.source) if has_data else f"edgetrain tasks build {index.task}"
     return (
@@ -63,7 +71,7 @@ def other_model(version: int, base: str, current: str, index: DataIndex) -> str:
 
 
 def difference(index: DataIndex, trained: TaskLike) -> tuple[str, str] | None:
-    """Return the first difference between data and program, as each has it, or None if they match."""
+    """Return the first difference in words, as (what the data have, what the program has); or None if they match."""
     labels = index.labels if index.encoding is None else index.encoding.labels
     if labels and trained.labels and labels != trained.labels:
         return _labels(labels, trained.labels)
@@ -85,8 +93,11 @@ def columns_sha256(trained: TaskLike) -> str | None:
 
 
 def import_command(task: str, source: Mapping[str, Any]) -> str:
-    """Return the options that import data of this source (`DataIndex.source`) again."""
-    by_kind = {one.stored_as or name: f"--{name} DIR" for name, one in list_formats().items()}
+    """Return the command that imports data again in the way that their `source` (`DataIndex.source`) records.
+
+    If the source has no `IMPORT_OPTIONS`, the options are reconstructed from its other entries.
+    """
+    by_kind = {data_format.stored_as or name: f"--{name} DIR" for name, data_format in list_formats().items()}
     options = by_kind.get(source.get("kind", ""), "")
     if IMPORT_OPTIONS in source:
         options = shlex.join(source[IMPORT_OPTIONS])
@@ -107,6 +118,7 @@ def import_command(task: str, source: Mapping[str, Any]) -> str:
 
 
 def _labels(stored: Sequence[str], wanted: Sequence[str]) -> tuple[str, str]:
+    """Describe two lists of labels that differ, briefly: the data's first, and then the program's."""
     if max(len(stored), len(wanted)) <= MAX_LABELS:
         return f"the labels {', '.join(stored)}", ", ".join(wanted)
     if len(stored) != len(wanted):

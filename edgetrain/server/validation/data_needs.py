@@ -11,7 +11,7 @@ from edgetrain.federated import sampling
 
 
 def check_target(wanted: RunInput, index: DataIndex, needs: SiteNeeds) -> None:
-    """Check that something measures each round of a run that has a target."""
+    """Check that something measures each round of a run that has a `target`, the metric's value at which it stops."""
     if wanted.target is not None and len(needs.noisy) == len(wanted.sites) and not index.test_examples:
         raise InvalidRunInput("target: expected none, because these sites measure only the last model, with noise")
 

@@ -1,4 +1,9 @@
-"""Mask a learner's sums unless the input, the deployment or the size of a round rules that out (docs/adr/0074)."""
+"""The conditions and messages for masking a learner's sums by default (ADR 74).
+
+The clients of a *learner* (boosted trees, or a solved linear layer) send sums over their examples, from which single
+rows can be read. Such a run therefore gets secure aggregation ("masks") without asking for it, unless its input
+declines, the deployment has no mask keeper, or its rounds are too small. It then gets a warning instead.
+"""
 
 from typing import Final
 
@@ -13,7 +18,7 @@ NO_KEEPER: Final = (
 
 
 def find_small_size(wanted: RunInput, fewest: int) -> str | None:
-    """Return the setting and its value by which a round may have fewer than `fewest` updates, or None."""
+    """Name the first setting that lets a round have fewer than `fewest` updates, as in "min_clients is 2"; or None."""
     sizes = {"clients_per_round": wanted.clients_per_round, "min_clients": wanted.min_clients}
     sizes["device_goal with the functions' clients"] = wanted.most_updates
     return next((f"{name} is {size}" for name, size in sizes.items() if size is not None and size < fewest), None)
@@ -23,7 +28,9 @@ def explain_small_round(wanted: RunInput, keeper: KeeperTerms | None) -> str | N
     """Return why a run's rounds are too small for masks, or None. `keeper` is None if its terms are unknown."""
     fewest = MIN_MASKED if keeper is None else keeper.fewest
     small = find_small_size(wanted, fewest)
-    return small and f"{small}, and masks need {fewest} clients in each round"
+    if small is None:
+        return None
+    return f"{small}, and masks need {fewest} clients in each round"
 
 
 def warn_of_plain_sums(cause: str) -> str:

@@ -19,9 +19,13 @@ ON_FILES: Final = "or measure it on files of this machine, as by `edgetrain eval
 
 @dataclass(frozen=True)
 class EvaluationPlan:
-    """The program of a run without rounds. `measured_as` is None if the version's weights fit the task's current one.
+    """How a run without rounds measures its version.
 
-    `spec` has the version's thresholds. If the program has others, `thresholds` take their place.
+    Attributes:
+        program: The program that runs the version's weights.
+        spec: The description of that program, with the version's decision thresholds.
+        measured_as: None if the version's weights fit the task's current program.
+        thresholds: The version's thresholds, if they have to replace those of the program.
     """
 
     program: ProgramPointer
@@ -36,8 +40,9 @@ def check_evaluation_input(given: RunInput) -> None:
         raise InvalidRunInput(
             "rounds is 0: expected 1 or more; or base_version, to measure that version without training"
         )
-    own = given.model_dump(include=given.model_fields_set & FIELDS)
-    usual = RunInput.model_validate(own)
+    # An input with only the fields for measuring has the default everywhere else. Whatever differs would go unused.
+    measuring_fields = given.model_dump(include=given.model_fields_set & FIELDS)
+    usual = RunInput.model_validate(measuring_fields)
     unused = [name for name in RunInput.model_fields if getattr(given, name) != getattr(usual, name)]
     if not given.devices:
         if given.secure_aggregation:
@@ -62,8 +67,15 @@ def check_evaluation(given: RunInput, index: DataIndex, spec: TaskSpec) -> None:
 
 
 def check_same_devices(given: RunInput, other: RunRecord | None, devices: tuple[str, ...]) -> None:
-    """Raise `InvalidRunInput` unless the `devices` that have measured in the `other` run can measure on the same
-    examples again.
+    """Check that the devices of an earlier evaluation can measure again on the same examples.
+
+    Args:
+        given: The new run's input, whose `same_devices_as` names the earlier run.
+        other: That run's record, or None if it does not exist.
+        devices: The devices that have measured in it.
+
+    Raises:
+        InvalidRunInput: they cannot.
     """
     named = f"same_devices_as is {given.same_devices_as!r}"
     if other is None or other.task != given.task or not other.input.is_evaluation or not devices:

@@ -1,4 +1,7 @@
-"""The features that a run may have, each with its name in the manual and a test for whether a run has it."""
+"""The features that a run may have, each with its name in the manual and a test for whether a run has it.
+
+The tables in `conflicts.py` and `unused.py` are made of these. They are not the protocol features that clients name.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -14,8 +17,10 @@ from edgetrain.contracts import (
 
 @dataclass(frozen=True)
 class Draft:
-    """The known parts of a new run. A feature counts as absent until its parts are known,
-    so the checks can run at every stage.
+    """The parts of a new run that are known so far.
+
+    At first only the input is known; the task's `spec` and the clients' settings follow. A feature counts as absent
+    until its parts are known, so the same table of conflicts can be checked at every stage.
     """
 
     input: RunInput
@@ -31,7 +36,7 @@ class Draft:
 
 @dataclass(frozen=True)
 class Feature:
-    """Something that a run may have. `name` is its name in the manual."""
+    """Something that a run may have. `name` is its name in the manual, and `is_in` is truthy for a run that has it."""
 
     name: str
     is_in: Callable[[Draft], object]

@@ -1,4 +1,9 @@
-"""Parse the input of a run or of a central training, and make the checks that need nothing but the input."""
+"""Parse the input of a run or of a central training, and make the checks that need nothing but the input.
+
+These checks come before the task and its data are read, so they must not refuse what the task could still make valid:
+it may supply devices, or the size of a round. The `_assume_` functions fill in the most favourable case, only for the
+check. `check_run` in `run.py` checks again with the real values.
+"""
 
 import json
 from typing import Any, Final, TypeVar
@@ -42,8 +47,9 @@ def parse_input(given: Any, *, stored: bool = False) -> RunInput:
 
 
 def check_named_clients(given: RunInput) -> None:
-    """Raise `InvalidRunInput` for settings that do not fit the kinds of clients that an input names,
-    without any devices of its task.
+    """Raise `InvalidRunInput` for settings that do not fit the kinds of clients that an input names.
+
+    Unlike `parse_input`, this does not assume that the task will supply devices.
     """
     check_input(_assume_enough_clients(given))
 
@@ -69,11 +75,9 @@ def _assume_enough_clients(given: RunInput) -> RunInput:
     """
     if given.cohort is not None or given.cohorts is not None or "clients_per_round" in given.model_fields_set:
         return given
-    return (
-        given.model_copy(update={"clients_per_round": given.quorum})
-        if given.quorum > given.clients_per_round
-        else given
-    )
+    if given.quorum > given.clients_per_round:
+        return given.model_copy(update={"clients_per_round": given.quorum})
+    return given
 
 
 def check_input(run_input: RunInput) -> None:
@@ -93,14 +97,17 @@ def check_input(run_input: RunInput) -> None:
     _check_population(run_input)
     _check_robust_rule(run_input)
     try:
+        # Only the check is needed: it fails if a round's exact sum would not fit into the integers.
         number_format.choose_number_format(run_input.clients_per_round, run_input.max_abs_delta, run_input.max_examples)
     except ValueError as error:
         raise InvalidRunInput(str(error)) from error
 
 
 def check_rounds(run_input: RunInput) -> None:
-    """Raise `InvalidRunInput` unless each round has its cohort, if these are given,
-    and an execution's history has room for all.
+    """Check the number of rounds against the explicit `cohorts`, and against the limit on an execution's history.
+
+    Raises:
+        InvalidRunInput: a round lacks a cohort of the right size, or the history of Step Functions would overflow.
     """
     cohorts = run_input.cohorts
     rounds = run_input.rounds
@@ -161,7 +168,11 @@ def _check_population(given: RunInput) -> None:
 
 
 def _check_robust_rule(run_input: RunInput) -> None:
-    """Check that a robust rule can hold a round's updates, and tolerates its liars however many updates are missing."""
+    """Check that a robust rule can hold a round's updates in memory, and has enough of them.
+
+    Rules such as Krum need a number of updates that grows with the malicious clients (`liars`) that they withstand. A
+    round may close with any number from its quorum up, so each of those is checked.
+    """
     strategy = run_input.strategy
     most = run_input.clients_per_round
     bound = limits.MAX_COMPARED if strategy.name in DISTANCE_RULES or strategy.rule == "weigh" else limits.MAX_COMBINED
@@ -170,7 +181,9 @@ def _check_robust_rule(run_input: RunInput) -> None:
             f"clients_per_round is {most}: expected at most {bound:,} with {strategy.name}, "
             "which keeps all updates of a round in memory"
         )
-    for updates in range(run_input.quorum, most + 1) if strategy.name in UPDATES_PER_BYZANTINE_CLIENT else ():
+    if strategy.name not in UPDATES_PER_BYZANTINE_CLIENT:
+        return
+    for updates in range(run_input.quorum, most + 1):
         liars = convert_share_to_count(strategy.liars or 0.0, updates)
         needed = UPDATES_PER_BYZANTINE_CLIENT[strategy.name] * liars + EXTRA_UPDATES
         if updates < needed:
@@ -183,7 +196,7 @@ def _check_robust_rule(run_input: RunInput) -> None:
 
 
 def parse_as(kind: type[Input], given: Any, *, stored: bool = False) -> Input:
-    """Check an execution's input as a `kind`.
+    """Parse an execution's input as the contract `kind`. With `stored`, the rules for new inputs are not applied.
 
     Raises:
         InvalidRunInput: the message names the first invalid field.
@@ -192,15 +205,17 @@ def parse_as(kind: type[Input], given: Any, *, stored: bool = False) -> Input:
         raise InvalidRunInput(f"the input is {short(given)}, and not a JSON object: {expected_input(kind)}")
     try:
         # Strict, and as JSON: a number in quotes, or true for 1, is a mistake that its author should see.
-        return kind.model_validate_json(json.dumps(_whole(given)), strict=True, context=None if stored else NEW_INPUT)
+        return kind.model_validate_json(
+            json.dumps(_restore_integers(given)), strict=True, context=None if stored else NEW_INPUT
+        )
     except ValidationError as error:
         raise InvalidRunInput(sentence_of(error, kind)) from error
 
 
-def _whole(value: Any) -> Any:
-    """Write integers without a decimal point: many programs write 5 as 5.0."""
+def _restore_integers(value: Any) -> Any:
+    """Turn whole floats into integers, at any depth. Many programs write 5 as 5.0, which strict parsing refuses."""
     if isinstance(value, dict):
-        return {name: _whole(inner) for name, inner in value.items()}
+        return {name: _restore_integers(inner) for name, inner in value.items()}
     if isinstance(value, list | tuple):
-        return [_whole(inner) for inner in value]
+        return [_restore_integers(inner) for inner in value]
     return int(value) if isinstance(value, float) and value.is_integer() and abs(value) < EXACT else value

@@ -1,5 +1,7 @@
-"""Check that a run has no more rounds than its learner can use, and no more examples than its sums can hold;
-refuse central training.
+"""Checks for a task with a *learner*: boosted trees or a solved linear layer, which need no gradient descent.
+
+A learner's clients send integer sums over their examples (ADR 74). So its run must not have more examples than those
+sums can hold, nor more rounds than the learner can use. Central training does not run learners at all.
 """
 
 from heapq import nlargest
@@ -38,9 +40,7 @@ def check_learner_rounds(learner: LearnerSpec | None, rounds: int) -> None:
 
 
 def check_room_in_sums(learner: LearnerSpec | None, wanted: RunInput, index: DataIndex) -> None:
-    """Raise `InvalidRunInput` if a client has more examples than an update may,
-    or if a round's total could overflow.
-    """
+    """Raise `InvalidRunInput` if a client has too many examples for an update, or a round's total could overflow."""
     if learner is None or wanted.is_evaluation:
         return
     largest = nlargest(wanted.functions, index.clients, key=lambda client: client.num_examples)

@@ -1,7 +1,8 @@
 """The memory that a run's functions need for its model, and the refusal of a run for which they have too little.
 
-The estimates count copies of the model. They count examples and activations only for heavy frozen layers,
-so a run that passes may still need more.
+A function that runs out of memory is killed in the middle of a run, so it is better to refuse the run at its start and
+name the setting to raise. The estimates count how many copies of the model a function holds at once. They are lower
+bounds: activations are counted only for heavy frozen layers, so a run that passes may still need more.
 """
 
 from collections.abc import Iterator
@@ -37,15 +38,21 @@ def check_memory(
     client: ClientSettings,
     frozen: FunctionMemory = NOTHING,
 ) -> None:
-    """Check that the functions can hold the run's model, and what its `frozen` layers add.
+    """Check that the functions can hold the run's model. Devices and sites are not checked.
 
-    Other clients have their own memory.
+    Args:
+        memory: The megabytes that the functions for clients and for the server have.
+        run_input: The run's input.
+        spec: The description of the task's program.
+        client: The settings with which clients train.
+        frozen: The megabytes that heavy frozen layers add, from `estimate_frozen_memory`.
 
     Raises:
         InvalidRunInput: they cannot; the message names the settings that change this.
     """
     _check_tensors(run_input, spec)
     _check_update(run_input, spec.exchanged(client))
+    # Each entry has the deployment's setting, its value, the megabytes needed, and the work that needs them.
     needs = [("server_memory_size", memory.server_mb, server_mb(spec, client) + frozen.server_mb, "publishing it")]
     if run_input.functions:
         causes = ", ".join(cause for cause, _ in _auxiliary_copies(run_input, spec, client))
@@ -82,8 +89,8 @@ def check_example_memory(
     """
     examples = 0 if run_input.is_evaluation else count_largest_client(run_input, index)
     numbers = spec.x.size + (spec.y[0].size if spec.has_shaped_numbers else 0)
-    each = min(4 * numbers, index.test.size // max(index.test_examples, 1))  # images are stored as bytes
-    needed = client_mb(run_input, spec, client) + examples * each // limits.MIB
+    example_bytes = min(4 * numbers, index.test.size // max(index.test_examples, 1))  # images are stored as bytes
+    needed = client_mb(run_input, spec, client) + examples * example_bytes // limits.MIB
     if examples and needed > memory.client_mb:
         remedy = "divide them among more clients"
         if needed <= limits.LAMBDA_MEMORY_MB:
@@ -97,8 +104,10 @@ def check_example_memory(
 def estimate_frozen_memory(
     run_input: RunInput, spec: TaskSpec, client: ClientSettings, index: DataIndex, cost: FrozenCost
 ) -> FunctionMemory:
-    """Return the megabytes that heavy frozen layers add: their interpreter, features,
-    and examples at one byte for each number.
+    """Return the megabytes that heavy frozen layers add to a client's function and to the server's.
+
+    Both hold the layers' interpreter and the cached features. A client also holds its examples and a batch of features,
+    and the server the examples that it measures on. Examples take one byte for each number.
     """
     largest = count_largest_client(run_input, index)
     batch = largest if client.full_batch else min(largest, client.batch_size)
@@ -106,7 +115,8 @@ def estimate_frozen_memory(
     common = FROZEN_MARGIN * (cost.memory_bytes + features + 4 * spec.program_batch * spec.seen.size)
     measured = index.test_examples + max(index.validation_examples, largest if spec.kind == "detection" else 0)
     training = largest * spec.x.size + 4 * batch * spec.seen.size
-    return FunctionMemory(*(ceil((common + own) / limits.MIB) for own in (training, measured * spec.x.size)))
+    measuring = measured * spec.x.size
+    return FunctionMemory(ceil((common + training) / limits.MIB), ceil((common + measuring) / limits.MIB))
 
 
 def _check_tensors(run_input: RunInput, spec: TaskSpec) -> None:
@@ -154,7 +164,12 @@ def server_mb(spec: TaskSpec, client: ClientSettings) -> int:
     """
     if spec.trainer is not None and not spec.frozen and not client.auxiliary_groups:
         return RUNTIME_MB
-    copies = 2 if spec.frozen else 1 if spec.trainer is None else 0
+    if spec.frozen:
+        copies = 2
+    elif spec.trainer is None:
+        copies = 1
+    else:
+        copies = 0
     return _megabytes(spec, 1 + _auxiliary_share(spec, client) + copies)
 
 
@@ -176,10 +191,10 @@ def _auxiliary_copies(run_input: RunInput, spec: TaskSpec, client: ClientSetting
     sent_and_received = 2 * _auxiliary_share(spec, client)
     if client.shared_moments:
         yield "client.shared_moments", sent_and_received
-    elif client.strategy is not None and (
-        copies := CLIENT_SIDE_COPIES.get(client.strategy.name, 0) + sent_and_received
-    ):
-        yield f"strategy {client.strategy.name}", copies
+    elif client.strategy is not None:
+        copies = CLIENT_SIDE_COPIES.get(client.strategy.name, 0) + sent_and_received
+        if copies:
+            yield f"strategy {client.strategy.name}", copies
     if run_input.privacy is not None:
         yield "privacy", 1
     if run_input.secure_aggregation:
@@ -189,7 +204,7 @@ def _auxiliary_copies(run_input: RunInput, spec: TaskSpec, client: ClientSetting
 
 
 def _auxiliary_share(spec: TaskSpec, client: ClientSettings) -> float:
-    """Return the size of the auxiliary tensors, in copies of the model."""
+    """Return the size of the tensors that travel with the weights, such as Adam's moments, in copies of the model."""
     return spec.exchanged(client).parameters / max(1, spec.parameters) - 1 if client.auxiliary_groups else 0
 
 

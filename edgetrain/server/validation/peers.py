@@ -1,6 +1,8 @@
 """Check a run or a question against the peers that its sites have declared, before any site is asked.
 
-The sites enforce the same.
+Sites that are *peers* have pinned each other's public keys. They mask their updates against each other, without a mask
+keeper, and work only if exactly that group takes part. The sites enforce these rules themselves; checking them here
+turns a failed round into an early refusal that names the remedy.
 """
 
 from collections.abc import Sequence
@@ -11,22 +13,23 @@ from edgetrain.contracts import RunInput, SiteDeclaration, SiteRow
 from edgetrain.contracts.privacy.peers import group_hash
 from edgetrain.errors import EdgetrainError, InvalidRunInput
 
+#: Stands in for a site that has declared nothing.
 SILENT: Final = SiteDeclaration(tasks={})
 TELL: Final = "if that is done and deployed, `edgetrain site join` there tells this deployment"
 
 
 def group_of(sites: Sequence[SiteRow], error: type[EdgetrainError]) -> str | None:
-    """Return the hash of the sites' names and keys if they are each other's peers, or None if none of them has peers.
+    """Return the hash of the sites' names and keys if they are each other's peers, or None if none has peers.
 
     Raises:
-        `error`: a site has other peers than these, or has pinned another key than its peer has.
+        EdgetrainError: of the class `error`, if a site has other peers than these, or has pinned a wrong key.
     """
     declared = {row.name: row.declared or SILENT for row in sites}
-    pinning = {name: own for name, own in declared.items() if own.peers}
+    pinning = {name: declaration for name, declaration in declared.items() if declaration.peers}
     if not pinning:
         return None
-    for name, own in pinning.items():
-        if (group := sorted([name, *own.peers])) != sorted(declared):
+    for name, declaration in pinning.items():
+        if (group := sorted([name, *declaration.peers])) != sorted(declared):
             raise error(
                 f"sites: {name} would refuse (cohort: it works only together with exactly its peers): expected --sites "
                 f"{','.join(group)}, or other peers from its owner (`edgetrain site peer`); {TELL}"
@@ -36,14 +39,14 @@ def group_of(sites: Sequence[SiteRow], error: type[EdgetrainError]) -> str | Non
             f"sites: {', '.join(pinning)} would refuse (masks: peers mask against each other), because "
             f"{', '.join(lacking)} has pinned no peers: ask its owner for `edgetrain site peer NAME KEY`; {TELL}"
         )
-    for name, own in declared.items():
-        for peer, key in own.peers.items():
+    for name, declaration in declared.items():
+        for peer, key in declaration.peers.items():
             if key != declared[peer].key:
                 raise error(
                     f"sites: {name} would refuse (masks: it has pinned another key than {peer} has): "
                     f"its owner has to get the key from that of {peer}, for `edgetrain site peer {peer} KEY`; {TELL}"
                 )
-    return group_hash({name: own.key or "" for name, own in declared.items()})
+    return group_hash({name: declaration.key or "" for name, declaration in declared.items()})
 
 
 def check_peer_run(wanted: RunInput, sites: Sequence[SiteRow]) -> str | None:
@@ -69,7 +72,10 @@ def check_peer_run(wanted: RunInput, sites: Sequence[SiteRow]) -> str | None:
             "privacy.where is 'server': expected client, because the sites mask against each other, "
             "so no mask keeper adds noise"
         )
-    exact = [row.name for row in sites if (own := row.declared) and own.budget is None and not own.has_site_budget]
+    # The sites without a privacy budget, whose updates have no noise.
+    exact = [
+        row.name for row in sites if row.declared and row.declared.budget is None and not row.declared.has_site_budget
+    ]
     if exact and (reweighting := _reweighting(wanted)) is not None:
         raise InvalidRunInput(
             f"{reweighting}, because {', '.join(exact)} would refuse (noise: "

@@ -1,4 +1,8 @@
-"""Check a run with `personal`, choose its settings, and tell its user where the personal models are made."""
+"""Check a run with `personal`, choose its settings, and tell its user where the personal models are made.
+
+After such a run, each client takes a *local step*: it picks the best of the shared model, that model trained further on
+its own examples, and a model trained alone. It needs test examples of its own to choose.
+"""
 
 from collections.abc import Iterator
 
@@ -19,8 +23,9 @@ def check_held_out_examples(wanted: RunInput, index: DataIndex, *, is_simulated:
 
 
 def choose_personal_settings(run: RunRecord, spec: TaskSpec) -> ClientSettings:
-    """Return how a network trains in the local step:
-    as in the run, unless that is made for a server's optimizer or for noise.
+    """Return the settings with which a client trains a network further after the run.
+
+    They are the run's, unless those were chosen for a server's optimizer or for noise. Then they are the task's.
     """
     if spec.has_table_defaults or run.input.strategy.has_server_optimizer or run.input.example_privacy is not None:
         return spec.client

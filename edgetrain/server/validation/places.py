@@ -1,4 +1,8 @@
-"""Choose where versions are measured. A private version is never measured on clients' examples without noise."""
+"""Choose the *place* where versions are measured and compared: the cloud, the sites or the devices.
+
+Privacy limits the choice. A private version is never measured on clients' examples without noise, because its epsilon
+would not cover the result.
+"""
 
 from collections.abc import Callable
 from typing import Any, Final
@@ -39,7 +43,7 @@ def explain_missing_place(run: RunInput) -> str:
 
 
 def explain_unmeasurable(private: Manifest, run: RunInput, index: DataIndex, find_site: FindSite) -> str | None:
-    """Return why a run without rounds must not measure a private version unattended, or None."""
+    """Return why the private version must not be measured automatically by this run without rounds; None if it may."""
     protects_clients = not private.lineage.keys().isdisjoint({PRIVACY, "epsilon"})
     if not run.devices and has_public_test(index):
         return None
@@ -49,19 +53,20 @@ def explain_unmeasurable(private: Manifest, run: RunInput, index: DataIndex, fin
 
 
 def make_evaluation_input(run: RunInput, place: TestedBy, version: int) -> dict[str, Any]:
-    """Return the input that measures a version in the cloud, or at the sites or devices of a run,
-    with its masks and its patience.
+    """Return the input of a run without rounds that measures `version` at `place`.
+
+    At sites or on devices it takes over from `run` who takes part, the masks, and how long it waits.
     """
-    given: dict[str, Any] = {"task": run.task, "rounds": 0, "base_version": version}
+    fields: dict[str, Any] = {"task": run.task, "rounds": 0, "base_version": version}
     if place == "cloud":
-        return given
-    given |= run.model_dump(mode="json", include={"sites", "device_wait_seconds", "secure_aggregation"})
+        return fields
+    fields |= run.model_dump(mode="json", include={"sites", "device_wait_seconds", "secure_aggregation"})
     clients = len(run.sites) or min(run.device_goal or run.devices, limits.MAX_COMPARING_DEVICES)
     if place == "devices":
-        given["cohort"] = {"device": clients}
+        fields["cohort"] = {"device": clients}
     if run.min_clients is not None and not run.functions:
-        given["min_clients"] = min(run.min_clients, clients)
-    return given
+        fields["min_clients"] = min(run.min_clients, clients)
+    return fields
 
 
 def _all_add_noise(run: RunInput, find_site: FindSite) -> bool:

@@ -34,8 +34,9 @@ class PlannedRun:
 
 
 def check_plan(context: RunContext, given: Any) -> PlannedRun:
-    """Make every check that a run meets before a client trains: those of StartRun, and those of ReservePrivacy,
-    which has the accounting.
+    """Make every check that a run meets before a client trains, and compute its privacy loss. Nothing is written.
+
+    A real run meets these checks in two states: StartRun, and ReservePrivacy, which has the privacy accounting.
 
     Raises:
         PermanentError: see `check_run`, `check_resumable` and `share_of_run`.
@@ -53,6 +54,7 @@ def check_plan(context: RunContext, given: Any) -> PlannedRun:
         imported = len(run.index.clients)
         share = share_of_run(run_id or PLANNED, wanted, imported, run.origins)
         if (budget := context.budget(wanted.task)).epsilon is not None:
+            # The result is dropped: the call only raises if the budget has no room.
             charge_run(budget, share, *context.charges(budget))
         measured = count_measured_clients(run.origins, imported)
         privacy = make_privacy_plan(

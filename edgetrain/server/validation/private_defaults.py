@@ -1,5 +1,11 @@
-"""Give a run that protects single examples its task's `dp_sgd`,
-and let it train a `Linear` task's layer in steps (ADR 96).
+"""Choose the training settings of a run that protects single examples by DP-SGD (ADR 96).
+
+Settings that are good without noise learn little with it. So a task can have a second set, `dp_sgd`, which such a run
+gets by default. Its first rounds may be *scaling rounds*, in which clients measure the centre and scale of the inputs
+with noise, and do not train.
+
+A task with the learner `Linear` is normally solved from exact sums, which no epsilon covers. In such a run its layer is
+trained in steps instead, like any network.
 """
 
 from math import sqrt
@@ -22,17 +28,18 @@ CONTINUED: Final = 0.5
 
 def find_dp_sgd(spec: TaskSpec) -> DpSgd | None:
     """Return a task's own `dp_sgd`, or else the usual one for `Linear`, or None."""
-    own = None if spec.run_defaults is None else spec.run_defaults.dp_sgd
-    if own is not None or not spec.is_solved:
-        return own
+    of_task = None if spec.run_defaults is None else spec.run_defaults.dp_sgd
+    if of_task is not None or not spec.is_solved:
+        return of_task
     if TABLE_COLUMNS in spec.preprocessing:
         return DpSgd()
     return DpSgd.for_features(has_numbers=spec.kind == "regression")
 
 
 def replace_linear(spec: TaskSpec) -> TaskSpec:
-    """Return the spec as a run with `example_privacy` sees it: `Linear` gives way to a `dp_sgd`,
-    and any other task stays as it is.
+    """Return the spec as a run with `example_privacy` sees it.
+
+    The learner `Linear` is replaced by training with a `dp_sgd`. Any other task stays as it is.
 
     Raises:
         InvalidRunInput: nothing says how large the numbers are that `Linear` would solve for, or they are forecasts.
@@ -65,9 +72,7 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
 
 
 def _find_label_scale(spec: TaskSpec, linear: RescaledLinear) -> LabelScale | None:
-    """Return the `Rescaling` behind the layer of a `Linear` regression;
-    None if it has neither that nor a `label_scale`.
-    """
+    """Return the scale of a `Linear` regression's labels, from the `Rescaling` after its layer; None if unknown."""
     is_known = spec.label_scale is not None or (linear.scale, linear.offset) != (1, 0)
     if spec.kind != "regression" or not is_known or linear.scale <= 0:
         return None
@@ -75,14 +80,19 @@ def _find_label_scale(spec: TaskSpec, linear: RescaledLinear) -> LabelScale | No
 
 
 def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple[RunDefaults | None, tuple[str, ...]]:
-    """Return the defaults with a task's `dp_sgd` for a run that protects single examples,
-    or else a sentence on why it gets none.
+    """Fit the task's `dp_sgd` to a run that protects single examples.
 
-    `spec` is the result of `replace_linear`. A task that `is_linear` has no other settings to train with,
-    and always scales.
+    Args:
+        wanted: The run's input.
+        spec: The result of `replace_linear`.
+        is_linear: Whether the task had the learner `Linear`. It then has no other settings to train with, and always
+            has a scaling round.
+
+    Returns:
+        The run's defaults, or None if it gets no `dp_sgd`; and a note for the user if its input rules that out.
 
     Raises:
-        InvalidRunInput: such a task would not scale.
+        InvalidRunInput: a task with `Linear` would have no scaling round.
     """
     if (dp_sgd := find_dp_sgd(spec)) is None:
         return None, ()
@@ -91,8 +101,8 @@ def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple
             f"Because of {FLAGS.get(conflict, conflict)}, the run uses the task's `client` settings, "
             "and not its `dp_sgd`, which usually learns much more at the same epsilon.",
         )
-    is_given = "rounds" in wanted.model_fields_set or wanted.cohorts is not None
-    rounds = wanted.rounds if is_given else dp_sgd.rounds
+    has_explicit_rounds = "rounds" in wanted.model_fields_set or wanted.cohorts is not None
+    rounds = wanted.rounds if has_explicit_rounds else dp_sgd.rounds
     scaling_rounds = min(dp_sgd.scaling_rounds, rounds // ROUNDS_PER_SCALING_ROUND)
     if is_linear:
         scaling_rounds = max(scaling_rounds, 1)

@@ -18,12 +18,11 @@ REMEDY: Final = (
 
 
 def check_private_learning(wanted: RunInput, spec: TaskSpec, client: ClientSettings) -> None:
-    """Raise `InvalidRunInput` if the clients' steps would be far too short, or far too long,
-    once gradients are clipped.
-    """
+    """Raise `InvalidRunInput` if clipped gradients would make the clients' steps far too short or far too long."""
     if client.example_privacy is None or spec.trainer is not None:
         return
     clip_norm = client.example_privacy.clip_norm
+    # This is the constant in the denominator of an optimiser such as Adam, and not the privacy loss.
     epsilon = client.of_optimizer.get("optimizer_epsilon", 0)
     if epsilon > MAX_EPSILON_PER_CLIP_NORM * clip_norm and client.learning_rate * clip_norm / epsilon < MIN_STEP:
         raise InvalidRunInput(
@@ -32,9 +31,9 @@ def check_private_learning(wanted: RunInput, spec: TaskSpec, client: ClientSetti
             f"{REMEDY}; or in your own task, remove optimizer_epsilon"
         )
     has_raw_labels = spec.kind == "regression" and spec.label_scale is None
-    is_chosen = wanted.client.learning_rate is not None or wanted.strategy.has_server_optimizer
+    is_step_chosen = wanted.client.learning_rate is not None or wanted.strategy.has_server_optimizer
     is_jumping = client.optimizer == "sgd" and client.learning_rate * clip_norm > MAX_REGRESSION_STEP
-    if has_raw_labels and is_jumping and not is_chosen:
+    if has_raw_labels and is_jumping and not is_step_chosen:
         raise InvalidRunInput(
             f"task {spec.task!r} learns little or nothing with example_privacy: "
             "its labels are not standardised, so its clipped steps jump across the best model. "

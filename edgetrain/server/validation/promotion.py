@@ -1,4 +1,8 @@
-"""Check that a run with `promote` can compare its result with the live version, and may publish the outcome."""
+"""Check that a run with `promote` can compare its result with the live version, and may publish the outcome.
+
+The comparison itself happens after the last round (`server/comparison/`). Checking at the start saves training a model
+that could then not be promoted. The *rival* is the live version, if devices or sites have to measure it.
+"""
 
 from edgetrain.contracts import DataIndex, RunInput, SiteNeeds, TaskSpec
 from edgetrain.contracts.records import ComparedAt
@@ -19,7 +23,15 @@ def find_rival(context: RunContext, wanted: RunInput, index: DataIndex, spec: Ta
 def check_promotion(
     context: RunContext, wanted: RunInput, index: DataIndex, spec: TaskSpec, needs: SiteNeeds | None, rival: int | None
 ) -> ComparedAt | None:
-    """Return where the run's version is compared, unless that is in the cloud. `rival` is the result of `find_rival`.
+    """Return where the run's version will be compared; None if that is in the cloud, or if the run has no `promote`.
+
+    Args:
+        context: The facts about the deployment.
+        wanted: The run's input.
+        index: The task's data.
+        spec: The description of the task's program.
+        needs: What the run takes of its sites' privacy budgets, if anything.
+        rival: The result of `find_rival`. Without a rival, "nowhere" is a valid answer.
 
     Raises:
         InvalidRunInput: the comparison is possible nowhere.

@@ -72,9 +72,7 @@ def _dump_all_fields(given: Contract) -> dict[str, Any]:
 def _find_differences(
     original: dict[str, Any], given: dict[str, Any], prefix: str = ""
 ) -> Iterator[tuple[str, Any, Any]]:
-    """Yield the dotted path, the original value and the given value of each field that differs between
-    two nested dicts.
-    """
+    """Yield (dotted path, original value, given value) for each field in which two nested dicts differ."""
     for name in dict.fromkeys([*original, *given]):  # a field that is left out is null
         was = original.get(name)
         now = given.get(name)

@@ -1,6 +1,10 @@
-"""The one check of a new run.
+"""The one check of a new run, which also works out everything that the run starts with.
 
-StartRun calls `check_run`, also in a simulation; `plan` and the console call it through `check_plan`.
+StartRun calls `check_run`, also in a simulation; `plan` and the console call it through `check_plan`. So all of them
+refuse the same inputs. The other modules of this package hold the single checks, and this one puts them in order.
+
+The order matters, because the input is completed on the way: it gets the task's devices, the defaults of the task and
+its data, and the masks and noise that its sites require. Later checks see the completed input.
 """
 
 from dataclasses import dataclass
@@ -112,6 +116,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         ModelNotFound: the version `base_version` does not exist.
         PrivacyBudgetSpent: the budgets of its sites have no room for it.
     """
+    # Find what the input refers to: its data, its sites, its program and its base version.
     wanted = context.resolve_base_version(_parse_within_quota(context, context.add_task_devices(given)))
     index = context.index(wanted)
     wanted = _make_room_for_largest_client(wanted, index)
@@ -126,28 +131,35 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     if index.dataset_id == AT_SITES:
         check_without_data(wanted)
     base = context.base_version(wanted)
-    if (other := wanted.same_devices_as) is not None:
-        check_same_devices(wanted, context.stored_run(other), context.list_measuring_devices(other))
+    if (earlier_run := wanted.same_devices_as) is not None:
+        check_same_devices(wanted, context.stored_run(earlier_run), context.list_measuring_devices(earlier_run))
+
+    # Complete the input with the task's defaults, and then with what its sites require.
     defaults = None
     notes = tuple[str, ...]()
     if protects_examples and not wanted.is_evaluation:
         defaults, notes = choose_dp_sgd(wanted, spec, is_linear=is_linear)
     if defaults is None:
-        has_site_budgets = any(one.budget for one in declared.values())
+        has_site_budgets = any(declaration.budget for declaration in declared.values())
         base_run = _find_base_run(context, base)
-        defaults, of_fedsgd = choose_defaults(wanted, spec, index, base_run, has_site_budgets=has_site_budgets)
-        notes += of_fedsgd
+        defaults, fedsgd_notes = choose_defaults(wanted, spec, index, base_run, has_site_budgets=has_site_budgets)
+        notes += fedsgd_notes
     wanted = wanted.fitted_to(len(index.clients), defaults)
     check_clients(wanted, index)
     check_input(wanted)  # again, as the data may have fewer clients than the input expects, and the task more rounds
     rival = find_rival(context, wanted, index, spec)
-    if (needs := needs_of(wanted, spec, declared, defaults, measurements=1 if rival is None else 2)) is not None:
+    measurements = 1 if rival is None else 2  # the sites measure the new version, and the live one if it is a rival
+    needs = needs_of(wanted, spec, declared, defaults, measurements=measurements)
+    if needs is not None:
         wanted = needs.filled_into(wanted)
         check_target(wanted, index, needs)
+
+    # Check the completed input against the task and its data.
     check_trainer_settings(wanted, spec)
     check_learner_rounds(spec.learner, wanted.rounds)
     check_room_in_sums(spec.learner, wanted, index)
     if wanted.privacy is None:
+        # Data with a privacy budget allow only private runs. `instead` is the remedy that fits this kind of run.
         instead = {"expected": "`edgetrain evaluate --data` with files of this machine"} if wanted.is_evaluation else {}
         if spec.learner is not None and not wanted.is_evaluation:
             instead = {"expected": "a task with a network, because no epsilon covers a learner's sums"}
@@ -158,6 +170,8 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     check_held_out_examples(wanted, index, is_simulated=context.is_simulated)
     compared_at = check_promotion(context, wanted, index, spec, needs, rival)
     check_validation(wanted, index, spec, is_simulated=context.is_simulated)
+
+    # Determine what the run starts with: its weights, its decision thresholds and its clients' settings.
     code = context.strategy_code(wanted)
     weights = _first_weights(context, wanted, index, program, spec, base)
     measured_as = None
@@ -179,12 +193,14 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         notes += tuple(describe_batch_parts(spec, client))
     if client.is_personal:
         refuse_choice_for_own_models(wanted)
+
+    # Check what the deployment has to provide: masks, and functions that are large enough.
     masks_note = None
     if spec.learner is not None and not (context.is_simulated or wanted.is_evaluation or wanted.secure_aggregation):
         wanted, masks_note = _mask_by_default(context, wanted)
     _check_functions(context.memory, wanted, spec, client, index, program.frozen_cost)
     peers = check_peer_run(wanted, sites)
-    keeper = _keeper(context, wanted) if peers is None else None
+    keeper = _check_keeper(context, wanted) if peers is None else None
     if keeper is not None:
         check_min_sites(wanted, declared, keeper)
     if wanted.privacy is not None:
@@ -221,8 +237,9 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
 
 
 def _parse_within_quota(context: RunContext, given: Any) -> RunInput:
-    """Parse a run's input.
-    Without `max_concurrency`, it gets as many functions as leave room for the API and the ticks.
+    """Parse a run's input, and fit its default `max_concurrency` to the account's quota of Lambda functions.
+
+    The default leaves room for the functions of the API, and for those that run each minute.
     """
     wanted = parse_input(given)
     if "max_concurrency" in wanted.model_fields_set:
@@ -348,7 +365,7 @@ def _mask_by_default(context: RunContext, wanted: RunInput) -> tuple[RunInput, s
     return masked, default_masks.announce_masks(masked, keeper)
 
 
-def _keeper(context: RunContext, wanted: RunInput) -> KeeperTerms | None:
+def _check_keeper(context: RunContext, wanted: RunInput) -> KeeperTerms | None:
     """Return the terms of the mask keeper for a run with masks, after checking that it allows the run's cohort."""
     keeper = context.keeper_terms() if wanted.secure_aggregation else None
     if keeper is not None and (small := default_masks.find_small_size(wanted, keeper.fewest)):

@@ -1,5 +1,9 @@
-"""The options of a run: one table for `simulate`, `federate` and `plan`, in Python and on the command line,
-and for reports.
+"""The options of a run, declared once for Python, the command line and reports.
+
+`RunOptions` types the keywords of `simulate`, `federate` and `plan`. A keyword that is annotated with an `Option` is
+also an option of those commands, which are built from this table. An `Option` has, in this order: the panel of the
+help, the help text, the default in words, the flags if they do not follow from the name, and the placeholder for the
+value. Its `field` is the dotted place in the run's input, if that differs from the name.
 """
 
 from collections.abc import Mapping, Sequence
@@ -23,6 +27,7 @@ USUAL_RUN_OPTIONS: Final = ("rounds", "clients_per_round", "strategy", "epochs",
 
 
 def _of_clients(name: str, about: str) -> Option:
+    """Return the option for a setting of the clients, whose default comes from the task."""
     return Option(CLIENTS, about, "the task's default", field=f"client.{name}")
 
 

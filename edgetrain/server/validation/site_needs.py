@@ -1,8 +1,15 @@
-"""Give a run the masks and the noise that its sites have declared, and check that their budgets have room for it."""
+"""Give a run the masks and the noise that its sites have declared, and check that their budgets have room for it.
+
+A site's owner sets a policy, and the site refuses any round that breaks it. When it joins, the site *declares* that
+policy: whether it needs secure aggregation ("masks"), and its privacy budget for single examples. With those
+declarations a run gets suitable settings by default, or is refused before a site has spent anything.
+
+A run does not need every site. So a site's refusal matters only if too few would be left for the run's quorum.
+"""
 
 from collections.abc import Mapping, Sequence
 from decimal import ROUND_FLOOR, Context
-from typing import Final
+from typing import Final, Literal
 
 from edgetrain.contracts import (
     DEFAULT_DELTA,
@@ -48,10 +55,19 @@ RAISE: Final = (
 def needs_of(
     wanted: RunInput, spec: TaskSpec, declared: Declared, defaults: RunDefaults | None = None, *, measurements: int = 1
 ) -> SiteNeeds | None:
-    """Return what a run gets and spends because of these declarations of its sites; None if that is nothing.
+    """Return the settings that a run gets because of its sites, and what it takes of their budgets.
 
-    Nothing is chosen for a run that reaches its quorum as it is. `defaults` are the task's for this run.
-    `measurements` is the number of versions that the sites measure at its end.
+    Nothing is chosen for a run that reaches its quorum as it is.
+
+    Args:
+        wanted: The run's input.
+        spec: The description of the task's program.
+        declared: The declaration of each of the run's sites that has made one.
+        defaults: The task's defaults for this run.
+        measurements: The number of versions that the sites measure at its end, each of which costs budget.
+
+    Returns:
+        None if the run gets nothing and spends nothing.
 
     Raises:
         InvalidRunInput: the run cannot have what its sites require.
@@ -78,7 +94,7 @@ def needs_of(
         wanted = needs.filled_into(wanted)
         _check_chosen(wanted, spec, unmasked, noiseless)
     noisy = tuple(site for site in budgets if measuring[site] and wanted.sites_report)
-    needs = needs.model_copy(update={"budgets": _uses(wanted, spec, budgets, measuring), "noisy": noisy})
+    needs = needs.model_copy(update={"budgets": _plan_budget_uses(wanted, spec, budgets, measuring), "noisy": noisy})
     return None if needs == SiteNeeds() else needs
 
 
@@ -94,7 +110,11 @@ def list_sites_needing_noise(wanted: RunInput, spec: TaskSpec, declared: Declare
 
 def _find_tasks(wanted: RunInput, declared: Declared) -> dict[str, DeclaredTask]:
     """Return what each site has declared for the run's task."""
-    return {site: one.tasks[wanted.task] for site, one in declared.items() if wanted.task in one.tasks}
+    return {
+        site: declaration.tasks[wanted.task]
+        for site, declaration in declared.items()
+        if wanted.task in declaration.tasks
+    }
 
 
 def _list_noiseless(wanted: RunInput, declared: Declared) -> list[str]:
@@ -117,11 +137,16 @@ def lacks_masks(wanted: RunInput, site: SiteDeclaration) -> bool:
 
 
 def check_min_sites(wanted: RunInput, declared: Declared, keeper: KeeperTerms) -> None:
-    """Raise `InvalidRunInput` if a masked run cannot reach its quorum,
-    because sites require larger sums than it guarantees.
+    """Check that enough sites accept the smallest masked sum that the run may have.
+
+    Raises:
+        InvalidRunInput: so many sites require a larger one (`min_sites`) that the run cannot reach its quorum.
     """
     fewest = max(wanted.fewest_masked, keeper.fewest)
-    required = {site: one.tasks.get(wanted.task, DeclaredTask()).min_sites or 0 for site, one in declared.items()}
+    required = {
+        site: declaration.tasks.get(wanted.task, DeclaredTask()).min_sites or 0
+        for site, declaration in declared.items()
+    }
     refusing = [site for site, size in required.items() if size > fewest]
     if refusing and not wanted.is_evaluation and not _has_quorum(wanted, refusing):
         needed = max(required.values())
@@ -157,6 +182,7 @@ def check_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings, 
 
 
 def _has_quorum(wanted: RunInput, refusing: Sequence[str] | set[str]) -> bool:
+    """Return whether enough sites are left for a round without those that are `refusing`."""
     return not refusing or len(wanted.sites) - len(refusing) >= wanted.quorum
 
 
@@ -167,14 +193,25 @@ def _default_privacy(
     measuring: Mapping[str, Steps],
     defaults: RunDefaults | None,
 ) -> ExamplePrivacySettings:
-    """Return the settings for the site that has least left, of those that have anything left."""
+    """Choose the `example_privacy` of a run whose input has none.
+
+    All sites train with the same noise. So it is the noise that the site with the least budget left needs, among those
+    that have any left. The input states it as an epsilon.
+    """
     dp_sgd = None if defaults is None else defaults.dp_sgd
-    rate = 1.0 if dp_sgd is not None else (defaults and defaults.sampling_rate) or SAMPLING_RATE
+    if dp_sgd is not None:
+        rate = 1.0
+    elif defaults is not None and defaults.sampling_rate:
+        rate = defaults.sampling_rate
+    else:
+        rate = SAMPLING_RATE
     steps = wanted.rounds * count_private_steps(merged_settings(wanted, spec.client), rate)
     noises = {site: calibrate_default_noise(budget, measuring[site], rate, steps) for site, budget in budgets.items()}
     spent = [site for site, noise in noises.items() if noise is None]
     if len(spent) == len(budgets) or not _has_quorum(wanted, spent):
-        causes = ((site, f"budget: {_spent(budgets[site])}, which leaves no room for this run") for site in spent)
+        causes = (
+            (site, f"budget: {_describe_spent(budgets[site])}, which leaves no room for this run") for site in spent
+        )
         raise PrivacyBudgetSpent(f"sites: {by_cause(causes)}: leave out such sites; or {RAISE}")
     step = ExamplePrivacy(clip_norm=1, noise_multiplier=max(filter(None, noises.values())), sampling_rate=rate)
     delta = min(DEFAULT_DELTA, *(budget.delta for budget in budgets.values()))
@@ -203,7 +240,7 @@ def _check_chosen(wanted: RunInput, spec: TaskSpec, unmasked: Sequence[str], noi
         raise InvalidRunInput(f"{error} ({'; '.join(reasons)})") from error
 
 
-def _uses(
+def _plan_budget_uses(
     wanted: RunInput, spec: TaskSpec, budgets: Mapping[str, DeclaredBudget], measuring: Mapping[str, Steps]
 ) -> tuple[BudgetUse, ...]:
     """Return what the run takes of each budget. A run that may end early needs room only for its first round."""
@@ -218,7 +255,7 @@ def _uses(
     short = [site for site, budget in budgets.items() if needed[site] > budget.epsilon]
     if not _has_quorum(wanted, short):
         causes = (
-            (site, f"budget: {_spent(budgets[site])}, and this run would raise that to {needed[site]:.4g}")
+            (site, f"budget: {_describe_spent(budgets[site])}, and this run would raise that to {needed[site]:.4g}")
             for site in short
         )
         raise PrivacyBudgetSpent(
@@ -226,19 +263,27 @@ def _uses(
             f"so that one is chosen; or {RAISE}"
         )
     return tuple(
-        _use(site, budget, [(step, steps * wanted.rounds)], measuring[site]) for site, budget in budgets.items()
+        _plan_budget_use(site, budget, [(step, steps * wanted.rounds)], measuring[site])
+        for site, budget in budgets.items()
     )
 
 
-def _use(site: str, budget: DeclaredBudget, training: Steps, measuring: Steps) -> BudgetUse:
+def _plan_budget_use(site: str, budget: DeclaredBudget, training: Steps, measuring: Steps) -> BudgetUse:
+    """Return a site's epsilon before and after the run, and the part of the run for which its budget is too small."""
     trained = compute_site_epsilon(budget, training)
     measured = compute_site_epsilon(budget, [*training, *measuring])
-    after, lacks = (measured, None) if measured <= budget.epsilon else (trained, "metrics")
+    lacks: Literal["all rounds", "metrics"] | None
     if trained > budget.epsilon:
         after = budget.epsilon
         lacks = "all rounds"
+    elif measured <= budget.epsilon:
+        after = measured
+        lacks = None
+    else:
+        after = trained
+        lacks = "metrics"
     return BudgetUse(site=site, budget=budget.epsilon, before=compute_site_epsilon(budget), after=after, lacks=lacks)
 
 
-def _spent(budget: DeclaredBudget) -> str:
+def _describe_spent(budget: DeclaredBudget) -> str:
     return f"epsilon {compute_site_epsilon(budget):.3g} of {budget.epsilon:g} is spent"

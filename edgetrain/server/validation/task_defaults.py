@@ -1,4 +1,9 @@
-"""Choose which of a task's defaults a run gets: its `fedsgd` as a whole, or its local training (ADR 71)."""
+"""Choose which of a task's two sets of defaults a run gets (ADR 71).
+
+With local training, the usual way, each client trains for some epochs in a round. With `fedsgd`, each client takes one
+step on all its examples, and the server's optimiser does the rest; that usually learns more if clients differ. Its
+settings only work together, so a run gets all of them or none, with a note that says which.
+"""
 
 from math import sqrt
 from typing import Final
@@ -40,7 +45,8 @@ def choose_defaults(
         f"Because of {cause}, the run uses the task's `client` settings, and not its `fedsgd`, "
         f"which usually learns more if clients differ.{remedy}"
     )
-    return defaults.model_copy(update={"fedsgd": None}), () if wanted.client.full_batch else (note,)
+    notes = () if wanted.client.full_batch else (note,)
+    return defaults.model_copy(update={"fedsgd": None}), notes
 
 
 def _find_conflict(wanted: RunInput) -> str | None:
@@ -56,9 +62,10 @@ def _find_conflict(wanted: RunInput) -> str | None:
 
 
 def _find_drawback(wanted: RunInput, fedsgd: FedSgd, base_run: RunRecord | None) -> str | None:
-    """Return why a run gets `fedsgd` only on request.
+    """Return the setting because of which a run gets `fedsgd` only on request, or None.
 
-    Owners' rounds are slow, and a single gradient shows more of their rows.
+    One is training at sites or on devices: their rounds are slow, and a single gradient reveals more about their rows
+    than a longer training does. The other is a run with too few rounds.
     """
     if wanted.devices:
         return "--sites" if wanted.sites else "--devices"
@@ -70,10 +77,10 @@ def _find_drawback(wanted: RunInput, fedsgd: FedSgd, base_run: RunRecord | None)
 
 def _scale_steps(fedsgd: FedSgd, wanted: RunInput, clients: int) -> FedSgd:
     """Return the settings with the server's learning rate for this run on data with this many `clients`."""
-    is_given = wanted.cohort is not None or "clients_per_round" in wanted.model_fields_set
-    drawn = wanted.clients_per_round if is_given else fedsgd.clients_per_round
-    has_all = wanted.sites or (not wanted.devices and drawn >= clients)
-    factor = 1.0 if has_all else sqrt(min(1.0, drawn / LARGE_SAMPLE))
+    has_explicit_size = wanted.cohort is not None or "clients_per_round" in wanted.model_fields_set
+    drawn = wanted.clients_per_round if has_explicit_size else fedsgd.clients_per_round
+    has_all_clients = wanted.sites or (not wanted.devices and drawn >= clients)
+    factor = 1.0 if has_all_clients else sqrt(min(1.0, drawn / LARGE_SAMPLE))
     if wanted.base_version is not None:
         factor = min(factor, CONTINUED)
     return fedsgd.model_copy(update={"server_learning_rate": float(f"{factor * fedsgd.server_learning_rate:.3g}")})

@@ -1,5 +1,7 @@
-"""Check the `thresholds` and `publish` of a run's input,
-and find the thresholds that take the place of the task's (ADR 53).
+"""Check the `thresholds` and `publish` of a run's input, and find the run's decision thresholds (ADR 53).
+
+A classifier's thresholds say from which probability it answers each class. They belong to a version, and take the place
+of the task's. A new training keeps those of its predecessor, unless its input names others.
 """
 
 from typing import Final
@@ -24,14 +26,12 @@ def check_publish(given: RunInput) -> None:
 def resolve_run_thresholds(
     context: RunContext, wanted: RunInput, index: DataIndex, base: Manifest | None, spec: TaskSpec
 ) -> KeptThresholds:
-    """Return the thresholds that the input names, or else those that a training keeps from the live version or
-    from its `base`.
+    """Return the run's thresholds for the classes of `spec`, with notes for the user.
 
-    They are for the classes of `spec`.
+    They are those that the input names. Without any, a training keeps those of the live version or of its `base`.
 
     Raises:
-        InvalidRunInput: they do not fit the model, or a private version's epsilon would not cover the
-            results that it gets.
+        InvalidRunInput: they do not fit the model, or a private version's epsilon would not cover its new results.
     """
     if wanted.thresholds is None:
         return KeptThresholds() if wanted.is_evaluation else _keep_earlier_thresholds(context, wanted.task, base, spec)
@@ -42,9 +42,10 @@ def resolve_run_thresholds(
     from edgetrain.common.text.chosen_thresholds import choose_thresholds
     from edgetrain.inputs.tables.matching import match_classes
 
-    own = _read_own_spec(context, base) if base is not None and wanted.is_evaluation else spec
+    # A version that is measured may have other classes than the task has today. The input names the version's.
+    model_spec = _read_own_spec(context, base) if base is not None and wanted.is_evaluation else spec
     try:
-        thresholds = choose_thresholds(own, wanted.thresholds)
+        thresholds = choose_thresholds(model_spec, wanted.thresholds)
     except UsageError as error:
         raise InvalidRunInput(str(error)) from error
     if wanted.publish and base is not None and is_private(base) and (wanted.devices or not has_public_test(index)):
@@ -52,7 +53,7 @@ def resolve_run_thresholds(
             f"publish: version {base.version} is private, "
             f"and its epsilon would not cover results on the clients' examples: expected {WITHOUT_MEASURING}"
         )
-    return KeptThresholds(move_thresholds(thresholds, match_classes(own, spec).places, len(spec.labels)))
+    return KeptThresholds(move_thresholds(thresholds, match_classes(model_spec, spec).places, len(spec.labels)))
 
 
 def _keep_earlier_thresholds(context: RunContext, task: str, base: Manifest | None, spec: TaskSpec) -> KeptThresholds:

@@ -1,6 +1,7 @@
 """Check that a task's own trainer takes the run's settings and suits its strategy.
 
-This module does not import NumPy.
+A *trainer* is a user's Python file with a `train` function, which gets only the settings that it has parameters for
+(`trainer.takes`). Any other setting would be ignored silently, so it is refused. This module does not import NumPy.
 """
 
 from collections.abc import Sequence
@@ -19,10 +20,10 @@ def check_trainer_settings(run_input: RunInput, spec: TaskSpec) -> None:
     if spec.trainer is None:
         return
     for setting, value in run_input.client.model_dump(exclude_none=True, exclude={"tunable"}).items():
-        is_stated = spec.trainer.uses_sgd and (setting, value) == ("optimizer", "sgd")
-        # They determine the steps that `dp_sgd` has.
-        is_stated |= run_input.example_privacy is not None and setting in ("epochs", "steps")
-        if not is_stated and (reason := unread(spec.trainer.takes, setting)) is not None:
+        has_effect = spec.trainer.uses_sgd and (setting, value) == ("optimizer", "sgd")
+        # With DP-SGD, these two determine the steps that the trainer gets in its parameter `dp_sgd`.
+        has_effect |= run_input.example_privacy is not None and setting in ("epochs", "steps")
+        if not has_effect and (reason := unread(spec.trainer.takes, setting)) is not None:
             raise InvalidRunInput(f"client.{reason}")
 
 

@@ -36,8 +36,9 @@ UNUSED: Final = (
 
 
 def notes_on_unused(run: Draft) -> Iterator[str]:
-    """Yield a sentence for each field that has no effect in this run, unless it has its default,
-    as most fields of a stored input do.
+    """Yield a sentence for each field that has no effect in this run.
+
+    A field counts only if it differs from its default. Being present is not enough: a stored input has most fields.
     """
     defaults = {"round_timeout_seconds": run.input.default_deadline}
     for unused in UNUSED:

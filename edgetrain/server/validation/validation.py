@@ -1,4 +1,8 @@
-"""Check that a run can choose its best round and judge its patience, and say by which score it does."""
+"""Check that a run has validation examples if it needs them, and say by which score it judges its rounds.
+
+Two settings need them: `keep` `best` publishes the best round instead of the last, and `patience` also stops the run
+once the score no longer improves. Without an imported validation set, half of the test set serves as one.
+"""
 
 from typing import Final
 
@@ -55,9 +59,7 @@ def refuse_choice_for_own_models(wanted: RunInput) -> None:
 
 
 def describe_score(wanted: RunInput, spec: TaskSpec) -> list[str]:
-    """Return what a user should know at a run's start about the metrics that will choose its round,
-    promote it or stop it.
-    """
+    """Return notes for the start of a run about the metrics that will choose its round, promote it or stop it."""
     notes = []
     if (wanted.keep == "best" or wanted.promote) and (why := explain_score(spec.score, spec.metrics)) is not None:
         notes.append(why)
@@ -89,8 +91,7 @@ def explain_missing_validation(index: DataIndex, spec: TaskSpec, *, is_simulated
 
 def may_keep_best(run: RunRecord, index: DataIndex, spec: TaskSpec) -> bool:
     """Return whether a run like this one could have `keep` `best`."""
-    is_open = not run.is_protected and not run.client.is_personal
-    return (
-        is_open
-        and explain_missing_validation(index, spec, is_simulated=not run.is_reported and not run.input.devices) is None
-    )
+    if run.is_protected or run.client.is_personal:
+        return False
+    may_be_simulated = not run.is_reported and not run.input.devices
+    return explain_missing_validation(index, spec, is_simulated=may_be_simulated) is None

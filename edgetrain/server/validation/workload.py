@@ -1,5 +1,9 @@
 """The time that functions need for a model's heavy frozen layers, and the refusal of work that they would not finish.
 
+A pretrained backbone can take so long for one example that a function reaches Lambda's time limit. `FrozenCost`
+estimates that time, so this module only has to count *passes*: how often an example goes through the frozen layers.
+Their outputs, the *features*, are cached on disk as far as they fit, which saves repeated passes.
+
 Each invocation is assumed to start without cached features. Trained layers are not counted.
 """
 
@@ -23,8 +27,9 @@ MANUAL: Final = "(docs/runs.md#large-models)"
 
 
 def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
-    """Return the largest test set, and validation set, for which the default functions have time in a run and
-    in a comparison.
+    """Return the most test examples that default functions have time to measure, in a run and in a comparison.
+
+    A detector's validation set may have as many again.
     """
     passes = int(limits.MAX_BATCH_SECONDS / cost.seconds)
     parts = 1
@@ -37,13 +42,15 @@ def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
 
 
 def count_largest_client(run_input: RunInput, index: DataIndex) -> int:
-    """Return the examples of the largest client that a function trains.
+    """Return the number of examples of the largest client that a function trains.
 
-    A private run gets the mean, which shows no single client.
+    A private run gets the mean instead, so that a message with this number reveals no single client.
     """
     named = {client for cohort in run_input.cohorts or () for client in cohort}
-    sizes = [one.num_examples for one in index.clients if run_input.functions and (not named or one.client in named)]
-    return ceil(fmean(sizes)) if sizes and run_input.privacy is not None else max(sizes, default=0)
+    sizes = [entry.num_examples for entry in index.clients if not named or entry.client in named]
+    if not run_input.functions or not sizes:
+        return 0
+    return max(sizes) if run_input.privacy is None else ceil(fmean(sizes))
 
 
 def check_run_time(
@@ -54,11 +61,10 @@ def check_run_time(
     index: DataIndex,
     cost: FrozenCost,
 ) -> None:
-    """Check that functions can train a round's clients, measure its model,
-    and compare the result with the live version.
+    """Check that functions have time to train a round, to measure its model, and to compare it with the live one.
 
     Raises:
-        InvalidRunInput: they cannot; the message names what changes this.
+        InvalidRunInput: they do not; the message names what changes this.
     """
     if run_input.functions and not run_input.is_evaluation:
         _check_clients(memory.client_mb, run_input, spec, client, index, cost)
@@ -104,16 +110,17 @@ def _check_clients(
 ) -> None:
     """Refuse a round whose largest client exceeds an invocation, or whose clients together exceed its deadline."""
     largest = _count_encoded(count_largest_client(run_input, index), spec, client)
-    usual = min(largest, fmean(_count_encoded(one.num_examples, spec, client) for one in index.clients))
+    usual = min(largest, fmean(_count_encoded(entry.num_examples, spec, client) for entry in index.clients))
+    # With more clients than `max_concurrency`, a function trains several, one after the other.
     busiest = max(largest, usual * ceil(run_input.functions / run_input.max_concurrency))
-    one = _estimate_seconds(cost, largest, megabytes)
+    client_seconds = _estimate_seconds(cost, largest, megabytes)
     deadline = run_input.round_timeout_seconds
     seconds = _estimate_seconds(cost, busiest, megabytes)
     remedy = "train on fewer examples (--steps, --batch-size)"
     if spec.learner is not None:
         remedy = "spread the examples over more clients"
-    if one > limits.MAX_BATCH_SECONDS:
-        fault = f"one client needs about {one:,.0f} s, and a function has {limits.MAX_BATCH_SECONDS}"
+    if client_seconds > limits.MAX_BATCH_SECONDS:
+        fault = f"one client needs about {client_seconds:,.0f} s, and a function has {limits.MAX_BATCH_SECONDS}"
         work = largest
         deadline = min(deadline, limits.MAX_BATCH_SECONDS)
     elif seconds > deadline:
@@ -134,13 +141,13 @@ def _count_encoded(examples: int, spec: TaskSpec, client: ClientSettings) -> flo
     trained: float = client.epochs * examples
     if client.steps is not None:
         private = client.example_privacy
-        trained = client.steps * (
-            min(client.batch_size, examples) if private is None else private.sampling_rate * examples
-        )
-    if client.views:
+        batch = min(client.batch_size, examples) if private is None else private.sampling_rate * examples
+        trained = client.steps * batch
+    if client.views:  # each view of an image is new, so the cache does not help
         return trained
     distinct = 2 * examples if client.mirror else examples
     cached = min(distinct, _count_cached(spec, limits.LAMBDA_MIN_DISK_MB))
+    # A cached example passes once. Any other passes each time that it is trained on.
     return min(trained, cached + trained * (1 - cached / distinct))
 
 
@@ -156,12 +163,12 @@ def _count_measured(run_input: RunInput, spec: TaskSpec, index: DataIndex, megab
     if run_input.privacy is not None and not has_public_test(index):
         common = 0
         clients = min(len(index.client_tests), limits.MAX_EVALUATION_CLIENTS)
-    own = clients * fmean([one.num_examples for one in index.client_tests] or [0])
+    on_clients = clients * fmean([entry.num_examples for entry in index.client_tests] or [0])
     if common > _count_cached(spec, megabytes):
         common *= UNCACHED_PASSES
     has_sample = spec.kind == "detection" and run_input.functions and run_input.privacy is None
-    training = sum(one.num_examples for one in index.clients) if has_sample else 0
-    return common + own + min(training, limits.MEASURED_TRAINING_IMAGES)
+    training = sum(entry.num_examples for entry in index.clients) if has_sample else 0
+    return common + on_clients + min(training, limits.MEASURED_TRAINING_IMAGES)
 
 
 def _count_cached(spec: TaskSpec, disk_mb: int) -> int:

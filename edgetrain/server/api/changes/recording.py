@@ -1,5 +1,7 @@
-"""Record who calls a route that changes something.
-The routes' declarations say which these are, and which values are kept.
+"""Keep the record of changes: who has called a route that changes something, and with which result.
+
+Each route declares whether it is recorded, and which values of its request and reply are kept (`ApiRoute.records`).
+`Recorder` wraps the route's function, so the routes themselves have no code for this. `GET /changes` reads the record.
 """
 
 import json
@@ -22,8 +24,10 @@ CHARACTERS: Final = 200
 
 @dataclass(frozen=True)
 class Recorder:
-    """Records the calls of these `routes`, by their names.
-    `failed` is called while it handles an error that the caller does not get.
+    """Records the calls of these `routes`, which are given by name.
+
+    `failed` is called if a result cannot be stored. It runs inside the `except` block, so it can log that error, which
+    the API's caller never sees.
     """
 
     store: ChangeStore
@@ -32,24 +36,28 @@ class Recorder:
     failed: Callable[[], None]
 
     def call(self, route: Callable[[Request], Response], request: Request) -> Response:
-        """Call a route. Its record is written first, so that nothing changes without one, and is completed afterwards.
+        """Call a route, and record the call.
 
-        Anybody can call a route without a token, so of that only successes are recorded.
-        Its callers repeat a request that fails.
+        The record is written first, so that nothing changes without one, and it gets its result afterwards.
+
+        A route without a token is the exception. Anybody can call it, so only its successes are recorded, after the
+        call. If that write fails, the request fails too, and its caller repeats it.
 
         Raises:
             TransientError: the record cannot be written.
         """
-        name, declared = next((name, one) for name, one in self.routes.items() if one.key == request.route)
+        name, declared = next(
+            (name, candidate) for name, candidate in self.routes.items() if candidate.key == request.route
+        )
         if not declared.is_recorded:
             return route(request)
         now = self.now()
-        caller = _caller(request)
+        kind, who = _caller(request)
         change = Change(
             id=new_position(now),
             at=utc(now),
-            kind=caller[0],
-            who=caller[1],
+            kind=kind,
+            who=who,
             action=name,
             details=_values(request.path, request.path) | _values(_object(request.body), declared.records.body),
             result="unknown",
@@ -70,8 +78,9 @@ class Recorder:
         return response
 
     def _complete(self, change: Change) -> None:
-        """Store the result. If that fails, the record stays `unknown`:
-        an error would make the caller repeat what is done.
+        """Store the result. If that fails, the record stays `unknown`.
+
+        The error is not raised, because the caller would then repeat a change that has been made.
         """
         try:
             self.store.put(change)
@@ -87,7 +96,9 @@ def _caller(request: Request) -> tuple[CallerKind, str]:
         return "device", request.caller["device"]
     if "username" in request.claims:
         return "person", request.claims["username"]
-    return ("script", request.claims.get("client_id", "")) if request.claims else ("invited", "")
+    if request.claims:
+        return "script", request.claims.get("client_id", "")
+    return "invited", ""  # it enrols with an invitation, and has no token yet
 
 
 def _done(change: Change, declared: ApiRoute, response: Response) -> Change:
@@ -99,10 +110,10 @@ def _done(change: Change, declared: ApiRoute, response: Response) -> Change:
 def _object(body: bytes) -> Mapping[str, Any]:
     """Return a body's fields. It has none if it is malformed or too large, which its route then refuses."""
     try:
-        found = json.loads(body.removeprefix(BOM_UTF8)) if len(body) <= limits.STATE_PAYLOAD_BYTES else None
+        document = json.loads(body.removeprefix(BOM_UTF8)) if len(body) <= limits.STATE_PAYLOAD_BYTES else None
     except (ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) else {}
+    return document if isinstance(document, dict) else {}
 
 
 def _values(fields: Mapping[str, Any], names: Iterable[str]) -> dict[str, str]:
@@ -112,9 +123,15 @@ def _values(fields: Mapping[str, Any], names: Iterable[str]) -> dict[str, str]:
 def _text(value: object) -> str:
     """Return a value, or a list's values, as short text that UTF-8 can encode."""
     parts = value if isinstance(value, list) else [value]
-    text = ", ".join(
-        part if isinstance(part, str) else "..." if isinstance(part, list | dict) else json.dumps(part)
-        for part in parts
-    )
-    text = text if len(text) <= CHARACTERS else text[:CHARACTERS] + "..."
+    text = ", ".join(map(_part_text, parts))
+    if len(text) > CHARACTERS:
+        text = text[:CHARACTERS] + "..."
     return text.encode(errors="replace").decode()
+
+
+def _part_text(part: object) -> str:
+    if isinstance(part, str):
+        return part
+    if isinstance(part, list | dict):
+        return "..."
+    return json.dumps(part)

@@ -1,6 +1,4 @@
-"""`POST /device/feedback`: store an image from a device with the objects that it detected,
-for correction and training.
-"""
+"""`POST /device/feedback`: store a device's image with the objects that it detected, for review and training."""
 
 from collections.abc import Callable
 from datetime import datetime

@@ -1,4 +1,8 @@
-"""`POST /device/reports`: store a device's state, and halt a roll-out whose version fails on too many devices."""
+"""`POST /device/reports`: store a device's state, and halt a roll-out whose version fails on too many devices.
+
+A *roll-out* orders a version onto a share of a task's devices. Each device reports which version it runs, and whether
+one has failed there. A report may also carry *counts*: histograms of what its model has seen, for detecting drift.
+"""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -18,12 +22,13 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 def add_device_report(
     devices: DeviceStore, measures: Measures, now: Callable[[], datetime], request: Request
 ) -> Response:
-    """Store the report, and its counts apart.
+    """Store the report, and pass its counts on to the monitoring.
+
     A failure of the version that is being rolled out counts once for each device.
 
     Raises:
-        RequestRefused: the body is not a report, its token was used before,
-            or the device has to be upgraded (the report is stored).
+        RequestRefused: the body is not a report, its token was used before, or the device has to be upgraded. In the
+            last case the report is still stored.
     """
     parameters(request)
     report = read_body(request, DeviceReport, limits.MESSAGE_BYTES + limits.MAX_COUNTS_BYTES)
@@ -34,8 +39,8 @@ def add_device_report(
             f"the counts have {size} bytes: expected at most {limits.MAX_COUNTS_BYTES}", code="body_invalid"
         )
     device = changing(devices, request)
-    at = now()
-    reported_at = at.isoformat(timespec="seconds")
+    moment = now()
+    reported_at = moment.isoformat(timespec="seconds")
     rollout = devices.rollout(report.task)
     # Counts of other versions come from a device that was away, and concern nothing that should still run.
     if part and rollout and part.version in (rollout.ordered.version, rollout.ordered.previous):
@@ -43,18 +48,18 @@ def add_device_report(
     lack = None if rollout is None else find_lack(rollout, device, request.headers)
     upgrade_for = version_for(rollout, device) if rollout and lack else None
     row = ReportRow(device=device, report=report, reported_at=reported_at, upgrade_for=upgrade_for, lacks=lack)
-    devices.put_report(row, summarize_report(row, rollout, at))
+    devices.put_report(row, summarize_report(row, rollout, moment))
     if upgrade_for is not None:
         raise RequestRefused(upgrade_advice(report.task, upgrade_for, lack), code="upgrade_needed")
     if rollout is not None:
-        measures.add("AddDeviceReportStalled", 100 * stands_still(rollout, device, report, at))
+        measures.add("AddDeviceReportStalled", 100 * stands_still(rollout, device, report, moment))
         if report.failure is not None and _is_of(rollout, report.failure):
-            _count(devices, measures, rollout, device, report.failure, at)
+            _count_failure(devices, measures, rollout, device, report.failure, moment)
     return Response(204, None, {"Cache-Control": NO_STORE})
 
 
-def _count(
-    devices: DeviceStore, measures: Measures, current: Rollout, device: str, failure: VersionFailure, at: datetime
+def _count_failure(
+    devices: DeviceStore, measures: Measures, current: Rollout, device: str, failure: VersionFailure, moment: datetime
 ) -> None:
     """Count a failure of the version in the current roll-out, and halt the roll-out if there are enough.
 
@@ -62,21 +67,22 @@ def _count(
     """
     task = current.ordered.task
     first = current.first_order.sequence
-    is_news, failed = devices.fail(task, device, failure.model_copy(update={"sequence": first}))
-    if is_news:
+    is_new_failure, failed = devices.fail(task, device, failure.model_copy(update={"sequence": first}))
+    if is_new_failure:
         measures.add("AddDeviceReportFailed")
-    if current.state == "HALTED" or (not is_news and failed < current.halts_at):
+    if current.state == "HALTED" or (not is_new_failure and failed < current.halts_at):
         return
-    candidates = devices.task_devices.sample(task, at.timestamp()).candidates
+    candidates = devices.task_devices.sample(task, moment.timestamp()).candidates
 
     def halted(rollout: Rollout | None) -> Rollout:
+        """Return the stored roll-out, halted if it is still the failing one and has enough failures."""
         latest = rollout or current
         if not _is_of(latest, failure) or latest.state == "HALTED":
             return latest
         latest = count_chosen(latest, candidates)
         if failed < latest.halts_at:
             return latest
-        changed_at = at.isoformat(timespec="seconds")
+        changed_at = moment.isoformat(timespec="seconds")
         reason = f"version {failure.version} failed on {failed:,} of the selected devices: {failure.reason}"
         return latest.model_copy(update={"state": "HALTED", "changed_at": changed_at, "halt_reason": reason})
 
@@ -85,4 +91,5 @@ def _count(
 
 
 def _is_of(rollout: Rollout, failure: VersionFailure) -> bool:
+    """Return whether a failure is that of this roll-out's version, under one of its orders."""
     return rollout.has_order(failure.sequence) and rollout.ordered.version == failure.version

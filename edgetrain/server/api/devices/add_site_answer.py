@@ -1,5 +1,8 @@
-"""`POST /device/site/answers`: count a site's update, record the result of its work,
-and end the wait when it is the last.
+"""`POST /device/site/answers`: accept a site's answer to its work in a round.
+
+The state machine gives each site of a round a *job*, a row with a secret ticket. The site answers with its result, and
+after training also with an offer of its update. A small update comes inside the answer; for a large one the site gets
+an upload URL, and answers again afterwards. The last site's answer ends the round's wait.
 """
 
 import base64
@@ -22,34 +25,34 @@ from edgetrain.server.state.fleet.sites import SiteStore
 
 
 def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, request: Request) -> Response:
-    """Store the first answer for a ticket, unless its update has yet to be uploaded. A repeated answer changes nothing.
+    """Store the first answer for a ticket, unless its update has yet to be uploaded. A repeat changes nothing.
 
     Raises:
-        RequestRefused: the caller is not a site, or the ticket is not that of its latest work in the run.
-            Or its update is late; or it is refused as a device's would be, and then the answer is stored,
-            so that the round does not wait for it.
+        RequestRefused: the caller is not a site, the ticket is not that of its latest work in the run, or its update is
+            late or invalid. An answer with an invalid update is still stored, so that the round does not wait for the
+            site.
     """
     parameters(request)
     check_not_suspended(request)
     site = site_of(request)
     answer = read_body(request, SiteAnswer, limits.SITE_ANSWER_BYTES)
-    body = _inline(answer)
+    body = _decode_inline_update(answer)
     changing(devices, request)
-    job = _own(answer, sites.job(site, answer.run_id))
+    job = _check_ticket(answer, sites.job(site, answer.run_id))
     reply = UpdateReply(counted=False)
     if answer.offer is not None:
         opened = _round_of(job, rounds.now())
         try:
             reply = _count(rounds, opened, site, answer.offer, request, body)
         except RequestRefused:
-            _end(rounds, sites, job, answer)
+            _end_job(rounds, sites, job, answer)
             raise
     if reply.upload is None:
-        _end(rounds, sites, job, answer)
+        _end_job(rounds, sites, job, answer)
     return Response(200, reply, {"Cache-Control": NO_STORE})
 
 
-def _inline(answer: SiteAnswer) -> bytes | None:
+def _decode_inline_update(answer: SiteAnswer) -> bytes | None:
     """Return the update within an answer, if it has one."""
     if answer.update is None:
         return None
@@ -57,17 +60,16 @@ def _inline(answer: SiteAnswer) -> bytes | None:
         body = base64.b64decode(answer.update, validate=True)
     except (binascii.Error, ValueError) as error:
         raise RequestRefused("update is not base64", code="body_invalid") from error
-    if answer.offer is None or (len(body), hashlib.sha256(body).hexdigest()) != (
-        answer.offer.size,
-        answer.offer.sha256,
-    ):
+    offer = answer.offer
+    if offer is None or len(body) != offer.size or hashlib.sha256(body).hexdigest() != offer.sha256:
         raise RequestRefused("update does not have the size and the SHA-256 in offer", code="body_invalid")
     return body
 
 
 def _round_of(job: SiteJob, now: float) -> OpenRound:
-    """Return the round that waits for the job's update.
-    A late site stays without an answer, so that a resumed run wakes it.
+    """Return the round that waits for the job's update, or refuse an offer that is late or has no round.
+
+    The answer of a late site is not stored. Its job thus stays open, and a resumed run wakes it again.
     """
     if job.terms.work != "train" or job.training is None:
         raise RequestRefused(f"the work {job.terms.work} has no update: expected no offer", code="body_invalid")
@@ -98,17 +100,19 @@ def _count(
     return UpdateReply(counted=True)
 
 
-def _end(rounds: Rounds, sites: SiteStore, known: SiteJob, answer: SiteAnswer) -> None:
-    job = sites.change_job(known.outcome.site, answer.run_id, partial(_answered, answer), known)
+def _end_job(rounds: Rounds, sites: SiteStore, known: SiteJob, answer: SiteAnswer) -> None:
+    """Store the answer's result in the job, and tell the state machine to continue if all sites have ended."""
+    job = sites.change_job(known.outcome.site, answer.run_id, partial(_add_result, answer), known)
     end_wait_if_done(sites, rounds.waiting, job)
 
 
-def _answered(answer: SiteAnswer, stored: SiteJob | None) -> SiteJob:
-    job = _own(answer, stored)
+def _add_result(answer: SiteAnswer, stored: SiteJob | None) -> SiteJob:
+    job = _check_ticket(answer, stored)
     return job if job.outcome.result is not None else changed(job, result=answer.result)
 
 
-def _own(answer: SiteAnswer, job: SiteJob | None) -> SiteJob:
+def _check_ticket(answer: SiteAnswer, job: SiteJob | None) -> SiteJob:
+    """Return the job, after checking that it exists and that the answer has its ticket."""
     if job is None or not hmac.compare_digest(job.ticket, answer.ticket):
         raise RequestRefused(
             f"the ticket is not that of the site's latest work in {answer.run_id}", code="ticket_unknown"

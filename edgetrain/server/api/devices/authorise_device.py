@@ -19,11 +19,17 @@ AFTER_ITS_END: Final = limits.DEVICE_CLOCK_SECONDS + limits.DEVICE_AUTHORISED_SE
 
 
 def authorise_device(devices: DeviceStore, audience: str, now: Callable[[], float], header: str) -> Mapping[str, str]:
-    """Return the caller of a request by its `Authorization` header.
+    """Return the caller of a request by its `Authorization` header. Routes get the result as `Request.caller`.
 
-    The result has `device`, `token` and `until`, the time (in seconds since 1970) until which a used token must
-    be remembered.
-    For a site it has its name as `site`, and for a suspended caller `suspended_at`.
+    Args:
+        devices: Has the devices' public keys.
+        audience: The `aud` that a token must have, which identifies this deployment.
+        now: Returns the time, in seconds since 1970.
+        header: The header's value.
+
+    Returns:
+        `device` (its id), `token` (the token's id) and `until`, the time in seconds since 1970 until which a used token
+            must be remembered. A site also has its name as `site`, and a suspended caller has `suspended_at`.
 
     Raises:
         TokenRefused: the device is unknown or revoked, or the token is invalid.

@@ -1,4 +1,7 @@
-"""`POST /device/site/declaration`: store what a run must bring to a site."""
+"""`POST /device/site/declaration`: store what a site requires of runs, such as masks or noise.
+
+The site enforces its policy itself. The declaration lets new runs meet it (`server/validation/site_needs.py`).
+"""
 
 from edgetrain import limits
 from edgetrain.contracts import SiteDeclaration, SiteRow
@@ -9,7 +12,7 @@ from edgetrain.server.state.fleet.sites import SiteStore
 
 
 def declare_site(sites: SiteStore, devices: DeviceStore, request: Request) -> Response:
-    """Replace the site's declaration. That of a later site with the same name stays.
+    """Replace the site's declaration. If another site has since joined under its name, nothing changes.
 
     Raises:
         RequestRefused: the caller is not a site, or the body is not a declaration.

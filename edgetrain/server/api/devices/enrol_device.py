@@ -1,4 +1,9 @@
-"""`POST /device/enrolment`: enrol a device with a code that an operator of the account created."""
+"""`POST /device/enrolment`: enrol a device or a site with a code that an operator has created.
+
+The route needs no token: the secret code is the proof. The device sends its public key, against which the tokens of its
+later requests are checked. A site enrols like a device and gets a second row. If it runs in an AWS account, it also
+names the function through which it is *woken* when it has work.
+"""
 
 import hashlib
 from collections.abc import Callable
@@ -57,7 +62,7 @@ def enrol_device(
             name=code.name, device=device, **code.site.model_dump(), wake=enrolment.wake, joined_at=row.enrolled_at
         )
         sites.change_site(code.name, partial(_joined, joined))
-    if not devices.add_device(row):
+    if not devices.add_device(row):  # this key has enrolled before
         row = devices.device(device) or row
     elif code.count is not None and devices.codes.is_cancelled(digest, code):
         # Its fleet may have been suspended or revoked since it used the code, without finding its row.
@@ -70,11 +75,19 @@ def enrol_device(
 
 
 def _check_wake(wake: Wake, function: str | None, code: EnrolmentRow) -> None:
-    """Refuse a site whose function is not in the account that was invited, or cannot be invoked from this one."""
+    """Refuse a site whose function is not in the account that was invited, or cannot be invoked from this one.
+
+    `function` is the function's ARN, or None for a device and for a site on a server.
+    """
     invited = None if code.site is None else code.site.account
-    given = None if function is None else function.split(":")[4]
-    if invited != given:
-        meant = "a device" if code.site is None else f"a site in account {invited}" if invited else "a site on a server"
+    account = None if function is None else function.split(":")[4]
+    if invited != account:
+        if code.site is None:
+            meant = "a device"
+        elif invited:
+            meant = f"a site in account {invited}"
+        else:
+            meant = "a site on a server"
         raise RequestRefused(
             f"the code is for {meant}: use it there, or ask for another invitation", code="enrolment_refused"
         )
@@ -87,6 +100,7 @@ def _check_wake(wake: Wake, function: str | None, code: EnrolmentRow) -> None:
 
 
 def _joined(fresh: SiteRow, stored: SiteRow | None) -> SiteRow:
+    """Return the row to store under a site's name, which is free if it is new or if its last site has left."""
     if stored is not None and stored.device == fresh.device:
         return stored
     if stored is not None and stored.left_at is None:

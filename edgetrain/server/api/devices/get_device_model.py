@@ -1,4 +1,8 @@
-"""`GET /device/models/{task}`: return the version that the task's roll-out assigns to this device."""
+"""`GET /device/models/{task}`: return the version that the task's roll-out assigns to this device.
+
+Devices poll this route. The answer has the roll-out's *order* and the version's manifest, both signed with the
+publisher's key, so that a device can check what it downloads. Its headers tell the device when to poll and to report.
+"""
 
 import base64
 import hashlib
@@ -49,7 +53,8 @@ def get_device_model(
     if rollout is None or version is None:
         raise refusal(f"no version of task {task} has been rolled out to this device yet")
     if (lack := find_lack(rollout, request.caller["device"], request.headers)) is not None:
-        # After this status it sends its report, which is recorded, and whose answer it prints.
+        # The device cannot run its version. After this status it still sends its report, so the operator learns of
+        # that, and the answer to the report tells the device's owner what to do.
         raise refusal(upgrade_advice(task, version, lack))
     digest = hashlib.sha256(f"{version} {rollout.order.model_dump_json()}".encode()).hexdigest()
     headers = {"ETag": f'"{digest}"', "Cache-Control": NO_STORE, **reporting}
@@ -75,11 +80,13 @@ def get_device_model(
 def _choose_pace(
     pace: Pace, request: Request, rollout: Rollout | None, now: float
 ) -> tuple[int | None, dict[str, str]]:
-    """Count the poll. Return the device's pause in seconds, or None if its own is long enough,
-    and the headers about its reports.
+    """Count the poll, and decide how often the device should ask and report.
+
+    Returns:
+        The device's pause in seconds, or None if its own interval is long enough; and the headers about its reports.
     """
     task = request.path["task"]
-    every = read_poll_seconds(request)
+    poll_seconds = read_poll_seconds(request)
     reporting = {}
     if rollout is not None and rollout.stages is not None and rollout.is_staged:
         seconds = compute_stage_report_seconds(rollout.stages.plan.wait_seconds, pace.count_clients(now))
@@ -91,25 +98,26 @@ def _choose_pace(
             reporting["X-Compared-Version"] = str(order.previous)
     # Without a roll-out the task is left out, so that a device cannot count more than once by inventing names.
     client = f"{request.caller['device']}/{'' if rollout is None else task}"
-    if every is None:
+    if poll_seconds is None:
         pace.count_unpaced(client, now)
         return None, reporting
-    least = every
+    least = poll_seconds
     if request.headers.get("x-may-sleep") == "yes" and (rollout is None or not is_rollout_recent(rollout, now)):
-        least = pace.choose_idle_pause(task, every, now)
-    if least > every:
+        least = pace.choose_idle_pause(task, poll_seconds, now)
+    if least > poll_seconds:
         reporting = {"X-Report-Seconds": str(limits.IDLE_REPORT_SECONDS)}
     pause = max(least, pace.pause(MODELS, now))
-    pace.count(MODELS, client, now, pause=pause, every=every)
-    return (math.ceil(pause) if pause > every else None), reporting
+    pace.count(MODELS, client, now, pause=pause, every=poll_seconds)
+    return (math.ceil(pause) if pause > poll_seconds else None), reporting
 
 
 def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, version: int) -> Signed:
-    """Return the manifest without the names of sites and with its attached files,
-    and the signature that the roll-out stored next to it.
+    """Return the manifest as devices get it, with the signature that the roll-out has stored next to it.
+
+    That manifest lacks the names of sites, and lists the files that were attached after publishing.
 
     Raises:
-        RequestRefused: an earlier version has rolled it out, and has signed it only with the names.
+        RequestRefused: an earlier version of Edgetrain has rolled it out, and has signed it only with the names.
     """
     stored = catalogue.manifest_bytes(task, version, cached=False)  # as new as its signature
     public = add_attached_files(anonymize_manifest(stored), store.get)

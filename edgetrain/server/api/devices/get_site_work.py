@@ -1,4 +1,8 @@
-"""`GET /device/site/work`: return a site's work. `GET /device/site/program`: describe a program before its approval."""
+"""The two routes with which a site reads what it is asked to do.
+
+`GET /device/site/work` returns its next job as a ticket. `GET /device/site/program` describes a training program, so
+that the site's owner can inspect it before approving it.
+"""
 
 from functools import partial
 from typing import Final
@@ -18,15 +22,14 @@ from edgetrain.server.state.fleet.site_work import changed
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.storage.base import ObjectStore
 
-#: Until then it is not worth a request to learn whether the run was stopped.
+#: For a job that is younger than this, it is not worth asking Step Functions whether its run was stopped.
 FRESH_SECONDS: Final = 2
 
 
 def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Response:
-    """Return the site's work in the run `run`, or else its oldest.
-    Work that it has answered, or that nobody waits for, is over.
+    """Return the site's job in the run that the parameter `run` names, or else its oldest; 204 if it has none.
 
-    A suspended site gets none.
+    A job is over once the site has answered it, or its run no longer waits. A suspended site gets none.
 
     Raises:
         RequestRefused: the caller is not a site, or a parameter is wrong.
@@ -36,17 +39,18 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
     now = rounds.now()
     jobs = sites.jobs_of(site) if run_id is None else filter(None, [sites.job(site, run_id)])
     named = {name.strip() for name in request.headers.get(FEATURES_HEADER.lower(), "").split(",")}
+    # A site is assumed to have every feature in `FEATURES` except thresholds, which it has to name.
     features = (FEATURES - {THRESHOLDS}) | named
-    for job in () if "suspended_at" in request.caller else sorted(jobs, key=lambda job: job.opened_at):
+    if "suspended_at" in request.caller:
+        jobs = []
+    for job in sorted(jobs, key=lambda job: job.opened_at):
         if job.outcome.result is None and _is_awaited(rounds, job, now):
             visit = SiteVisit(at=now, software=software_of(request.headers))
             lacks_thresholds = job.training is not None and would_count_otherwise(job.training, features)
             sites.change_job(site, job.terms.run_id, partial(_asked, job, visit, lacks_thresholds), job)
-            training = (
-                None
-                if job.training is None
-                else ticket_of(rounds, job.training, site, now, features, job.last_update, names_features=True)
-            )
+            training = None
+            if job.training is not None:
+                training = ticket_of(rounds, job.training, site, now, features, job.last_update, names_features=True)
             terms = job.terms.model_copy(update={"wants_metrics": False}) if lacks_thresholds else job.terms
             if terms.alone is not None and PERSONAL not in features:  # it would refuse the whole work
                 terms = terms.model_copy(update={"alone": terms.alone.drop_local_step()})
@@ -75,9 +79,11 @@ def get_site_program(models: ObjectStore, request: Request) -> Response:
 
 def _is_awaited(rounds: Rounds, job: SiteJob, now: float) -> bool:
     """Return whether the job's time is not over, and its run was not stopped."""
-    return now < job.deadline and (
-        job.task_token is None or now < job.opened_at + FRESH_SECONDS or rounds.waiting.beat(job.task_token)
-    )
+    if now >= job.deadline:
+        return False
+    if job.task_token is None or now < job.opened_at + FRESH_SECONDS:
+        return True
+    return rounds.waiting.beat(job.task_token)  # false if the execution no longer waits
 
 
 def _asked(job: SiteJob, visit: SiteVisit, lacks_thresholds: bool, stored: SiteJob | None) -> SiteJob:

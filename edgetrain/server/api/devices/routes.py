@@ -37,11 +37,13 @@ from edgetrain.server.api.routes.base import (
 
 
 def _of_devices(route: ApiRoute, **changes: Any) -> ApiRoute:
+    """Return the twin of a browsers' route for devices: the same function below `/device`, called with their keys."""
     return replace(
         route, key=route.key.replace(" /", " /device/"), tag="devices", scopes=(), for_devices=True, **changes
     )
 
 
+#: The headers with which a device says what it can run. An earlier device sends none, and gets only what it knows.
 ANY_MODEL: Final = {
     "X-Models": "`any` if the device runs every kind of model; without it, it gets only detectors",
     "X-Learners": (
@@ -321,6 +323,7 @@ ROUTES.update(
         function=rounds.ROUTES["AddUpdate"].function,
     ),
 )
+# Sites have keys like devices, so each route that is only for devices can refuse a site.
 ROUTES.update(
     {
         name: replace(route, errors=(*route.errors, "not_a_device"))

@@ -1,9 +1,10 @@
 """`POST /devices/{device}/...`, `/fleets/{fleet}/...` and `/sites/{site}/...`: suspend, resume, revoke and rename.
 
-Each returns the device or site as it is then, or the progress through a fleet.
+A route for a device or a site returns it as it is afterwards. A *fleet* here is all devices that have enrolled with one
+code. It may be too large for one request, so each request changes one page, and the caller repeats it with `next`.
 
-Each raises `RequestRefused` if the caller is not an operator, or if there is no such device or site.
-Repeating a request changes nothing.
+Each route raises `RequestRefused` if the caller is not an operator, or if there is no such device or site. Repeating a
+request changes nothing.
 """
 
 from edgetrain.contracts import DeviceRow, SiteRow
@@ -75,12 +76,12 @@ def revoke_fleet(fleet: Fleet, request: Request) -> Response:
 
 def suspend_site(fleet: Fleet, waiting: WaitingTasks, request: Request) -> Response:
     """Give a site no work, and let no round wait for it."""
-    return _suspended(fleet, waiting, request, _now(fleet))
+    return _set_site_suspension(fleet, waiting, request, _now(fleet))
 
 
 def resume_site(fleet: Fleet, waiting: WaitingTasks, request: Request) -> Response:
     """Lift a site's suspension."""
-    return _suspended(fleet, waiting, request, None)
+    return _set_site_suspension(fleet, waiting, request, None)
 
 
 def revoke_site(fleet: Fleet, waiting: WaitingTasks, request: Request) -> Response:
@@ -91,13 +92,15 @@ def revoke_site(fleet: Fleet, waiting: WaitingTasks, request: Request) -> Respon
     return fresh(*fleet.site_entries([fleet.site(row.name)]))
 
 
-def _suspended(fleet: Fleet, waiting: WaitingTasks, request: Request, at: str | None) -> Response:
+def _set_site_suspension(fleet: Fleet, waiting: WaitingTasks, request: Request, at: str | None) -> Response:
+    """Suspend the request's site since the time `at`, or lift its suspension if that is None."""
     row = _site(fleet, request)
     _check_not_revoked(row.name, row.left_at)
     return fresh(*fleet.site_entries([suspensions.suspend_site(fleet.sites, fleet.devices, waiting, row, at)]))
 
 
 def _device(fleet: Fleet, request: Request) -> DeviceRow:
+    """Return the request's device, after checking that the caller is an operator."""
     check_operator(request, "fleet")
     parameters(request)
     return fleet.device(request.path["device"])
@@ -118,6 +121,7 @@ def _changed(name: str, page: whole_fleets.ChangedPage) -> Response:
 
 
 def _site(fleet: Fleet, request: Request) -> SiteRow:
+    """Return the request's site, after checking that the caller is an operator."""
     check_operator(request, "fleet")
     parameters(request)
     return fleet.site(request.path["site"])
@@ -133,8 +137,9 @@ def _check_not_revoked(name: str, since: str | None) -> None:
 
 
 def _check_confirmed(request: Request, name: str) -> None:
-    given = read_body(request, Confirmation).confirm
-    if given != name:
+    confirmation = read_body(request, Confirmation).confirm
+    if confirmation != name:
         raise RequestRefused(
-            f"confirm is {shown(given)}: expected {name}, because a revocation cannot be undone", code="not_confirmed"
+            f"confirm is {shown(confirmation)}: expected {name}, because a revocation cannot be undone",
+            code="not_confirmed",
         )

@@ -1,6 +1,4 @@
-"""`POST /devices` and `POST /sites`: create the code with which a device enrols,
-or the invitation with which a site joins.
-"""
+"""`POST /devices` and `POST /sites`: create a device's enrolment code, or a site's invitation."""
 
 from collections.abc import Callable
 from datetime import datetime

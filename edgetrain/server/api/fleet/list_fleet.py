@@ -24,12 +24,13 @@ def list_devices(fleet: Fleet, request: Request) -> Response:
     """
     check_operator(request, "fleet")
     query = read_query(request, DevicesQuery)
-    if (found := _search(fleet, query)) is not None:
-        rows, last = found
+    if (filtered := _search(fleet, query)) is not None:
+        rows, last = filtered
         rows = [row for row in rows if row.name.startswith(query.prefix or "")]
         entries = fleet.device_entries(rows) if query.id is None else tuple(map(fleet.describe_with_history, rows))
         return fresh(DeviceList(devices=entries, next=last, is_complete=True))
     wanted = _page(query)
+    # Devices that an earlier version has enrolled are not in the index of names. Each request adds some of them.
     is_complete = fleet.devices.names.catch_up()
     rows, last = fleet.devices.names.page(**wanted)
     following = last and last.replace(IN_KEY, IN_URL)
@@ -44,12 +45,14 @@ def list_sites(fleet: Fleet, request: Request) -> Response:
 
 
 def _search(fleet: Fleet, query: DevicesQuery) -> tuple[list[DeviceRow], str | None] | None:
-    """Return one device, or a page of the unhealthy ones, of a fleet's or of a task's, by id.
-    Return None if the query asks for all.
+    """Answer a query with a filter: one device, the unhealthy ones, a fleet's or a task's. These are ordered by id.
+
+    Returns:
+        The page's rows and the value of `next`; or None if the query has no filter.
     """
-    given = [name for name in ("health", "fleet", "task", "id") if getattr(query, name) is not None]
-    if len(given) > 1:
-        raise RequestRefused(f"{' and '.join(given)} are given: expected only one of them", code="parameter_invalid")
+    filters = [name for name in ("health", "fleet", "task", "id") if getattr(query, name) is not None]
+    if len(filters) > 1:
+        raise RequestRefused(f"{' and '.join(filters)} are given: expected only one of them", code="parameter_invalid")
     if query.id is not None:
         return [row for row in fleet.devices.devices_by_id([query.id]) if not row.is_site], None
     if query.health is not None:
@@ -59,11 +62,12 @@ def _search(fleet: Fleet, query: DevicesQuery) -> tuple[list[DeviceRow], str | N
         return fleet.devices.names.page_of_fleet(query.fleet, limit=query.limit, after=query.next)
     if query.task is not None:
         members, last = fleet.devices.task_devices.page(query.task, fleet.now(), limit=query.limit, after=query.next)
-        return [one.row for one in members], last
+        return [member.row for member in members], last
     return None
 
 
 def _page(query: FleetQuery) -> dict[str, Any]:
+    """Return the arguments with which a store reads the query's page of names."""
     prefix = query.prefix or ""
     if query.next is not None and not query.next.startswith(prefix):
         raise RequestRefused(

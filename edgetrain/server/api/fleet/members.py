@@ -1,11 +1,16 @@
-"""Devices and sites as operators see them."""
+"""Describe devices and sites as operators see them, for the routes below `/devices` and `/sites`.
+
+What is known about a device is spread over the state table: its own row, its last *report* for each task whose model it
+runs, and its *check-in* for each task that it trains. A site has its row and its recent jobs. `Fleet` joins these into
+the entries of `messages.py`.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain, groupby, islice
-from typing import Final
+from typing import Final, Literal
 
 from edgetrain import limits
 from edgetrain.contracts import CheckIn, DeviceRow, ReportRow, Rollout, SiteJob, SiteRow
@@ -34,6 +39,7 @@ from edgetrain.server.state.trained_tasks import Programs, trained_tasks
 
 #: Devices or sites whose rows are read concurrently.
 AT_ONCE: Final = 8
+#: The most refusals that a site's entry lists.
 SITE_REFUSALS: Final = 5
 
 
@@ -77,7 +83,7 @@ class Fleet:
             for check_in in self.devices.check_ins(training.task, [row.device])
             for run_id, share in reversed(check_in.recent_runs.items())
         ]
-        runs.sort(key=lambda one: one.at, reverse=True)
+        runs.sort(key=lambda run: run.at, reverse=True)
         history = DeviceHistory(states=tuple(self.devices.task_devices.read_states(row.device)), runs=tuple(runs))
         return entry.model_copy(update={"history": history})
 
@@ -97,15 +103,20 @@ class Fleet:
     def find_unhealthy(
         self, limit: int, after: str | None, *, with_missing: bool
     ) -> tuple[list[DeviceRow], str | None]:
-        """Return at most `limit` unhealthy devices whose ids follow `after`,
-        and the id after which to continue, if any.
+        """Return a page of unhealthy devices, and the id after which the next page begins (None: there is none).
 
-        `with_missing` adds those that are silent or absent.
+        Health is computed from reports, so devices have to be searched. One request searches a bounded number, which is
+        why a page can be empty and still have a successor.
+
+        Args:
+            limit: The most devices to return.
+            after: The id after which to search; None begins with the first.
+            with_missing: Whether to add devices that have fallen silent, or for which a round has waited in vain.
         """
         by_device = groupby(self.devices.reports_after(after), lambda row: row.device)
         page = {device: list(reports) for device, reports in islice(by_device, limits.FLEET_SEARCHED_DEVICES + 1)}
         assess = self._make_assessor(chain.from_iterable(page.values()))
-        found = list[str]()
+        unhealthy = list[str]()
         since = utc(self.now() - MEMBER_SECONDS, "seconds")  # a device that is silent for longer has left its task
 
         def is_wanted(row: ReportRow) -> bool:
@@ -114,25 +125,25 @@ class Fleet:
 
         absent = {device for device in self._find_absent() if device > (after or "")} if with_missing else set()
         for searched, device in enumerate(sorted({*page, *absent})):
-            if len(found) == limit or searched == limits.FLEET_SEARCHED_DEVICES:
+            if len(unhealthy) == limit or searched == limits.FLEET_SEARCHED_DEVICES:
                 break
             after = device
             if device in absent or any(map(is_wanted, page[device])):
-                found.append(device)
-        else:
+                unhealthy.append(device)
+        else:  # all remaining devices were searched
             after = None
-        return [row for row in self.devices.devices_by_id(found) if row.revoked_at is None], after
+        return [row for row in self.devices.devices_by_id(unhealthy) if row.revoked_at is None], after
 
     def _find_absent(self) -> set[str]:
         """Return the ids of the devices for which a round of any task has waited in vain."""
         find = partial(self.devices.task_devices.find_absent, now=self.now())
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            return {one.row.device for found in pool.map(find, trained_tasks(self.models)) for one in found}
+            return {member.row.device for absent in pool.map(find, trained_tasks(self.models)) for member in absent}
 
     def _make_assessor(self, reports: Iterable[ReportRow]) -> Callable[[ReportRow], DeviceModelEntry]:
         """Return a function that describes any of these reports, with its device's health."""
         sources = self.devices.monitoring.find_sources(reports)
-        rollouts = {one.ordered.task: one for one in self.devices.rollouts()}
+        rollouts = {rollout.ordered.task: rollout for rollout in self.devices.rollouts()}
         return lambda row: _describe_report(
             row, rollouts.get(row.report.task), self.now(), sources.get((row.device, row.report.task))
         )
@@ -141,7 +152,7 @@ class Fleet:
         """Return these sites with what has become of their recent work."""
         with ThreadPoolExecutor(AT_ONCE) as pool:
             jobs = pool.map(self.sites.jobs_of, [row.name for row in rows])
-            return tuple(_site(row, own, self.now()) for row, own in zip(rows, jobs, strict=True))
+            return tuple(_site(row, site_jobs, self.now()) for row, site_jobs in zip(rows, jobs, strict=True))
 
 
 def _describe_report(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None) -> DeviceModelEntry:
@@ -172,21 +183,28 @@ def _device(
     reports: list[ReportRow],
     check_ins: dict[str, CheckIn],
 ) -> DeviceEntry:
-    seen = [(utc(one.seen_at, "seconds"), one.software) for one in check_ins.values()]
-    seen += [(one.reported_at, one.report.software) for one in reports]
-    seen.sort(key=lambda one: one[0], reverse=True)
+    """Build a device's entry from its row, its reports, and its check-ins by task."""
+    # Each contact as (time, version of Edgetrain), the latest first.
+    seen = [(utc(check_in.seen_at, "seconds"), check_in.software) for check_in in check_ins.values()]
+    seen += [(report.reported_at, report.report.software) for report in reports]
+    seen.sort(key=lambda contact: contact[0], reverse=True)
+    state: Literal["enrolled", "suspended", "revoked"] = "enrolled"
+    if row.revoked_at:
+        state = "revoked"
+    elif row.suspended_at:
+        state = "suspended"
     return DeviceEntry(
         device=row.device,
         name=row.name,
         fleet=row.fleet,
-        state="revoked" if row.revoked_at else "suspended" if row.suspended_at else "enrolled",
+        state=state,
         enrolled_at=row.enrolled_at,
         suspended_at=row.suspended_at,
         revoked_at=row.revoked_at,
         seen_at=seen[0][0] if seen else None,
         software=next((software for _, software in seen if software is not None), None),
-        models=tuple(assess(one).of_device(row) for one in reports),
-        training=tuple(_training(row, task, one) for task, one in check_ins.items()),
+        models=tuple(assess(report).of_device(row) for report in reports),
+        training=tuple(_training(row, task, check_in) for task, check_in in check_ins.items()),
     )
 
 
@@ -206,9 +224,14 @@ def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
     visits = (visit for visit in map(_visit, jobs) if visit is not None and utc(visit.at) >= row.joined_at)
     visit = max(visits, key=lambda visit: visit.at, default=None)
     budget = None if row.declared is None else row.declared.budget
+    state: Literal["joined", "suspended", "left"] = "joined"
+    if row.left_at:
+        state = "left"
+    elif row.suspended_at:
+        state = "suspended"
     return SiteEntry(
         **row.model_dump(include={"name", "account", "tasks", "joined_at", "left_at"}),
-        state="left" if row.left_at else "suspended" if row.suspended_at else "joined",
+        state=state,
         region=row.wake and region_of(row.wake),
         suspended_at=row.suspended_at,
         seen_at=None if visit is None else utc(visit.at, "seconds"),

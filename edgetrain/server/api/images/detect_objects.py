@@ -18,11 +18,14 @@ IMAGE_ID: Final = "X-Picture-Id"
 
 
 def detect_objects(images: ImageStore | None, endpoints: Endpoints, measures: Measures, request: Request) -> Response:
-    """Detect the objects in the image, best first. `images` is None if images are not stored.
+    """Detect the objects in the request's image, best first. `images` is None if images are not stored.
 
-    The request is checked and the image decoded before anything is stored. The image is stored unchanged before the
-    endpoint is called, or, on the shared endpoint, after its answer has shown that the task is a detector.
-    The endpoint receives it upright and at most 1024 pixels wide or high.
+    The endpoint receives the image upright and at most 1024 pixels wide or high. The original is stored for a day, so
+    that feedback can refer to it by its id.
+
+    Nothing is stored until the request is checked and the image decoded. For a task with its own endpoint, the image is
+    then stored before the call. On the shared endpoint it is stored afterwards, because only the answer shows that the
+    task is a detector.
 
     Raises:
         RequestRefused: a parameter, the body or `file` is wrong, or no such detector is served.

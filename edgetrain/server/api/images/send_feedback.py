@@ -1,4 +1,9 @@
-"""`POST /feedback`: store an image with its correct objects, for review and training."""
+"""`POST /feedback`: store an image with its correct objects, for review and training.
+
+A person corrects a detector's answer, and sends the objects with the image, or with the id under which `POST
+/detections` has stored it. The feedback is pending until a reviewer accepts it; a central training can then add it to
+its data. The route for devices uses `correction_of` and `add_feedback` too.
+"""
 
 import hashlib
 import json
@@ -106,7 +111,7 @@ def add_feedback(
     """
     task = correction.task
     version = correction.version
-    catalogue.manifest_bytes(task, version)
+    catalogue.manifest_bytes(task, version)  # raises if there is no such version
     labels = catalogue.labels(task, version)
     objects = checked_objects(correction.objects, labels)
     body = correction.file if correction.image_id is None else _incoming(store, correction.image_id)

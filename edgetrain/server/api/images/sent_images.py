@@ -67,8 +67,8 @@ def json_object(body: bytes, expected: str = EXPECTED) -> dict[str, Any]:
     except UnicodeDecodeError as error:
         raise body_invalid("the body is not UTF-8", expected) from error
     except JsonInvalid as error:
-        at = f"line {error.line}, column {error.column}"
-        raise body_invalid(f"the body is not JSON ({at}: {error.cause})", expected) from error
+        position = f"line {error.line}, column {error.column}"
+        raise body_invalid(f"the body is not JSON ({position}: {error.cause})", expected) from error
     if not isinstance(value, dict):
         raise body_invalid("the body is not a JSON object", expected)
     return value
@@ -80,8 +80,9 @@ def body_invalid(what: str, expected: str = EXPECTED) -> RequestRefused:
 
 
 def metadata_name(name: str) -> str:
-    """Encode a sender's file name for S3 metadata: percent-encoded ASCII of at most `NAME_BYTES`,
-    cut between characters.
+    """Encode a sender's file name for S3 metadata, which has to be ASCII.
+
+    The name is percent-encoded, and cut between characters to at most `NAME_BYTES`.
     """
     encoded: list[str] = []
     room = NAME_BYTES
@@ -122,6 +123,8 @@ def decode_base64(text: str) -> bytes:
     padding = len(digits) - len(plain)
     if plain.translate(None, DIGITS):
         raise _no_base64("has invalid characters")
+    # Four digits are three bytes, so a single digit at the end is no byte. Padding, if any, must complete the last
+    # four.
     if len(plain) % 4 == 1 or (padding and (padding > 2 or len(digits) % 4)):
         raise _no_base64("has an invalid length")
     size = len(plain) * 3 // 4

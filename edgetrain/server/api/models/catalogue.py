@@ -1,4 +1,9 @@
-"""Read published versions. Their files are cached for a minute; the list of versions is read each time."""
+"""Read published versions from ModelsBucket for the API's routes.
+
+A version is a folder `TASK/NUMBER/` with a manifest, and `served.json` names a task's live version. A warm function
+caches a version's files for a minute, but reads the list of versions and the live version each time. What is missing is
+raised as `RequestRefused` with the API's code, so routes need no handling of their own.
+"""
 
 import time
 from collections.abc import Callable, Mapping
@@ -57,24 +62,27 @@ class Catalogue:
 
     def published(self, task: str | None = None) -> dict[str, list[int]]:
         """Return the published versions by task, newest first: those of all tasks, or of one."""
-        found: dict[str, list[int]] = {}
+        by_task: dict[str, list[int]] = {}
         for key in select_manifests(self._store.keys(keys.models_prefix(task))):
             parts = key.removeprefix(keys.models_prefix()).split("/")
             if len(parts) == 3 and WHOLE.fullmatch(parts[1]):
-                found.setdefault(parts[0], []).append(int(parts[1]))
-        return {name: sorted(numbers, reverse=True) for name, numbers in found.items()}
+                by_task.setdefault(parts[0], []).append(int(parts[1]))
+        return {name: sorted(numbers, reverse=True) for name, numbers in by_task.items()}
 
     def list_tasks(self) -> list[str]:
         """Return the tasks that have a folder of versions."""
         return sorted(self._store.list_folders(keys.models_prefix()))
 
     def list_up_to_newest(self, task: str) -> list[int]:
-        """Return a task's newest published version and all numbers that were used before it, newest first."""
+        """Return a task's newest published version and all numbers that were used before it, newest first.
+
+        This is quicker than `published`, because it lists no files of older versions. So those may be deleted ones.
+        """
         folders = self._store.list_folders(keys.models_prefix(task))
         numbers = sorted((int(name) for name in folders if WHOLE.fullmatch(name)), reverse=True)
-        for at, version in enumerate(numbers):
+        for position, version in enumerate(numbers):
             if select_manifests(self._store.keys(keys.model_file(task, version, ""))):
-                return numbers[at:]
+                return numbers[position:]
         return []
 
     def manifest_bytes(self, task: str, version: int, *, cached: bool = True) -> bytes:
@@ -125,8 +133,8 @@ class Catalogue:
 
     def attached_min_score(self, task: str, version: int) -> float | None:
         """Return the score threshold of a version's `model.onnx`, if that is a detector."""
-        found = read_attached_onnx(task, version, self._stored)
-        return None if found is None else found[0].min_score
+        attached = read_attached_onnx(task, version, self._stored)
+        return None if attached is None else attached[0].min_score
 
     def usable(self, task: str, version: int) -> Manifest:
         """Return the manifest of a version that endpoints should run.
@@ -149,11 +157,10 @@ class Catalogue:
             return None
 
     def labelled(self, task: str, first_versions: Mapping[str, int | None]) -> int | None:
-        """Return the version whose classes the task's endpoint returns; for a task without an endpoint,
-        the newest version.
+        """Return the version whose labels the task's endpoint returns; without an endpoint, the newest version.
 
-        `first_versions` maps each task with an endpoint to the version served before any promotion,
-        or to None if there is no such version.
+        `first_versions` maps each task with an endpoint to the version that it serves before any promotion, or to None
+        if there is no such version.
 
         Raises:
             RequestRefused: the task has neither an endpoint nor a published version.

@@ -1,6 +1,8 @@
 """`POST /models/{task}/comparisons`: measure two versions on the same examples, as a run with `promote` does.
 
-The caller starts the runs, so this function needs no right to.
+Measuring a version takes a run without rounds, which lasts longer than a request. So the caller drives the comparison:
+each answer names the next run to start, and the caller asks again once it has succeeded. This function therefore needs
+no permission to start runs.
 """
 
 from edgetrain import keys
@@ -39,16 +41,21 @@ def compare_versions(
     wanted = read_body(request, ComparisonRequest)
     new = catalogue.manifest(task, wanted.version)
     old = catalogue.manifest(task, wanted.beside)
-    known = catalogue.compare(new, old)
-    if known.is_same_data:
-        return fresh(ComparisonStep(comparison=known))
+    by_published_metrics = catalogue.compare(new, old)
+    if by_published_metrics.is_same_data:
+        return fresh(ComparisonStep(comparison=by_published_metrics))
+    # Each step returns a text in place of its result if the versions cannot be measured; it says why.
     if isinstance(pair := _make_pair(stores, new, old, find_site), str):
-        return fresh(ComparisonStep(comparison=known, obstacle=pair))
+        return fresh(ComparisonStep(comparison=by_published_metrics, obstacle=pair))
     results = measure_pair(stores, pair, lambda evaluation: _find_result(stores, evaluation))
     if isinstance(results, str):
-        return fresh(ComparisonStep(comparison=known, obstacle=results))
+        return fresh(ComparisonStep(comparison=by_published_metrics, obstacle=results))
     if isinstance(results, Evaluation):
-        return fresh(ComparisonStep(comparison=known, place=pair.place, run=results.input | {"run_id": results.run_id}))
+        return fresh(
+            ComparisonStep(
+                comparison=by_published_metrics, place=pair.place, run=results.input | {"run_id": results.run_id}
+            )
+        )
     # Nothing goes live here. The results are stored if they say enough; otherwise the decision says why they do not.
     decision = judge_pair(stores, pair, results, track_record=None, is_change_accepted=None)
     measured = catalogue.compare(new, old)
@@ -74,7 +81,10 @@ def _make_pair(stores: EvidenceStores, new: Manifest, old: Manifest, find_site: 
 
 
 def _find_result(stores: EvidenceStores, evaluation: Evaluation) -> ReportedRound | str | None:
-    """Return an evaluation's result. Anybody who starts runs could have given its id to another one."""
+    """Return an evaluation's result, None if it has none yet, or a text that says why it cannot be used.
+
+    The run is checked first, because anybody who may start runs could have given its id to another one.
+    """
     run = find_record(stores.runs, keys.run_record(evaluation.run_id), RunRecord)
     if run is None:
         return None

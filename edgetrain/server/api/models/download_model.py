@@ -23,7 +23,9 @@ def download_model(
     request: Request,
 ) -> Response:
     """Return the URL and SHA-256 of each file, or only of the file that the parameter `file` names.
-    `get_run` reads RunsBucket.
+
+    A version that sites or devices have trained without noise is *closed*: only operators get it, until one opens it.
+    `get_run` reads an object of RunsBucket, whose record of the version's run shows who has trained it.
 
     Raises:
         RequestRefused: there is no such task, version or file, or the version is closed and the caller is no operator.

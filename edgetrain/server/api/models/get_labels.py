@@ -15,11 +15,15 @@ def get_labels(
     *,
     first_labels: Sequence[Labels] = (),
 ) -> Response:
-    """Return the labels of the version that the endpoint serves;
-    no labels and no version while it waits for its first one.
+    """Return the labels of the live version, or of the one that the parameter `version` names.
 
-    The parameter `version` chooses another version. `first_versions`: see `Catalogue.labelled`.
-    `first_labels` describe the models that come with the endpoints, which answer before they are registered.
+    While an endpoint waits for its first version, the answer has no labels and no version.
+
+    Args:
+        catalogue: The published versions.
+        first_versions: For each task with an endpoint, the version that it serves before any promotion, or None.
+        request: The request.
+        first_labels: The labels of the models that come with the endpoints, which answer before they are registered.
 
     Raises:
         RequestRefused: there is no such task, or the version does not exist or has no labels.

@@ -31,8 +31,9 @@ def unless_unchanged(request: Request, body: bytes) -> Response:
 
 
 def names(if_none_match: str, etag: str) -> bool:
-    """Return whether `If-None-Match` names `etag`:
-    it is `*`, or a list in which weak validators also count (RFC 9110, 13.1.2).
+    """Return whether the header `If-None-Match` matches `etag`.
+
+    The header is `*` or a list of tags, in which weak ones (`W/"..."`) also count (RFC 9110, 13.1.2).
     """
     listed = [tag.strip() for tag in if_none_match.split(",")]
     return listed == ["*"] or etag in {tag.removeprefix("W/") for tag in listed}

@@ -40,11 +40,15 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
 
 
 def _version(catalogue: Catalogue, manifest: Manifest, beside: Manifest | None, names_sites: bool) -> Version:
-    """Return the public part of a manifest: everything except where the files are stored,
-    and perhaps the names of sites.
+    """Describe a version, compared with `beside` if that is another one.
+
+    It has all of the manifest except where the files are stored. Sites are named only with `names_sites`.
     """
     means = manifest.client_means
     conditions = list_version_conditions(manifest)
+    comparison = None
+    if beside is not None and beside.version != manifest.version:
+        comparison = catalogue.compare(manifest, beside)
     return Version(
         version=manifest.version,
         created_at=manifest.created_at,
@@ -57,9 +61,7 @@ def _version(catalogue: Catalogue, manifest: Manifest, beside: Manifest | None, 
         epsilon=_epsilon(manifest.lineage, is_declared=DECLARED in conditions),
         audience=describe_api_audience(manifest, names_sites=names_sites),
         verdict=append_caveats(verdict_on(manifest), catalogue.read_onnx_caveats(manifest)),
-        comparison=None
-        if beside is None or beside.version == manifest.version
-        else catalogue.compare(manifest, beside),
+        comparison=comparison,
     )
 
 

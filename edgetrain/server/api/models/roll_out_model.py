@@ -1,7 +1,7 @@
 """`POST /models/{task}/rollout` and `POST /models/{task}/rollback`: choose the version that devices run.
 
-Only their function and RunSchedules may sign with the publisher's key.
-`rollouts` is None if the deployment forbids that, too.
+Devices accept only orders that are signed with the publisher's key. Of all functions, only this one and RunSchedules
+may sign with it. A deployment can forbid that too (`-c api_rollouts=no`), and `rollouts` is then None.
 """
 
 from edgetrain.errors import DataInvalid, ModelNotFound, RequestRefused, RolloutChanged, UsageError

@@ -1,8 +1,7 @@
-"""`POST /models/{task}/promotions` and `GET /models/{task}/promotions/{id}`: deploy a version to its endpoint,
-and follow that.
+"""`POST /models/{task}/promotions` starts making a version live, and `GET .../promotions/{id}` follows that.
 
 A cold endpoint may need longer than a request lasts, so an execution of the state machine `Promotion` does the work
-(`edgetrain.server.central.serve_version`).
+(`edgetrain.server.central.serve_version`). The promotion's id is that execution's name, and its state is read from it.
 """
 
 import json
@@ -31,7 +30,9 @@ def start_promotion(
     now: Callable[[], datetime],
     request: Request,
 ) -> Response:
-    """Start a promotion.
+    """Check the version, start its promotion, and return that as running.
+
+    `endpoints` maps the tasks that have their own endpoint to its name. All others use the `shared` one, if any.
 
     Raises:
         RequestRefused: the caller is not an operator, or the version is missing or unfit.
@@ -50,9 +51,9 @@ def start_promotion(
             f"version {wanted.version} is not deployed without force: {decision.why}", code="worse_than_constant"
         )
     live = catalogue.live(task, {})
-    comparison = (
-        None if live is None or live == wanted.version else catalogue.compare(manifest, catalogue.manifest(task, live))
-    )
+    comparison = None
+    if live is not None and live != wanted.version:
+        comparison = catalogue.compare(manifest, catalogue.manifest(task, live))
     promotion = VersionPromotion(
         id=fresh_run_id(task, now()),
         task=task,

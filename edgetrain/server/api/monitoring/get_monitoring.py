@@ -1,4 +1,7 @@
-"""`GET /monitoring` and `GET /models/{task}/{version}/monitoring`."""
+"""`GET /monitoring` and `GET /models/{task}/{version}/monitoring`: show operators how versions do in use.
+
+Both only read what has been stored: WatchFleet judges the drift, and RunSchedules runs the schedules.
+"""
 
 from collections.abc import Callable, Iterable
 
@@ -21,8 +24,10 @@ def get_monitoring(
 
 
 def get_version_monitoring(monitoring: MonitoringStore, catalogue: Catalogue, request: Request) -> Response:
-    """Return a version's judgements and evaluations. Raises `RequestRefused` for others than operators,
-    or an unknown version.
+    """Return a version's judgements of drift and its evaluations over time.
+
+    Raises:
+        RequestRefused: the caller is not an operator, or there is no such version.
     """
     check_operator(request, "fleet")
     parameters(request)

@@ -1,4 +1,4 @@
-"""What the routes that change schedules check alike."""
+"""The checks that all routes which change schedules have in common."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

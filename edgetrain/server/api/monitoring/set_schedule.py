@@ -32,17 +32,17 @@ def set_schedule(
         check_trained(checker.stores.models, task)
         terms = schedule_setting.parse_terms(wanted.every, wanted.at, wanted.monthly_dollars, wanted.total_epsilon, now)
         schedule_setting.refuse_own_fields(wanted.input)
-        typed, consent = schedule_setting.split_consent({**wanted.input, "task": task}, {}, has_stages=False)
-        given, notes = schedule_setting.check_attempts(
+        requested_input, consent = schedule_setting.split_consent({**wanted.input, "task": task}, {}, has_stages=False)
+        run_input, notes = schedule_setting.check_attempts(
             checker,
-            add_task_devices(checker.stores, typed, now.timestamp()),
+            add_task_devices(checker.stores, requested_input, now.timestamp()),
             terms.total_epsilon,
-            names_clients=parse_input(typed).names_clients,
+            names_clients=parse_input(requested_input).names_clients,
         )
     except PermanentError as error:
         # The message may quote the input, whose JSON can have half of a surrogate pair.
         raise RequestRefused(str(error).encode(errors="backslashreplace").decode(), code="schedule_invalid") from error
-    schedule = schedule_setting.make_schedule(checker.stores, terms, given | consent, None)
+    schedule = schedule_setting.make_schedule(checker.stores, terms, run_input | consent, None)
     entry = schedule_setting.store_schedule(store, schedule, terms, keeps_stages=True)
     return fresh(StoredSchedule(entry=entry, notes=tuple(notes)))
 

@@ -1,5 +1,6 @@
-"""`POST /schedules/{task}/stages`: let a schedule roll its versions out.
-Only the function that signs roll-outs may allow that.
+"""`POST /schedules/{task}/stages`: let a schedule roll its versions out to devices, in stages.
+
+This is a route of its own, because only the function that may sign roll-outs may allow a schedule to make them.
 """
 
 from edgetrain.contracts.schedules import TaskSchedule
@@ -28,9 +29,8 @@ def set_schedule_stages(store: ScheduleStore, models: ObjectStore, request: Requ
 
     def allow(row: TaskSchedule) -> dict[str, object]:
         fields: dict[str, object] = {"rollout": wanted.stages}
-        allow_rollouts(
-            models, row.model_copy(update=fields)
-        )  # first, so that no tick finds stages that are not allowed
+        # The permission is stored before the row, so that RunSchedules never finds stages that are not allowed.
+        allow_rollouts(models, row.model_copy(update=fields))
         return fields
 
     with refuse_missing_schedule():

@@ -1,7 +1,11 @@
-"""`POST /device/rounds/{id}/evaluation`: take a device's tally of a run's last model."""
+"""`POST /device/rounds/{id}/evaluation`: accept a device's measurement of a run's last model.
+
+The device sends a *tally*: the counts and sums from its own test examples, which the service adds up to get metrics.
+`contributions.py` explains tickets and seats.
+"""
 
 from edgetrain import limits
-from edgetrain.contracts import EvaluationAnswer, Receipt, Tally
+from edgetrain.contracts import EvaluationAnswer, Receipt, Tally, TicketRow
 from edgetrain.errors import RequestRefused
 from edgetrain.server.api.callers import changing
 from edgetrain.server.api.http import Request, Response, parameters, read_body
@@ -11,7 +15,9 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 
 
 def add_evaluation(rounds: Rounds, devices: DeviceStore, request: Request) -> Response:
-    """Count the tally, or give the ticket's seat to another device if there is none. A ticket's first answer stays.
+    """Count the device's tally. If the answer has none, give the ticket's seat to another device.
+
+    Only the first answer for a ticket counts, so the request can be repeated safely.
 
     Raises:
         RequestRefused: the answer is late, or its ticket is unknown, another client's, or for training.
@@ -31,6 +37,7 @@ def add_evaluation(rounds: Rounds, devices: DeviceStore, request: Request) -> Re
 
 
 def _count(rounds: Rounds, held: Held, ticket: str, tally: Tally) -> None:
+    """Store the tally, and count it in the round with a receipt, as if it were an update."""
     opened = held.open_round(rounds.now()).round
     client = held.row.client
     stored = store_tally(rounds, opened, client, tally)
@@ -51,12 +58,14 @@ def _count(rounds: Rounds, held: Held, ticket: str, tally: Tally) -> None:
 
 
 def _decline(rounds: Rounds, held: Held, ticket: str) -> None:
+    """Mark the ticket as refused, and free its seat."""
     declined = held.row.model_copy(update={"state": "REFUSED"})
-    row = rounds.tickets.change_ticket(
-        held.run_id,
-        held.round,
-        ticket,
-        lambda current: declined if current in (None, held.row) else current or declined,
-    )
+
+    def decline_if_unchanged(current: TicketRow | None) -> TicketRow:
+        if current is None or current == held.row:
+            return declined
+        return current  # a concurrent request has answered first
+
+    row = rounds.tickets.change_ticket(held.run_id, held.round, ticket, decline_if_unchanged)
     if row == declined and held.opened is not None and held.is_of(held.opened):
         rounds.tickets.free_seat(held.opened.round)

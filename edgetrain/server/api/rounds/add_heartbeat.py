@@ -6,9 +6,11 @@ from edgetrain.server.api.rounds.contributions import Rounds, held_ticket
 
 
 def add_heartbeat(rounds: Rounds, request: Request) -> Response:
-    """Return the seconds left in the round. The state machine stops waiting when heartbeats stay out for too long.
+    """Note that the client is still working, and return the seconds that are left in the round.
 
-    A ticket that is handed back, or stays silent, only frees its seat: its update still counts if it comes in time.
+    The heartbeat is passed on to the state machine, which stops waiting if none arrives for too long. If a client hands
+    its ticket back or falls silent, another client gets its seat in the round. The ticket stays valid, so its update
+    still counts if it arrives in time.
 
     Raises:
         RequestRefused: there is no such ticket, it is another client's, or the round takes no more updates.
@@ -19,11 +21,10 @@ def add_heartbeat(rounds: Rounds, request: Request) -> Response:
     now = rounds.now()
     opened = held.open_round(now).round
     is_open = held.row.state == "GIVEN"
-    is_news = is_open and rounds.tickets.mark_seen(
-        held.run_id, held.round, beat.ticket, 0.0 if beat.has_stopped else now
-    )
+    seen_at = 0.0 if beat.has_stopped else now  # a ticket that is handed back looks as if it had long been silent
+    has_changed = is_open and rounds.tickets.mark_seen(held.run_id, held.round, beat.ticket, seen_at)
     if not beat.has_stopped:
         rounds.waiting.beat(opened.task_token)
-    elif is_news:
+    elif has_changed:
         rounds.tickets.free_seat(opened)
     return Response(200, HeartbeatReply(seconds=opened.deadline - now), {"Cache-Control": NO_STORE})

@@ -1,4 +1,9 @@
-"""`POST /rounds/{id}/updates`: return an upload URL for an update, and count the update once it is uploaded."""
+"""`POST /rounds/{id}/updates`: return an upload URL for an update, and count the update once it is uploaded.
+
+Updates go straight to S3, because a request through the API is limited to 6 MB. So a client sends the same *offer* (its
+ticket, and the update's size and SHA-256) twice: before the upload to get the URL, and after it to have the update
+checked and counted. `contributions.py` explains tickets and seats.
+"""
 
 from functools import partial
 
@@ -13,7 +18,7 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 
 
 def add_update(rounds: Rounds, devices: DeviceStore, request: Request) -> Response:
-    """Return an upload URL before the update is stored; afterwards check the update and return its receipt.
+    """Return an upload URL if the update is not stored yet; otherwise check the update and count it.
 
     A sender that missed the answer asks again and gets the same one.
 
@@ -22,6 +27,7 @@ def add_update(rounds: Rounds, devices: DeviceStore, request: Request) -> Respon
     """
     parameters(request)
     offer = read_body(request, UpdateOffer, limits.TALLY_MESSAGE_BYTES)
+    # Only devices have a `caller`; a browser's user is identified by the claims of a token.
     if request.caller:
         changing(devices, request)
     held = held_ticket(rounds, request, offer.ticket)
@@ -49,6 +55,7 @@ def add_update(rounds: Rounds, devices: DeviceStore, request: Request) -> Respon
 
 
 def _counted_before(rounds: Rounds, held: Held, receipt: Receipt, offer: UpdateOffer) -> Response:
+    """Answer an offer whose ticket has a receipt: confirm the same update again, and refuse any other."""
     if receipt.sha256 != offer.sha256:
         raise used()
     tell_waiting(rounds, held)  # the function that counted it may have died before this
@@ -57,11 +64,9 @@ def _counted_before(rounds: Rounds, held: Held, receipt: Receipt, offer: UpdateO
 
 def _refused(checked: TicketRow, refusal: Refusal, current: TicketRow | None) -> TicketRow:
     """Mark a ticket as refused if it is still as `checked`, so that concurrent requests do not overwrite each other."""
-    return (
-        current
-        if current not in (None, checked)
-        else checked.model_copy(update={"state": "REFUSED", "refusal": refusal})
-    )
+    if current is not None and current != checked:
+        return current
+    return checked.model_copy(update={"state": "REFUSED", "refusal": refusal})
 
 
 def _answer(reply: UpdateReply) -> Response:

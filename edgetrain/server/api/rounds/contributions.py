@@ -1,4 +1,10 @@
-"""Shared parts of the routes for clients that train: identify the sender, and find the ticket of a request."""
+"""Shared parts of the routes for clients that train: identify the sender, and find the ticket of a request.
+
+Devices and browsers cannot be called, so they ask for work (ADR 19). The state machine *opens* a round in the state
+table, and waits with a task token. A client that is selected gets a *ticket*, which is good for one update. Each ticket
+takes one of the round's limited *seats*, which is freed if the client fails or falls silent. When enough updates have
+been counted, these routes tell the state machine to continue.
+"""
 
 import hashlib
 import re
@@ -27,7 +33,10 @@ ROUND_ID: Final = re.compile(BETWEEN.join((*[f"({ID_PATTERN.strip('^$')})"] * 2,
 
 @dataclass(frozen=True)
 class Rounds:
-    """The services that these routes use. `now` is in seconds since 1970."""
+    """The stores and the clock that these routes use, with the caches of a warm function.
+
+    `waiting` reaches the executions that wait for updates. `now` returns seconds since 1970.
+    """
 
     tickets: TicketStore
     waiting: WaitingTasks
@@ -48,7 +57,7 @@ class Rounds:
         return Pace(self.tickets.pollers, self.idle_seconds)
 
     def spec(self, file: StoredFile) -> TaskSpec:
-        """Return the description of a round's program."""
+        """Return the `task.json` of a round's program. Only the most recent one is cached."""
         if (spec := self.specs.get(file)) is None:
             spec = TaskSpec.model_validate_json(self.models.get(file.key))
             self.specs.clear()
@@ -64,8 +73,10 @@ class Rounds:
 
 @dataclass(frozen=True)
 class Sender:
-    """A device, or a person with any number of browsers.
-    A client's id begins with its sender's name, which a ticket shows.
+    """Who has sent a request: a device, or a person with any number of browsers.
+
+    A device is one client, whose id is its name. Each browser is a client with the id `b-PERSON-BROWSER`, made of two
+    digests. So the id in a ticket is enough to check that the ticket belongs to the sender.
     """
 
     kind: ClientKind
@@ -103,7 +114,10 @@ def round_id(opened: OpenRound) -> str:
 
 @dataclass(frozen=True)
 class Held:
-    """A client's ticket, and the run's latest open round, or None if the run has none."""
+    """The ticket that a client holds, with the run's latest open round (None if the run has none).
+
+    The run may have moved on since the ticket was issued, so `opened` need not be the ticket's round.
+    """
 
     row: TicketRow
     run_id: str
@@ -111,7 +125,7 @@ class Held:
     opened: Opened | None
 
     def is_of(self, opened: Opened) -> bool:
-        """Return whether the ticket belongs to this opening of its run."""
+        """Return whether the ticket is for this round, and for the same kind of work: training or evaluation."""
         return (opened.round.round, opened.round.is_evaluation) == (self.round, self.row.is_evaluation)
 
     def open_round(self, now: float) -> Opened:
@@ -139,7 +153,7 @@ def held_ticket(rounds: Rounds, request: Request, ticket: str) -> Held:
     Raises:
         RequestRefused: the round has no such ticket, or it belongs to another client.
     """
-    task, run_id, number = _parts(request.path["id"])
+    task, run_id, number = _parse_round_id(request.path["id"])
     row = rounds.tickets.ticket(run_id, number, ticket)
     if row is None:
         raise _unknown(request.path["id"])
@@ -150,12 +164,20 @@ def held_ticket(rounds: Rounds, request: Request, ticket: str) -> Held:
 
 def tell_waiting(rounds: Rounds, held: Held) -> None:
     """Notify the state machine that the ticket's round is complete, or that a client is still working."""
-    opened = held.opened and rounds.tickets.opened(held.opened.round.task, held.run_id)
-    if opened is not None and held.is_of(opened):
-        (rounds.waiting.succeed if opened.is_complete else rounds.waiting.beat)(opened.round.task_token)
+    if held.opened is None:
+        return
+    # The round is read again, because `held.opened` does not include the update that has just been counted.
+    opened = rounds.tickets.opened(held.opened.round.task, held.run_id)
+    if opened is None or not held.is_of(opened):
+        return
+    if opened.is_complete:
+        rounds.waiting.succeed(opened.round.task_token)
+    else:
+        rounds.waiting.beat(opened.round.task_token)
 
 
-def _parts(text: str) -> tuple[str, str, int]:
+def _parse_round_id(text: str) -> tuple[str, str, int]:
+    """Return the task, the run's id and the round's number from a text that `round_id` has made."""
     match = ROUND_ID.fullmatch(text)
     if match is None:
         raise _unknown(text)

@@ -1,4 +1,9 @@
-"""Note which rounds a polling device declines, and end the wait of a round that no further client would answer."""
+"""Note which rounds a polling device declines, and end the wait of a round that no further client would answer.
+
+A device *declines* a round if it has refused its ticket, which it reports in the header `X-Declined`, or if it lacks a
+feature that the round needs. Without this knowledge the round would wait for that device until its deadline. `GET
+/tasks/next` calls this module for each poll of a device.
+"""
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
@@ -27,14 +32,23 @@ def format_deadline(row: OpenRound) -> str:
 def find_declines(
     request: Request, client: str, features: frozenset[str], openings: Sequence[Opened]
 ) -> dict[str, Decline]:
-    """Return, by run, the open rounds that a device has refused, or for which it lacks a feature.
+    """Return, by run id, the open rounds that a device has refused, or for which it lacks a feature.
+
+    Args:
+        request: The device's poll.
+        client: The device's id.
+        features: The protocol features that the device has named.
+        openings: The latest round of each of the task's runs.
 
     Raises:
         RequestRefused: the header `X-Declined` is malformed.
     """
     refused = _read_header(request)
     declines = {}
-    for row in (opened.round for opened in openings if not opened.closed):
+    for opened in openings:
+        if opened.closed:
+            continue
+        row = opened.round
         offered = OfferedTicket(derive_ticket_id(row, client), format_deadline(row))
         if cause := refused.get(offered) or find_lack(row, features):
             declines[row.run_id] = Decline(round=row.round, opened_at=row.opened_at, cause=cause)
@@ -44,8 +58,9 @@ def find_declines(
 def record_declines(
     rounds: Rounds, task: str, known: CheckIn, declines: Mapping[str, Decline], openings: Sequence[Opened], now: float
 ) -> None:
-    """Store a device's declines, and end the wait of those rounds if all clients have answered.
-    A large fleet skips both.
+    """Store a device's declines in its row `known`, and end the wait of those rounds if all clients have answered.
+
+    A large fleet skips both, because the check has to read the rows of all clients.
     """
     if rounds.pace.count_clients(now) > limits.MAX_AWAITED_CLIENTS:
         declines = {}
@@ -60,7 +75,11 @@ def record_declines(
 
 
 def _end_wait_if_answered(rounds: Rounds, opened: Opened, now: float) -> None:
-    """Check the round during a sweep, so that only one request in each interval reads all clients."""
+    """Tell the state machine to continue if no further client would answer.
+
+    The check reads all clients. It therefore runs inside a *sweep*, the periodic recount of a round's free seats, which
+    only one request in each interval gets to make.
+    """
 
     def check_and_count(tickets: list[TicketRow]) -> int:
         if _have_all_answered(rounds, opened.round, tickets, now):
@@ -75,13 +94,19 @@ def _have_all_answered(rounds: Rounds, row: OpenRound, tickets: Sequence[TicketR
     clients = [*islice(rounds.tickets.all_checked_in(row.task), limits.MAX_AWAITED_CLIENTS + 1)]
     if len(clients) > limits.MAX_AWAITED_CLIENTS:
         return False
-    answered = {one.client for one in tickets if one.is_evaluation == row.is_evaluation and one.state != "GIVEN"}
-    for one in clients:
-        decline = one.declines.get(row.run_id)
+    answered = {
+        ticket.client for ticket in tickets if ticket.is_evaluation == row.is_evaluation and ticket.state != "GIVEN"
+    }
+    for check_in in clients:
+        decline = check_in.declines.get(row.run_id)
         if decline is not None and decline.opened_at == row.opened_at:
-            answered.add(one.client)
-    present = [one.client for one in clients if one.set_aside_at is None and one.seen_at > now - ABSENT_SECONDS]
-    awaited = {*(row.only_devices or present)} - {one.client for one in clients if one.is_absent}
+            answered.add(check_in.client)
+    present = [
+        check_in.client
+        for check_in in clients
+        if check_in.set_aside_at is None and check_in.seen_at > now - ABSENT_SECONDS
+    ]
+    awaited = {*(row.only_devices or present)} - {check_in.client for check_in in clients if check_in.is_absent}
     return len(answered) >= (row.enough or row.goal) and answered >= awaited
 
 
@@ -96,6 +121,7 @@ def find_lack(row: OpenRound, features: frozenset[str]) -> str | None:
 
 
 def _read_header(request: Request) -> dict[OfferedTicket, str]:
+    """Parse `X-Declined`, a list of entries `TICKET DEADLINE CAUSE`, and return the cause for each ticket."""
     refused = {}
     for entry in filter(None, request.headers.get("x-declined", "").split(",")):
         try:

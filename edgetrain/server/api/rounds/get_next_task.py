@@ -1,4 +1,12 @@
-"""`GET /tasks/next`: return work for one client in one round, or the time of the next request."""
+"""`GET /tasks/next`: return work for one client in one round, or the time of the next request.
+
+Devices and browsers poll this route (ADR 19; `contributions.py` explains tickets and seats). Each request:
+
+1. records the client in the task's registry (its *check-in*);
+2. selects the task's open rounds that the client has the features for, and has not declined;
+3. returns a ticket for the oldest of them that has a seat for the client;
+4. or else answers 204 with a pause, which is longer in a large or an idle fleet (`pacing.py`).
+"""
 
 import json
 import math
@@ -70,12 +78,11 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     availability = _availability(query)
     features = _features(request, query)
     now = rounds.now()
-    if (
-        sender.kind == "browser"
-    ):  # any user may claim features, and a learner's global model shows more than its version
+    if sender.kind == "browser":
+        # Any user may claim features, and a learner's global model shows more than its published version does.
         features = frozenset(name for name in features if name != METRICS and not name.startswith(LEARNER))
     software = software_of(request.headers)
-    every = read_poll_seconds(request) if sender.kind == "device" else None
+    poll_seconds = read_poll_seconds(request) if sender.kind == "device" else None
     seen = CheckIn(
         client=client,
         kind=sender.kind,
@@ -86,17 +93,18 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     )
     known = _check_in(rounds, task, sender, seen)
     openings = rounds.tickets.openings(task)
-    held = find_reason_to_wait(availability)
-    done = False
-    shown_to_it = [opened for opened in openings if METRICS in features or not opened.round.is_evaluation]
-    able = [opened for opened in shown_to_it if features.issuperset(list_required_features(opened.round))]
+    reason_to_wait = find_reason_to_wait(availability)
+    has_answered = False
+    visible = [opened for opened in openings if METRICS in features or not opened.round.is_evaluation]
+    able = [opened for opened in visible if features.issuperset(list_required_features(opened.round))]
     declines = find_declines(request, client, features, openings) if sender.kind == "device" else {}
     if declines or known.declines:
         record_declines(rounds, task, known, declines, openings, now)
     willing = [opened for opened in able if opened.round.run_id not in declines]
-    for opened in sorted(willing, key=lambda opened: opened.round.opened_at) if held is None else ():
+    candidates = willing if reason_to_wait is None else []
+    for opened in sorted(candidates, key=lambda opened: opened.round.opened_at):
         ticket = _ticket(rounds, opened, known, now)
-        done = done or (ticket is not None and ticket.state != "GIVEN")
+        has_answered = has_answered or (ticket is not None and ticket.state != "GIVEN")
         # An aborted execution leaves its round open, but no longer waits for updates.
         if ticket is not None and ticket.state == "GIVEN" and rounds.waiting.beat(opened.round.task_token):
             work = ticket_of(
@@ -109,22 +117,32 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
                 names_features="features" in query,
             )
             if known.seen_at == now:  # otherwise an earlier request has counted it
-                _pause(rounds, task, seen, openings, every)
+                _pause(rounds, task, seen, openings, poll_seconds)
             return Response(200, work, {"Cache-Control": NO_STORE})
-    is_known = bool(openings) or rounds.trains(task)
-    reason: str | None = held or (None if is_known else "program")
-    if reason is None and not able and any(now < opened.round.deadline for opened in shown_to_it):
-        reason = "code" if any(find_lack(opened.round, features) == "code" for opened in shown_to_it) else "upgrade"
-        if sender.kind == "browser" and all(opened.round.trainer for opened in shown_to_it):
-            reason = "trainer"
-        elif sender.kind == "browser" and all(opened.round.learner for opened in shown_to_it):
-            reason = "learner"
-    pause = _pause(rounds, task if is_known else UNKNOWN_TASK, seen, openings, every, done=done)
+    is_task_known = bool(openings) or rounds.trains(task)
+    reason: str | None = reason_to_wait
+    if reason is None and not is_task_known:
+        reason = "program"
+    if reason is None and not able and any(now < opened.round.deadline for opened in visible):
+        reason = _explain_inability(sender, features, visible)
+    pause = _pause(rounds, task if is_task_known else UNKNOWN_TASK, seen, openings, poll_seconds, done=has_answered)
     headers = {"Cache-Control": NO_STORE, "Retry-After": str(pause)}
     return Response(204, None, headers if reason is None else {**headers, "X-Waits-For": reason})
 
 
+def _explain_inability(sender: Sender, features: frozenset[str], openings: list[Opened]) -> str:
+    """Return the `X-Waits-For` of a client that lacks a feature for each of these rounds."""
+    if sender.kind == "browser" and all(opened.round.trainer for opened in openings):
+        return "trainer"
+    if sender.kind == "browser" and all(opened.round.learner for opened in openings):
+        return "learner"
+    if any(find_lack(opened.round, features) == "code" for opened in openings):
+        return "code"
+    return "upgrade"
+
+
 def _client(sender: Sender, browser: str | None) -> str:
+    """Return the client's id, after checking that browsers, and only they, send the parameter `browser`."""
     if sender.kind == "device" and browser is not None:
         raise _wrong("browser is only for browsers: devices must omit it")
     if sender.kind == "browser" and (
@@ -137,8 +155,10 @@ def _client(sender: Sender, browser: str | None) -> str:
 
 
 def _features(request: Request, query: dict[str, str]) -> frozenset[str]:
-    """Return the features that a client has. A web page that names none may be of the first version,
-    which ignores unknown fields.
+    """Return the protocol features that a client has.
+
+    A client that names none is of an earlier version. If it is a web page, which the header `Origin` shows, it may be
+    of the first version. That one ignores unknown fields instead of refusing them, so it gets no features.
     """
     if "features" in query:
         return frozenset(name.strip() for name in query["features"].split(","))
@@ -164,8 +184,13 @@ def _availability(query: dict[str, str]) -> Availability:
 
 
 def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> CheckIn:
-    """Return the client's row in the registry, and update it with what is `seen` now if it is out of date;
-    most requests only read it.
+    """Return the client's row in the task's registry, after updating it with `seen` if necessary.
+
+    Most requests only read the row. It is written if it is missing or old, or if the client's data or its readiness
+    have changed.
+
+    Raises:
+        RequestRefused: the client is suspended, or its owner has added too many browsers today.
     """
     client = seen.client
     now = seen.seen_at
@@ -195,6 +220,7 @@ def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> Check
 
 
 def _updated(seen: CheckIn, row: CheckIn | None) -> CheckIn:
+    """Return the stored `row` with what the client has just reported, or `seen` for a new client."""
     latest = {name: getattr(seen, name) for name in ("availability", "seen_at", "software", "data_changed_at")}
     if find_reason_to_wait(seen.availability) is None:
         latest["is_absent"] = False
@@ -202,8 +228,9 @@ def _updated(seen: CheckIn, row: CheckIn | None) -> CheckIn:
 
 
 def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> TicketRow | None:
-    """Return the client's ticket for this round, or None if the client gets none.
-    A private round charges it for the ticket.
+    """Return the client's ticket for this round, issuing it if necessary; or None if the client gets none.
+
+    In a private round the client's privacy budget is charged when the ticket is issued.
     """
     row = opened.round
     client = known.client
@@ -215,6 +242,7 @@ def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> Ticke
         return None
     if row.share < 1 and not is_invited(row, client, now, rounds.pace.pause(row.task, now)):
         return None
+    # The id follows from round and client, so a client that asks again finds its ticket and takes no second seat.
     ticket = derive_ticket_id(row, client)
     issued = rounds.tickets.ticket(row.run_id, row.round, ticket)
     if issued is None:
@@ -254,7 +282,17 @@ def ticket_of(
     *,
     names_features: bool,
 ) -> Ticket:
-    """Return a ticket. Only a client that names its features knows the field `requires`."""
+    """Build the ticket that a client receives: the round's terms, and URLs for the files that it needs.
+
+    Args:
+        rounds: The stores that sign the URLs.
+        row: The open round.
+        client: The client's id.
+        now: The time, in seconds since 1970.
+        features: The client's protocol features. The ticket has only what the client understands.
+        last_update: The client's last update that this run has counted, if any.
+        names_features: Whether the client has named its features. Only such a client knows the field `requires`.
+    """
     measuring = row.measuring if METRICS in features else None
     if measuring is not None and would_count_otherwise(row, features):  # it still holds its test examples out
         measuring = measuring.model_copy(update={"wants_metrics": False})
@@ -287,10 +325,18 @@ def file_of(store: VersionStore, stored: StoredFile) -> TaskFile:
 def _pause(
     rounds: Rounds, group: str, seen: CheckIn, openings: tuple[Opened, ...], every: float | None, *, done: bool = False
 ) -> int:
-    """Count the client, and return its pause in seconds.
-    In a large fleet it doubles once the client has done its part of a round.
+    """Add the client to the count of those that poll, and return its pause in seconds.
 
-    `every` is the interval between runs, if the device's owner has chosen one.
+    The pause is the longer of two: the one that keeps the whole fleet below its rate of requests, and a minimum that
+    grows with the time since the task's last round.
+
+    Args:
+        rounds: Has this process's view of the fleet's pace.
+        group: The group in which the client is counted: its task, or one for all unknown tasks.
+        seen: The client's request, as a row of the registry.
+        openings: The latest round of each of the task's runs.
+        every: The polling interval between runs, if the device's owner has chosen one.
+        done: Whether the client has done its part of a round. In a large fleet that doubles its pause.
     """
     now = seen.seen_at
     paced = rounds.pace.pause(group, seen.seen_at)
@@ -303,7 +349,9 @@ def _pause(
         least = limits.IDLE_PAUSE_SECONDS
     else:
         least = math.ceil(rounds.pace.choose_idle_pause(group, limits.IDLE_PAUSE_SECONDS, now))
-    pause = max(least, 2 * paced if done and paced > limits.LIVE_PAUSE_SECONDS else paced)
+    if done and paced > limits.LIVE_PAUSE_SECONDS:
+        paced *= 2
+    pause = max(least, paced)
     # Bounded, so that no device can hold up runs by naming a long interval.
     sleep = min(least, limits.MAX_SLEEP_SECONDS) if least > limits.IDLE_PAUSE_SECONDS else None
     rounds.pace.count(group, seen.client, now, pause=pause, every=limits.LIVE_PAUSE_SECONDS, sleep=sleep)

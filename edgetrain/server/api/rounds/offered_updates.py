@@ -1,4 +1,8 @@
-"""Find and check an update that a device, a browser or a site offers."""
+"""Find and check an update that a device, a browser or a site offers.
+
+An *offer* announces an update by its size and SHA-256. The routes that accept updates first call `stored_update`, which
+finds the bytes or says where to upload them, and then `judge_update`.
+"""
 
 from edgetrain import keys
 from edgetrain.contracts import OpenRound, Receipt, Refusal, Tally, TicketRow, UpdateOffer, Upload
@@ -16,7 +20,9 @@ from edgetrain.storage.base import StoredObject
 def stored_update(
     rounds: Rounds, opened: OpenRound, client: str, offer: UpdateOffer, request: Request, body: bytes | None = None
 ) -> StoredObject | Upload:
-    """Return the offered update, which is this `body` or was uploaded; or else the URL for it.
+    """Return the stored object of an offered update, or the URLs for uploading it if it is still missing.
+
+    If the update came inside the request, pass it as `body`, and it is stored here.
 
     Raises:
         RequestRefused: it is too large, or the client has stored another one.
@@ -31,8 +37,9 @@ def stored_update(
 
 
 def store_tally(rounds: Rounds, opened: OpenRound, client: str, tally: Tally) -> StoredObject:
-    """Store a device's tally, unless it has one for this work.
-    It is checked when it is summed, so that a bad one costs no update.
+    """Store a device's tally (the counts and sums behind its metrics), unless one is stored for this work.
+
+    The tally is only checked when it is summed, so that a bad one does not cost the round an update.
     """
     key = keys.tally(opened.run_id, opened.round, "evaluate" if opened.is_evaluation else "train", client)
     return rounds.runs.put_once(key, tally.model_dump_json().encode()).stored
@@ -46,7 +53,10 @@ def judge_update(
     stored: StoredObject,
     body: bytes | None = None,
 ) -> Receipt | Refusal:
-    """Run all checks of the aggregation."""
+    """Run the checks that the aggregation would run, and return the update's receipt or the reason for refusing it.
+
+    Nothing is written. If the caller has the update's bytes, passing them as `body` saves reading them from S3.
+    """
     spec = rounds.spec(opened.spec).exchanged(opened.settings)
     source = (
         rounds.runs.open(stored.key, version_id=stored.version_id, size=stored.size)
@@ -58,6 +68,7 @@ def judge_update(
         get_update_format(opened).check(update, make_update_rules(opened, spec, opened.weights.sha256))
     except UpdateRefused as error:
         return Refusal.of(opened.run_id, opened.round, error, ticket.kind)
+    # Only the figures that the task's trainer declares are kept, and a private run keeps none.
     declared = () if spec.trainer is None or opened.privacy is not None else spec.trainer.train_metrics
     figures = {name: value for name, value in (offer.train_metrics or {}).items() if name in declared}
     return Receipt(
@@ -90,6 +101,7 @@ def used() -> RequestRefused:
 
 
 def _check_offer(opened: OpenRound, offer: UpdateOffer) -> None:
+    """Refuse an offer that does not fit its round, before anything is uploaded."""
     asked = opened.measuring
     if offer.can_measure and asked is None:
         raise RequestRefused(

@@ -1,5 +1,8 @@
-"""Count the clients that poll a function, and return their pauses.
-Most requests use only the function's copy of the sample.
+"""Count the clients that poll a function, and return the pauses that keep the fleet below its rate of requests.
+
+A shared counter would need a write for each poll. Instead, a hash of their ids selects a *sample* of the clients, and
+each of those has an expiring row in the state table (ADR 19). `Census` estimates the fleet's size from these rows. Each
+warm function keeps a copy of them, so most requests neither read nor write the sample.
 """
 
 import math
@@ -64,8 +67,15 @@ class Pace:
     def count(
         self, group: str, client: str, now: float, *, pause: float, every: float, sleep: int | None = None
     ) -> None:
-        """Count a client that will ask again after `pause` seconds,
-        and would ask after `every` seconds in a small fleet.
+        """Count a client that has just polled. A row is written only if the client is in the sample.
+
+        Args:
+            group: The group of clients that share a rate, such as those of one task.
+            client: The client's id.
+            now: The time, in seconds since 1970.
+            pause: The seconds after which the client will ask again.
+            every: The seconds after which it would ask again in a small fleet.
+            sleep: Its pause as an idle device, if that is longer than the usual one. New rounds wait for it.
         """
         due = now + pause * (1 + limits.DEVICE_JITTER)
         self._store(self._current(now).row_for(group, client, every, due, sleep))
@@ -77,6 +87,7 @@ class Pace:
             self._store(self._current(now).unpaced_row(request, now))
 
     def _current(self, now: float) -> Census:
+        """Return this process's copy of the sample, after reading it again if it is out of date."""
         if now >= self._fresh_until or self._writes_left <= 0:
             rows = self._pollers.current(now)
             self._census = Census(rows)

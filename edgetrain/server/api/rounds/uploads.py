@@ -1,4 +1,8 @@
-"""Tell a client where to upload what is missing of its update, and join an update that has arrived in parts."""
+"""Tell a client where to upload what is missing of its update, and join an update that has arrived in parts.
+
+A client can send the header `X-Part-Bytes` to upload a large update in parts, so that an interrupted upload continues
+where it stopped (ADR 55). Each part is an object of its own until all have arrived.
+"""
 
 from datetime import UTC, datetime
 
@@ -15,12 +19,12 @@ from edgetrain.storage.parts import StoredParts, delete_parts, part_key
 def continue_upload(
     rounds: Rounds, opened: OpenRound, client: str, offer: UpdateOffer, request: Request
 ) -> StoredObject | Upload:
-    """Return the URLs for what is missing of an update that is not stored yet; or if all its parts are there,
-    the joined update.
+    """Return the URLs for the missing bytes of an update, or the joined update if all its parts have arrived.
 
-    URLs are valid until the round's deadline, but not longer than other presigned URLs.
+    The URLs are valid until the round's deadline, but not longer than other presigned URLs.
     """
-    key, prefix = (name(opened.run_id, opened.round, client) for name in (keys.update, keys.update_parts))
+    key = keys.update(opened.run_id, opened.round, client)
+    prefix = keys.update_parts(opened.run_id, opened.round, client)
     part_bytes = _part_bytes(request)
     offsets = range(0)
     now = rounds.now()
@@ -28,7 +32,9 @@ def continue_upload(
         parts = StoredParts(rounds.runs, prefix)
         if len(parts) >= offer.size and (joined := _join(rounds, key, prefix, parts, offer)) is not None:
             return joined
-        offsets = range(len(parts) if len(parts) < offer.size else 0, offer.size, part_bytes)
+        # `len(parts)` counts bytes. If they were complete but had other content, the upload starts again.
+        first_missing = len(parts) if len(parts) < offer.size else 0
+        offsets = range(first_missing, offer.size, part_bytes)
     seconds = max(1, int(min(limits.DOWNLOAD_SECONDS, opened.deadline - now)))
 
     def presign(offset: int) -> UploadPart:
@@ -44,8 +50,9 @@ def continue_upload(
 
 
 def _join(rounds: Rounds, key: str, prefix: str, parts: StoredParts, offer: UpdateOffer) -> StoredObject | None:
-    """Store the parts as the update, and delete them. None:
-    they had other content, such as that of an earlier training.
+    """Store the parts as the update, and delete them.
+
+    Return None if they do not have the offered SHA-256, for example because they are from an earlier training.
     """
     try:
         stored = rounds.runs.put_hashed_once(key, parts, bytes.fromhex(offer.sha256)).stored
@@ -58,8 +65,10 @@ def _join(rounds: Rounds, key: str, prefix: str, parts: StoredParts, offer: Upda
 
 
 def _part_bytes(request: Request) -> int | None:
-    """Return the size of the parts that the client asks for, as a multiple of the smallest.
-    That bounds what it can store.
+    """Return the size of the parts that the client asks for, or None if it uploads in one piece.
+
+    The size is rounded down to a multiple of the smallest one. That limits the offsets at which parts can begin, and so
+    the amount that a client can store.
     """
     text = request.headers.get("x-part-bytes")
     if text is None:

@@ -47,10 +47,10 @@ def routes_by_function(routes: Mapping[str, ApiRoute] = ROUTES) -> dict[str, dic
     Raises:
         ValueError: two different functions have one name.
     """
-    found: dict[str, dict[str, ApiRoute]] = {}
+    by_function: dict[str, dict[str, ApiRoute]] = {}
     for name, route in routes.items():
-        served = found.setdefault(route.function.name or name, {})
+        served = by_function.setdefault(route.function.name or name, {})
         if any(other.function != route.function for other in served.values()):
             raise ValueError(f"routes {name} and {next(iter(served))} have different functions of the same name")
         served[name] = route
-    return found
+    return by_function

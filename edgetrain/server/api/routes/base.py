@@ -1,4 +1,9 @@
-"""The declaration of a route and its function, and the errors and grants that several have in common."""
+"""The classes with which routes are declared, and the error codes and grants that several routes share.
+
+Each topic's `routes.py` is a table of `ApiRoute`s. One declaration has three readers: the CDK stack deploys the route
+with its function and exactly the grants that it lists, `openapi.py` describes it, and `changes/recording.py` records
+its calls. The code that answers a route is in the module that is named after it.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -43,9 +48,7 @@ PART_BYTES: Final = {
 
 
 def receives_updates(*also: str) -> Objects:
-    """Return the grants in RunsBucket of a function that receives updates, whole or in parts,
-    and `also` these objects.
-    """
+    """Return the grants in RunsBucket for receiving updates, whole or in parts, and the objects that match `also`."""
     parts = (key_patterns.UPDATE_PARTS,)
     sent = (key_patterns.UPDATES, *parts, *also)
     return Objects(
@@ -62,7 +65,9 @@ class Function:
     access: Access = field(default_factory=Access)
     #: Names in its environment (`stacks.routes.functions` has the values).
     variables: tuple[str, ...] = ()
+    #: The optional groups of libraries that its code needs.
     extras: tuple[Extra, ...] = ()
+    #: API Gateway's limits for its routes: requests a second, and requests at once.
     rate: int = limits.API_RATE
     burst: int = limits.API_BURST
     memory_mb: int = SMALL_MB
@@ -72,6 +77,7 @@ class Function:
     #: Its actions on the executions of a state `machine`.
     executions: tuple[ExecutionAction, ...] = ()
     machine: Literal["FederatedTraining", "Promotion", "CentralTraining"] = "FederatedTraining"
+    #: Whether it may send heartbeats and results to the executions that wait for a round's clients.
     answers_rounds: bool = False
     #: Its actions with the publisher's key.
     publisher: tuple[Literal["GetPublicKey", "Sign"], ...] = ()
@@ -98,17 +104,16 @@ class Reply:
 
 @dataclass(frozen=True, kw_only=True)
 class Records:
-    """The fields that are recorded for each call of a route.
-    The caller, the time and the path parameters are always recorded.
+    """What the record of changes keeps of each call of a route.
 
-    They belong to the route's `body` and `reply`; never name one with a secret.
-    A route with a reason `why_not` is not recorded.
+    The caller, the time and the path parameters are always recorded. `body` and `reply` name further fields of the
+    request and of the response; never name one that has a secret. A route with a reason `why_not` is not recorded.
     """
 
     body: tuple[str, ...] = ()
     reply: tuple[str, ...] = ()
     why_not: str | None = None
-    #: For a `GET` that hands out something.
+    #: Record a `GET` too, such as one that hands out a model's files.
     is_wanted: bool = False
 
 
@@ -120,10 +125,19 @@ NAMELESS: Final = Records(why_not="feedback is stored without its sender's name,
 
 @dataclass(frozen=True)
 class ApiRoute:
-    """A route. `key` is its method and path, and `errors` are its codes in `edgetrain.server.api.refusals`.
+    """The declaration of one route.
 
-    A person's token needs one of the `scopes`. Without any, the route is only for devices (`for_devices`), or public.
-    `files` are the media types that it accepts in addition to a JSON `body`.
+    Attributes:
+        key: The method and the path, as API Gateway writes them.
+        tag: The route's group in the OpenAPI document.
+        summary: Its title there; `about` is its longer description.
+        replies: The successful responses, by status.
+        errors: The codes with which it can refuse (`edgetrain.server.api.refusals`).
+        scopes: A token needs one of these. Without any, the route is public, unless it is `for_devices`.
+        for_devices: Whether it takes a device's or a site's token instead.
+        query: The model of its query parameters.
+        body: The type of its JSON body, of which `example` is one.
+        files: The media types that it accepts in addition to JSON.
     """
 
     key: str
@@ -151,7 +165,10 @@ class ApiRoute:
         return self.records.is_wanted or (not self.key.startswith("GET ") and self.records.why_not is None)
 
 
+#: The scopes of the routes for people who send feedback or train in a browser.
 CONTRIBUTORS: Final = ("contribute", "admin")
+
+# Groups of error codes.
 
 STORED: Final = ("storage_unavailable",)
 OF_TASK: Final = ("task_not_found", *STORED)
@@ -180,6 +197,15 @@ def with_etag(
     more: Mapping[str, str] | None = None,
     example: Any = None,
 ) -> dict[int, Reply]:
-    """Return the replies of a route that answers conditional requests. Both have the headers `more`."""
+    """Return the replies 200 and 304 of a route that answers conditional requests.
+
+    Args:
+        about: The description of the reply 200.
+        body: The type of its body.
+        etag: The description of the header `ETag`.
+        unchanged: The description of the reply 304.
+        more: Further headers of both replies, with their descriptions.
+        example: An example of the body.
+    """
     headers = {"ETag": etag, **(more or {})}
     return {200: Reply(about, body, headers, example), 304: Reply(unchanged, headers=headers)}

@@ -1,4 +1,8 @@
-"""`GET /runs/{run}`: return a run with its rounds."""
+"""`GET /runs/{run}`: return a run with its rounds.
+
+The console polls this route. Each answer has the number `after`, which the next request sends back to get only the
+rounds that have finished since.
+"""
 
 from edgetrain import limits
 from edgetrain.server.api.callers import is_admin

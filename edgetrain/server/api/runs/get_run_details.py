@@ -4,7 +4,6 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache, partial
-from itertools import takewhile
 from typing import Final
 
 from edgetrain import keys
@@ -36,11 +35,16 @@ REMEMBERED: Final = 16
 
 
 class RunCosts:
-    """The costs of runs. Finished rounds never change, so each is read once, and a long run over several requests."""
+    """Computes the costs of runs, and remembers the rounds that it has read.
+
+    Finished rounds never change, so each is read once. A long run cannot be read within one request: each request
+    continues where the previous one stopped.
+    """
 
     def __init__(self, stores: RunRecordStores, clock: Callable[[], float] = time.time) -> None:
         self._stores = stores
         self._clock = clock
+        # For each run, by id and time of creation, a list that starts empty and to which `of` appends.
         self._counted: Callable[[str, str], list[CountedRound]] = lru_cache(REMEMBERED)(lambda *_: [])
 
     def of(self, run: RunRecord, done: int, model_bytes: int) -> RunCost:
@@ -51,7 +55,10 @@ class RunCosts:
             while len(counted) < done and self._clock() - began < READING_SECONDS:
                 numbers = range(len(counted) + 1, min(len(counted) + AT_ONCE, done) + 1)
                 read = list(pool.map(partial(read_round, self._stores, run), numbers))
-                counted += (redact_round(run, round_) for round_ in filter(None, takewhile(bool, read)))
+                for round_ in read:
+                    if round_ is None:
+                        break
+                    counted.append(redact_round(run, round_))
                 if None in read:  # its records were deleted
                     break
         dollars = sum(line.dollars for line in lines_of(counted, run.input, model_bytes))
@@ -61,7 +68,10 @@ class RunCosts:
 def get_run_details(
     stores: RunRecordStores, reports: Uploads, costs: RunCosts, now: Callable[[], float], request: Request
 ) -> Response:
-    """Return the details. The cost of a private run depends on who was drawn, so only the readers of its report get it.
+    """Return a run's details.
+
+    The cost of a private run depends on which clients were drawn. So only administrators get it, who may also read its
+    report.
 
     Raises:
         RequestRefused: there is no such run, or it has no record yet.
@@ -74,7 +84,7 @@ def get_run_details(
         raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")
     row = find_row(stores.state_table, run_id) or first_row(run)  # StartRun writes the row after the record
     spec = read_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
-    given = run.input.model_copy(update={"rounds": row.rounds})
+    run_input = run.input.model_copy(update={"rounds": row.rounds})
     evaluation = read_evaluation(stores.runs, run, spec)
     model_bytes = spec.exchanged(run.client).model_bytes
     return fresh(
@@ -82,11 +92,11 @@ def get_run_details(
             run_id=run_id,
             task=run.task,
             title=spec.title,
-            input=given.model_dump(mode="json", exclude={"cohorts"} if admin else {"cohorts", "sites"}),
+            input=run_input.model_dump(mode="json", exclude={"cohorts"} if admin else {"cohorts", "sites"}),
             client=run.client,
             trainer_settings=spec.select_trainer_settings(run.client),
-            site_count=len(given.sites),
-            cost=costs.of(run, row.rounds_done, model_bytes) if admin or given.privacy is None else None,
+            site_count=len(run_input.sites),
+            cost=costs.of(run, row.rounds_done, model_bytes) if admin or run_input.privacy is None else None,
             report=_link(reports, row, now()) if admin else None,
             verdict=_verdict(stores, row, is_admin=admin)
             if evaluation is None
@@ -101,8 +111,10 @@ def _verdict(stores: RunRecordStores, row: RunRow, *, is_admin: bool) -> Verdict
         return None
     key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
     manifest = read_record(stores.models, key, Manifest)
-    whole = read_quality(stores.runs, row.run_id, manifest.lineage.get("round", row.rounds_done)) if is_admin else None
-    verdict = verdict_on(manifest, None if whole is None else whole.quality)
+    stored_quality = (
+        read_quality(stores.runs, row.run_id, manifest.lineage.get("round", row.rounds_done)) if is_admin else None
+    )
+    verdict = verdict_on(manifest, None if stored_quality is None else stored_quality.quality)
     choice = RoundChoice.from_lineage(manifest.lineage, row.rounds_done)
     if verdict is None or choice is None:
         return verdict

@@ -1,4 +1,9 @@
-"""`GET /runs`: search and sort the runs, and list them with their status in pages."""
+"""`GET /runs`: search and sort the runs, and list them with their status in pages.
+
+The console's default list (`view=nested`, newest first) comes from the index of runs, so that it reads only one page.
+Every other query reads the rows of the runs, and filters and sorts them in memory. In the nested view, a run that only
+compares another run's version with the live one is listed under the run that caused it.
+"""
 
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -84,8 +89,10 @@ def _read_page(runs: Runs, query: RunsQuery) -> _Page:
 
 
 def _search_rows(runs: Runs, rounds: WatchedRounds, query: RunsQuery) -> _Page:
-    """Search and sort the rows here, because the state table has them by id.
-    A thousand are half a megabyte, one request.
+    """Return one page of the rows that match the query, in its order.
+
+    The state table orders rows only by id, so they are searched and sorted here. That is affordable: a thousand rows
+    are half a megabyte, which one request reads.
     """
     rows = [row for row in _read_rows(runs, query) if query.task in (None, row.task)]
     search = query.search
@@ -97,9 +104,9 @@ def _search_rows(runs: Runs, rounds: WatchedRounds, query: RunsQuery) -> _Page:
             numbered = {run_id for run_id, place in places.items() if place.number == int(search)}
             rows = [row for row in rows if row.run_id in numbered or row.run_id == search]
             search = None
-    rows, is_searched = _found(runs, rounds, rows, search)
+    rows, is_searched = _filter_by_search(runs, rounds, rows, search)
     results = rounds.results(rows) if query.sort == "result" else {}
-    rows.sort(key=_order(query.sort, results))
+    rows.sort(key=_make_sort_key(query.sort, results))
     page, following = page_after({row.run_id: row for row in rows}, query.next, limits.RUNS_PAGE)
     return _Page(page, following, len(rows), is_searched and (query.sort != "result" or len(results) == len(rows)))
 
@@ -111,7 +118,9 @@ def _read_rows(runs: Runs, query: RunsQuery) -> list[RunRow]:
     return runs.list_recent_rows() if query.view == "overview" else runs.rows()
 
 
-def _found(runs: Runs, rounds: WatchedRounds, rows: list[RunRow], search: str | None) -> tuple[list[RunRow], bool]:
+def _filter_by_search(
+    runs: Runs, rounds: WatchedRounds, rows: list[RunRow], search: str | None
+) -> tuple[list[RunRow], bool]:
     """Return the rows that a search finds, and whether there was time to look at all of them.
 
     A status or a strategy has to be the whole word, so that a search for `run` does not find all that are running.
@@ -126,13 +135,15 @@ def _found(runs: Runs, rounds: WatchedRounds, rows: list[RunRow], search: str | 
     return found, len(matches) == len(rows)
 
 
-def _order(sort: str, results: Mapping[str, RowResult | None]) -> Callable[[RunRow], Any]:
+def _make_sort_key(sort: str, results: Mapping[str, RowResult | None]) -> Callable[[RunRow], Any]:
     """Return the key by which rows are sorted. Equal ones stay newest first."""
 
     def by_result(row: RunRow) -> tuple[bool, str, str, float]:
         if (result := results.get(row.run_id)) is None or result.value is None:
             return True, "", "", 0
-        return False, row.task, result.metric, result.value if metric_of(result.metric).is_error else -result.value
+        # Only results of one task and one metric are comparable. The best comes first, and runs without one last.
+        best_first = result.value if metric_of(result.metric).is_error else -result.value
+        return False, row.task, result.metric, best_first
 
     orders: dict[str, Callable[[RunRow], Any]] = {
         "newest": lambda _: 0,

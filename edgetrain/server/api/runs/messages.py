@@ -1,5 +1,7 @@
-"""The API's responses about runs, as contracts. They name clients only to those who may read the report,
-which names them.
+"""The API's responses about runs.
+
+These models are the source of the OpenAPI description, so their docstrings and field descriptions are written for the
+API's users. The names of clients appear only for administrators, who may also read them in the run's report.
 """
 
 from typing import Annotated, Any, Literal
@@ -28,8 +30,9 @@ class ShownMetric(Contract):
 
 
 class Epsilon(Contract):
-    """A model's privacy loss, for whole clients (docs/privacy.md) or for single examples
-    (docs/privacy.md#privacy-for-single-examples).
+    """A model's privacy loss, for whole clients or for single examples.
+
+    See docs/privacy.md for the former, and docs/privacy.md#privacy-for-single-examples for the latter.
     """
 
     unit: Literal["client", "example"]
@@ -106,7 +109,7 @@ class Difference(Contract):
 
 
 class RunList(Contract):
-    """Some runs, by default newest first. `next` is for the following page; null: this is the last page."""
+    """One page of runs, by default newest first. Send `next` to get the following page; it is null on the last."""
 
     runs: tuple[RunEntry, ...]
     next: Identifier | None
@@ -284,7 +287,11 @@ class RunDetails(Contract):
 
 
 class LaunchedRun(Contract):
-    """A started run. `how`: this request started it, an earlier one did, or the run has succeeded before."""
+    """A started run.
+
+    `how` is `started` if this request has started it, `attached` if an earlier request did, and `complete` if the run
+    has already succeeded.
+    """
 
     run_id: Identifier
     how: Literal["started", "attached", "complete"]

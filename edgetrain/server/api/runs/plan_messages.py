@@ -1,4 +1,8 @@
-"""The API's responses about runs that have not started."""
+"""The API's responses about runs that have not started: what a new run can use, and what it would take.
+
+They answer `GET /plans/options` and `POST /plans`, from which the console builds its form for a new run. Their
+docstrings and field descriptions become part of the OpenAPI description.
+"""
 
 from typing import Any
 

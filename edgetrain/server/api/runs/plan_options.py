@@ -55,14 +55,14 @@ def get_plan_options(
     fleet: TaskDevices | None = None,
     clock: Callable[[], float] = time.time,
 ) -> Response:
-    """Return the tasks that can be trained, the built-in strategies, with `like` the settings of a run,
-    and with `data` a data set.
+    """Return the tasks that can be trained, with their defaults, and the built-in strategies.
 
-    The handler in an earlier copy of the application passes no `fleet`, and its tasks have no devices.
+    The query parameter `like` adds the settings of an earlier run, and `data` adds a description of a task's data. The
+    handler in an earlier copy of the application passes no `fleet`; its tasks are then listed without devices.
 
     Raises:
-        RequestRefused: the caller is not an administrator or for `data` an operator, a parameter is wrong,
-            or there is no such run.
+        RequestRefused: the caller is not an administrator (or, for `data`, not an operator), a parameter is wrong, or
+            there is no such run.
     """
     check_admin(request)
     query = read_query(request, OptionsQuery)
@@ -72,12 +72,12 @@ def get_plan_options(
         raise RequestRefused("next is given without data: expected both, or neither", code="parameter_invalid")
     joined = [row for row in sites.sites() if row.left_at is None and row.suspended_at is None]
     names = [task for task in trained_tasks(stores.models) if query.task in (None, task)]
-    found = map_at_once(partial(find_current_spec, stores.models), names, TASKS_AT_ONCE)
-    specs = {task: spec for task, spec in zip(names, found, strict=True) if spec is not None}
+    current_specs = map_at_once(partial(find_current_spec, stores.models), names, TASKS_AT_ONCE)
+    specs = {task: spec for task, spec in zip(names, current_specs, strict=True) if spec is not None}
 
     def describe(task: str) -> StartableTask:
         devices = 0 if fleet is None else fleet.count(task, clock()).may_train
-        return _task(stores, task, specs[task], joined, devices)
+        return _describe_task(stores, task, specs[task], joined, devices)
 
     return fresh(
         PlanOptions(
@@ -89,13 +89,15 @@ def get_plan_options(
     )
 
 
-def _task(stores: RunRecordStores, task: str, spec: TaskSpec, sites: list[SiteRow], devices: int) -> StartableTask:
+def _describe_task(
+    stores: RunRecordStores, task: str, spec: TaskSpec, sites: list[SiteRow], devices: int
+) -> StartableTask:
     index = find_index(stores.data, task)
     budget = stores.state_table.privacy_budget(task)
-    limit = None
+    task_budget = None
     if budget.epsilon is not None:
         spent = compute_spent_epsilon(budget, charged_devices(stores.tickets, budget))
-        limit = TaskBudget(epsilon=budget.epsilon, spent=spent, delta=budget.delta)
+        task_budget = TaskBudget(epsilon=budget.epsilon, spent=spent, delta=budget.delta)
     return StartableTask(
         task=task,
         title=spec.title,
@@ -104,7 +106,7 @@ def _task(stores: RunRecordStores, task: str, spec: TaskSpec, sites: list[SiteRo
         devices_per_round=choose_round_size(devices, spec),
         has_trainer=spec.trainer is not None,
         has_learner=spec.learner is not None,
-        budget=limit,
+        budget=task_budget,
         sites=tuple(row.name for row in sites if task in row.tasks),
         sites_with_budget=tuple(
             row.name for row in sites if task in row.tasks and row.declared and row.declared.budget
@@ -118,10 +120,11 @@ def _task(stores: RunRecordStores, task: str, spec: TaskSpec, sites: list[SiteRo
 
 
 def _defaults(spec: TaskSpec) -> TaskDefaults:
-    given = RunInput(task=spec.task)
+    """Return the settings that a run of the task would get. Those that its training does not read are left out."""
+    empty_input = RunInput(task=spec.task)
     client = spec.client
-    own = given.defaults_for(spec, DataIndex.without_data(spec.task))
-    usual = given.fitted_to(None, own)
+    run_defaults = empty_input.defaults_for(spec, DataIndex.without_data(spec.task))
+    filled_input = empty_input.fitted_to(None, run_defaults)
     is_one_step = client.full_batch or spec.has_fedsgd
     values = {
         "learning_rate": None if spec.has_fedsgd else client.learning_rate,
@@ -129,21 +132,24 @@ def _defaults(spec: TaskSpec) -> TaskDefaults:
         "batch_size": None if is_one_step else client.batch_size,
     }
     dp_sgd = find_dp_sgd(spec)
-    taken = values.keys() if spec.trainer is None else settings_read(spec.trainer.takes)
+    private_defaults = None
+    if dp_sgd is not None:
+        private_defaults = PrivateDefaults(**dp_sgd.model_dump(include={*PrivateDefaults.model_fields}))
+    settings_in_use = values.keys() if spec.trainer is None else settings_read(spec.trainer.takes)
     return TaskDefaults(
-        rounds=usual.rounds,
-        clients_per_round=None if own is None else (own.fedsgd or own).clients_per_round,
-        seed=usual.seed,
-        client={name: value for name, value in values.items() if name in taken and spec.learner is None},
-        dp_sgd=None
-        if dp_sgd is None
-        else PrivateDefaults(**dp_sgd.model_dump(include={*PrivateDefaults.model_fields})),
+        rounds=filled_input.rounds,
+        clients_per_round=None if run_defaults is None else (run_defaults.fedsgd or run_defaults).clients_per_round,
+        seed=filled_input.seed,
+        client={name: value for name, value in values.items() if name in settings_in_use and spec.learner is None},
+        dp_sgd=private_defaults,
     )
 
 
 def _input_like(stores: RunRecordStores, run_id: str, specs: dict[str, TaskSpec]) -> dict[str, Any]:
-    """Return an input with a run's settings.
-    It also states those that came from the task, if the task has changed them since.
+    """Return the input for a new run that trains with the same settings as an earlier one.
+
+    The earlier run took some settings from its task. If the task has changed them since, the input states their old
+    values, so that the new run does not get the new ones.
     """
     run = find_record(stores.runs, keys.run_record(run_id), RunRecord)
     if run is None:
@@ -152,12 +158,13 @@ def _input_like(stores: RunRecordStores, run_id: str, specs: dict[str, TaskSpec]
     fields = stated_fields(run.input.model_copy(update={"rounds": row.rounds, "run_id": None}), names_strategy=True)
     earlier = find_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
     if earlier is not None and run.task in specs:
-        then, now = (merged_settings(run.input, spec.client) for spec in (earlier, specs[run.task]))
-        changed = {
-            name: value
-            for name in ClientOverrides.model_fields
-            if (value := getattr(then, name)) is not None and value != getattr(now, name)
-        }
+        then = merged_settings(run.input, earlier.client)
+        now = merged_settings(run.input, specs[run.task].client)
+        changed = {}
+        for name in ClientOverrides.model_fields:
+            value = getattr(then, name)
+            if value is not None and value != getattr(now, name):
+                changed[name] = value
         if then.steps is None and now.steps is not None:
             changed["epochs"] = then.epochs
         fields |= flat(ClientOverrides(**changed).model_dump(mode="json", exclude_none=True), "client.")

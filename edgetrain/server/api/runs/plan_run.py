@@ -24,8 +24,16 @@ def plan_run(
     find_change: Callable[[TaskSpec], InterfaceChange | None],
     request: Request,
 ) -> Response:
-    """Return the refusal that the run would meet, or the `estimate` of `edgetrain plan` and the fleet's
-    `lack` of devices.
+    """Return the estimate of `edgetrain plan` for a run's input, or the refusal that the run would meet.
+
+    A refused input is a normal answer with status 200, since finding that out is what the route is for.
+
+    Args:
+        context: The facts about the deployment that the checks need.
+        estimate: Estimates the time and cost of a checked run.
+        lack: Returns why the fleet has too few devices for the run, or None.
+        find_change: Returns how the task's inputs and outputs differ from those of the live version, or None.
+        request: Its body is the run's input.
 
     Raises:
         RequestRefused: the caller is not an administrator, or the body is not a JSON object.
@@ -33,27 +41,25 @@ def plan_run(
     check_admin(request)
     parameters(request)
     check_size(request.body, limits.STATE_PAYLOAD_BYTES)
-    given = json_object(request.body, EXPECTED)
-    name = given.get("run_id")
+    raw_input = json_object(request.body, EXPECTED)
+    name = raw_input.get("run_id")
     is_taken = isinstance(name, str) and is_id(name) and context.stored_run(name) is not None
     try:
-        planned = check_plan(context, given)
+        planned = check_plan(context, raw_input)
     except PermanentError as error:
         return fresh(RunPlan(refusal=_text(error), is_name_taken=is_taken))
     estimated = no_estimate = None
     try:
-        found = estimate(planned) if planned.run.input.functions and planned.run.input.rounds else None
+        plan = estimate(planned) if planned.run.input.functions and planned.run.input.rounds else None
     except PermanentError as error:
         no_estimate = _text(error)
     else:
         if planned.run.input.is_evaluation:
             no_estimate = "it has no rounds"
-        elif found is None:
+        elif plan is None:
             no_estimate = "time and cost depend on the devices or sites, and are only estimated for Lambda clients"
         else:
-            estimated = Estimate(
-                **found.model_dump(include=set(Estimate.model_fields)), is_rough=not found.recorded_runs
-            )
+            estimated = Estimate(**plan.model_dump(include=set(Estimate.model_fields)), is_rough=not plan.recorded_runs)
     return fresh(
         RunPlan(
             is_name_taken=is_taken,

@@ -1,4 +1,9 @@
-"""Look up the status of runs and of their executions for the API."""
+"""Look up the status of runs for the API.
+
+A run's row in the state table is not enough: an execution that is aborted cannot update it, so the row still says
+`RUNNING`. Only Step Functions knows the truth then. Its quota for such questions is small and the console polls, so the
+answers are cached.
+"""
 
 import time
 from collections.abc import Callable, Iterable, Sequence
@@ -44,16 +49,17 @@ class KnownExecutions:
         now = self._clock()
         if now >= until:
             execution = self._describe(arn)
-            # One that is unknown at the first look may have just started.
-            running = arn not in self._known if execution is None else execution.status == "RUNNING"
-            # Its input can be long, and no caller here needs it.
-            execution = execution and replace(execution, input=None)
+            if execution is None:
+                running = arn not in self._known  # one that is unknown at the first look may have just started
+            else:
+                running = execution.status == "RUNNING"
+                execution = replace(execution, input=None)  # the input can be long, and no caller here needs it
             self._known[arn] = execution, now + (RUNNING_SECONDS if running else ENDED_SECONDS)
         return execution
 
 
 class Runs:
-    """The runs of one deployment."""
+    """Finds, describes and stops the runs of one deployment. A warm function keeps one instance, with its caches."""
 
     def __init__(
         self, state_table: StateTable, executions: Executions, *, clock: Callable[[], float] = time.time
@@ -74,15 +80,20 @@ class Runs:
         return self._state_table.find_runs(run_ids)
 
     def find_number(self, row: RunRow) -> RunPlace | None:
-        """Return a place with a run's number and cause. These never change, so callers who poll read them once."""
+        """Return a run's entry in the index of runs, or None if it has none yet.
+
+        The entry is cached, so use only its `number` and `caused_by`, which never change.
+        """
         key = (row.run_id, row.created_at)
         if key not in self._numbered and (place := self.index.find_places([row.run_id]).get(row.run_id)):
             self._numbered[key] = place
         return self._numbered.get(key)
 
     def list_recent_rows(self) -> list[RunRow]:
-        """Return a bounded number of rows, newest first.
-        The table has them by id, so Step Functions names the newest ones.
+        """Return a bounded number of rows that includes the newest runs, newest first.
+
+        The table orders rows by id, so its first rows need not be the newest. Those are added from the list of
+        executions.
         """
         rows = {row.run_id: row for row in self._state_table.runs(limits.OVERVIEW_RUNS)}
         for name in set(self._executions.list_newest(limits.RUNS_PAGE)) - rows.keys():
@@ -91,28 +102,28 @@ class Runs:
         return sorted(rows.values(), key=lambda row: (row.created_at, row.run_id), reverse=True)
 
     def settled(self, row: RunRow) -> RunState:
-        """Return the status of a row's run."""
+        """Return the status of a row's run. If the row says `RUNNING`, its execution decides."""
         return settled(self._state_table, self._describe, row, self._clock)
 
     def statuses(self, rows: Sequence[RunRow]) -> dict[str, Status]:
-        """Return the status of many runs, without reading a row again.
-        Runs for whose executions there is no time are left out.
+        """Return the status of many runs by id, without reading a row again.
+
+        After `ASKING_SECONDS`, Step Functions is no longer asked, and the remaining runs in progress are left out.
         """
-        found = dict[str, Status]()
+        by_run = dict[str, Status]()
         began = self._clock()
         for row in rows:
             if row.status != "RUNNING":
-                found[row.run_id] = row.status
+                by_run[row.run_id] = row.status
             elif self._clock() - began < ASKING_SECONDS:
                 execution = self._describe(row.execution_arn) or assume_execution(row, began)
-                found[row.run_id] = execution.status
-        return found
+                by_run[row.run_id] = execution.status
+        return by_run
 
     def state(self, run_id: str, *, cached: bool = True) -> RunState:
-        """Return the status of a run. For a run without a row, which is being started or was refused,
-        look at its execution.
+        """Return the status of a run. If it is `cached`, it may be `RUNNING_SECONDS` old.
 
-        A cached status may be `RUNNING_SECONDS` old.
+        A run that is still being started, or whose input was refused, has no row. Its status is that of its execution.
 
         Raises:
             RequestRefused: there is no such run.
@@ -147,6 +158,9 @@ class Runs:
         ended = state.status != "RUNNING"
         execution = self._describe(row.execution_arn) if ended else None
         failed = ended and state.status != "SUCCEEDED"
+        error = None
+        if failed:
+            error = state.cause if admin and state.cause else reason_of(state.error)
         promotion = row.promotion
         if promotion is not None and not admin:
             promotion = anonymize_promotion(promotion)
@@ -163,15 +177,19 @@ class Runs:
             model_version=row.model_version,
             promotion=promotion,
             deleted_at=row.deleted_at,
-            error=((admin and state.cause) or reason_of(state.error)) if failed else None,
+            error=error,
         )
 
 
 def measured_rounds(row: RunRow) -> int:
     """Return the number of a run's rounds that have their metrics.
-    Sites and devices report those of a round in the next one.
+
+    Sites and devices measure a round's model in the next round. If the metrics come from them, the latest round
+    therefore has none until the run has succeeded.
     """
-    return row.rounds_done - (row.is_reported and row.rounds_done > 0 and row.status != "SUCCEEDED")
+    if row.is_reported and row.rounds_done > 0 and row.status != "SUCCEEDED":
+        return row.rounds_done - 1
+    return row.rounds_done
 
 
 def _build_first_state(run_id: str, latest: RunExecution) -> RunState:

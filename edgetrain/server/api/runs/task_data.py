@@ -1,4 +1,7 @@
-"""Describe a task's imported data for operators. No example is read."""
+"""Describe a task's imported data for `GET /plans/options?data=TASK`: its sizes, classes and clients.
+
+Everything comes from the data set's index; no example is read. Counts that privacy forbids are left out.
+"""
 
 from collections.abc import Sequence
 from datetime import UTC, datetime
@@ -18,8 +21,9 @@ RECORDS_AT_ONCE: Final = 10
 
 
 def describe_task_data(stores: RunRecordStores, task: str, after: str | None) -> TaskData | None:
-    """Return the task's current data with the page of clients that follows the client `after`;
-    None if it has no import.
+    """Describe the task's current data, or return None if it has no import.
+
+    The clients come in pages, the largest first. The page begins after the client named `after`.
 
     Raises:
         RequestRefused: the data have no such client.
@@ -54,24 +58,27 @@ def _has_run_with_example_privacy(stores: RunRecordStores, task: str) -> bool:
 
 
 def _count(index: DataIndex, after: str | None) -> DataCounts:
-    training, test = ({one.client: one.num_examples for one in part} for part in (index.clients, index.client_tests))
+    training = {entry.client: entry.num_examples for entry in index.clients}
+    test = {entry.client: entry.num_examples for entry in index.client_tests}
     largest_first = sorted(training | test, key=lambda name: (-training.get(name, 0), name))
     page, following = page_after({name: name for name in largest_first}, after, limits.CLIENTS_PAGE)
     labels = () if index.encoding is None else index.encoding.labels
     totals = index.examples_per_label
-    order = sorted(range(min(len(labels), len(totals))), key=lambda at: -totals[at])[: limits.MAX_DESCRIBED_CLASSES]
+    most_frequent = sorted(range(min(len(labels), len(totals))), key=lambda label: -totals[label])[
+        : limits.MAX_DESCRIBED_CLASSES
+    ]
 
     def select(counts: Sequence[int]) -> tuple[int, ...]:
-        return tuple(counts[at] for at in order) if counts else ()
+        return tuple(counts[label] for label in most_frequent) if counts else ()
 
     def describe(name: str) -> DataClient:
-        own = index.labels_by_client.get(name, ())
+        label_counts = index.labels_by_client.get(name, ())
         return DataClient(
             client=name,
             examples=training.get(name, 0),
             test_examples=test.get(name, 0),
-            class_count=sum(map(bool, own)) if own else None,
-            by_class=select(own),
+            class_count=sum(map(bool, label_counts)) if label_counts else None,
+            by_class=select(label_counts),
         )
 
     sizes = [*training.values()] or [0]
@@ -84,7 +91,7 @@ def _count(index: DataIndex, after: str | None) -> DataCounts:
         largest=max(sizes),
         counts_objects=index.pictures is not None,
         class_count=len(totals),
-        classes=tuple(labels[at] for at in order),
+        classes=tuple(labels[label] for label in most_frequent),
         by_class=select(totals),
         caveats=index.caveats,
         clients=tuple(map(describe, page)),

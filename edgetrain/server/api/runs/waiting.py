@@ -1,4 +1,4 @@
-"""For which devices or sites a round waits, and until when."""
+"""Find out for which devices or sites a round in progress waits, and until when, for `GET /runs/{run}`."""
 
 from edgetrain.contracts import RunRecord
 from edgetrain.server.api.http import utc
@@ -8,8 +8,9 @@ from edgetrain.server.state.fleet.tickets import TicketStore
 
 
 def waiting_of(run: RunRecord, number: int, tickets: TicketStore, sites: SiteStore, now: float) -> Waiting | None:
-    """Return what a round that is not sealed waits for, or None.
-    For a private run, nothing depends on who has answered.
+    """Return what the round with this `number` waits for, or None. The round must not be sealed yet.
+
+    For a private run the result does not depend on who has answered, because its epsilon does not cover that.
     """
     if run.input.sites:
         return _for_sites(run, number, sites, now)

@@ -1,5 +1,12 @@
-"""Read a run's rounds for the many callers that poll them.
-Finished rounds never change, so each is read once and cached.
+"""Read a run's rounds for the many callers that poll them, and turn them into the API's responses.
+
+`GET /runs` and `GET /runs/{run}` use one `WatchedRounds` for the life of a warm function. Three rules keep them fast:
+
+- A finished round never changes, so it is read once and cached.
+- The round in progress is cached for a second or more.
+- Reading stops after `READING_SECONDS`. The answer is then partial, and the next request continues from the cache.
+
+All rounds come through `PublicHistory`, which removes what a private run must not show.
 """
 
 import time
@@ -85,8 +92,9 @@ class WatchedRounds:
         self._strategies: dict[str, str] = {}
 
     def described(self, entry: RunEntry, done: int, *, admin: bool) -> RunEntry:
-        """Add what a run's record and its round `done` say to its entry.
-        A run that is being started has no record yet.
+        """Return a run's entry with its strategy, its privacy loss, and the result of the round `done`.
+
+        A run that is being started has no record yet, and its entry is returned unchanged.
         """
         try:
             record = self._history.record(entry.run_id)
@@ -105,25 +113,27 @@ class WatchedRounds:
         )
 
     def results(self, rows: Sequence[RunRow]) -> dict[str, RowResult | None]:
-        """Return the results of runs. If a row lacks its result, the round is read once;
-        runs for which there is no time are left out.
+        """Return the latest result of each run by id; None for a run without a measured round.
+
+        Usually the run's row has it. Otherwise the round is read, and a run for which there is no time is left out.
         """
-        found = dict[str, RowResult | None]()
+        by_run = dict[str, RowResult | None]()
         lacking = list[tuple[str, int]]()
         for row in rows:
             done = measured_rounds(row)
             if row.result is not None and (row.result.round == done or not row.rounds):
-                found[row.run_id] = row.result
+                by_run[row.run_id] = row.result
             elif done:
                 lacking.append((row.run_id, done))
             else:
-                found[row.run_id] = None
+                by_run[row.run_id] = None
         read = self._in_time(self._results, lacking, lambda run: self._history.result(*run))
-        return found | {run_id: result for (run_id, _), result in read.items()}
+        return by_run | {run_id: result for (run_id, _), result in read.items()}
 
     def strategies(self, rows: Sequence[RunRow]) -> dict[str, str]:
-        """Return the strategies of runs. If a row lacks it, the record is read once;
-        runs for which there is no time are left out.
+        """Return the strategy of each run by id.
+
+        Usually the run's row has it. Otherwise its record is read, and a run for which there is no time is left out.
         """
         lacking = [row.run_id for row in rows if row.strategy is None]
         read = self._in_time(self._strategies, lacking, self._strategy)
@@ -135,16 +145,19 @@ class WatchedRounds:
         return tuple(Difference(setting=name, values=values) for name, values in found.items())
 
     def finished(self, run_id: str, numbers: range, *, admin: bool = False) -> list[WatchedRound | None]:
-        """Return finished rounds by their numbers, at least the first ones;
-        None for a round whose record was deleted.
+        """Return the finished rounds with these numbers, in order, or as many of the first as there is time to read.
+
+        A round whose record was deleted is None. Only an `admin` gets the names of missing devices.
         """
         began = self._clock()
         finished = list[WatchedRound | None]()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             while len(finished) < len(numbers) and self._clock() - began < READING_SECONDS:
-                some = numbers[len(finished) : len(finished) + AT_ONCE]
-                finished += pool.map(lambda number: self._finished(run_id, number), some)
-        return finished if admin else [one and one.model_copy(update={"missing_names": ()}) for one in finished]
+                batch = numbers[len(finished) : len(finished) + AT_ONCE]
+                finished += pool.map(lambda number: self._finished(run_id, number), batch)
+        if admin:
+            return finished
+        return [None if round_ is None else round_.model_copy(update={"missing_names": ()}) for round_ in finished]
 
     def live(self, row: RunRow, *, admin: bool) -> LiveRound | None:
         """Return the round in progress of a run in progress; None between two rounds."""
@@ -160,34 +173,32 @@ class WatchedRounds:
         return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
 
     def has_diverged(self, state: RunState) -> bool:
-        """Return whether a run has failed because the numbers of its model, or of its functions' updates,
-        grew too large.
+        """Return whether a run has failed because the numbers in its model or its updates grew too large.
 
-        Devices and sites can send any numbers, so their updates are no evidence. A private round shows no refusals.
+        Only the updates of functions count as evidence, because devices and sites can send any numbers. A private round
+        shows no refusals, so its updates do not count either.
         """
         if state.error != QuorumNotReached.__name__:
             return state.error == ModelDiverged.__name__
         failed = self._history.in_progress(state.row.run_id, state.row.rounds_done + 1)
         refused = () if failed is None else failed.refused
-        return any(one.error in CAUSED_BY_DATA and not is_remote(one.kind) for one in refused)
+        return any(refusal.error in CAUSED_BY_DATA and not is_remote(refusal.kind) for refusal in refused)
 
     def _in_time(
         self, known: dict[Key, Value], wanted: Sequence[Key], read: Callable[[Key], Value]
     ) -> dict[Key, Value]:
-        """Add as many of the `wanted` values to `known` as there is time to read,
-        and return those of them that it has.
-        """
+        """Read the `wanted` values that the cache `known` lacks until time runs out, and return those that it has."""
         unread = [key for key in wanted if key not in known]
         began = self._clock()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             while unread and self._clock() - began < READING_SECONDS:
-                some = unread[:AT_ONCE]
+                batch = unread[:AT_ONCE]
                 unread = unread[AT_ONCE:]
-                known.update(zip(some, pool.map(read, some), strict=True))
+                known.update(zip(batch, pool.map(read, batch), strict=True))
         return {key: known[key] for key in wanted if key in known}
 
     def _strategy(self, run_id: str) -> str:
-        """Return a run's strategy, or nothing if its record was deleted."""
+        """Return a run's strategy, or an empty string if its record was deleted."""
         try:
             return self._history.record(run_id).method
         except ObjectNotFound:
@@ -211,6 +222,7 @@ class WatchedRounds:
         return RunResult(shown=shown, value=metrics[shown.name]) if shown.name in metrics else None
 
     def _read(self, run_id: str, number: int) -> WatchedRound | None:
+        """Read a finished round, with the names of its missing devices. Return None if its record was deleted."""
         summary = self._history.evaluated(run_id, number)
         if summary is None:
             return None
@@ -218,6 +230,7 @@ class WatchedRounds:
         model = summary.model_privacy
         run = self._history.record(run_id)
         means = run.means_among(summary.metrics)
+        # A device whose update was refused has answered, so it is not missing.
         kinds = Counter(summary.updates) + Counter(refusal.kind for refusal in summary.refused)
         missing = run.input.devices_wanted - kinds["device"] - kinds["browser"]
         return WatchedRound(
@@ -250,6 +263,7 @@ class WatchedRounds:
         )
 
     def _look(self, run_id: str, number: int, _moment: int) -> LiveRound | None:
+        """Read the round in progress. `_moment` is only there to be part of the cache key."""
         state = self._state(run_id, number)
         run = self._history.record(run_id)
         waiting = waiting_of(run, number, self._tickets, self._sites, self._clock()) if state == "training" else None
@@ -268,6 +282,7 @@ class WatchedRounds:
         )
 
     def _read_privacy(self, run_id: str, done: int) -> RunPrivacy | None:
+        """Return the privacy loss after `done` rounds, or None for a run without differential privacy."""
         run = self._history.record(run_id)
         if (examples := run.input.example_privacy) is not None:
             epsilon = compute_run_example_epsilon(run, done) if done else None
@@ -285,13 +300,18 @@ class WatchedRounds:
         return RunPrivacy(unit="client", epsilon=epsilon, delta=clients.delta, planned_epsilon=clients.epsilon)
 
     def _state(self, run_id: str, number: int) -> RoundState:
+        """Return the step that a round is in, which follows from the records that it has written so far."""
         if self._records.find(keys.closed_round(run_id, number)) is not None:
             return "testing"
         return "training" if self._records.find(keys.sealed_round(run_id, number)) is None else "summing"
 
 
 def shown_of(metrics: Collection[str], deviation: float | None = None, means: Collection[str] = ()) -> ShownMetric:
-    """Return the main metric. Its title names the `deviation` of its noise, and `means`."""
+    """Choose the metric to show among these names, and describe it.
+
+    Its title says if it has noise with the standard deviation `deviation`, and if it is one of the `means` over
+    clients.
+    """
     name = main_metric([*metrics])  # without their values, so that all rounds show the same one
     metric = metric_of(name)
     return ShownMetric(

@@ -31,14 +31,18 @@ class Trainings:
     def list_records(self) -> list[TrainingRecord]:
         """Return all records, newest first."""
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            found = list(pool.map(self._record, training_ids(self._runs)))
-        return sorted(found, key=lambda one: (one.created_at, one.training_id), reverse=True)
+            records = list(pool.map(self._record, training_ids(self._runs)))
+        return sorted(records, key=lambda record: (record.created_at, record.training_id), reverse=True)
 
     def entry(self, record: TrainingRecord, numbers: Mapping[str, int], *, has_history: bool) -> TrainingEntry:
-        """Return a training with its score and its outcome, as far as it has them."""
+        """Return a training with its score and its outcome, as far as it has them.
+
+        `numbers` has each training's number within its task. `has_history` adds the metrics of each epoch.
+        """
         status, outcome = settled_training(self._runs, self._describe, record)
         scored = find_record(self._runs, keys.training_file(record.training_id, keys.SCORED_FILE), ScoredModel)
-        metrics, live = ({}, {}) if scored is None else (scored.metrics, scored.live_metrics or {})
+        metrics = {} if scored is None else scored.metrics
+        live = {} if scored is None or scored.live_metrics is None else scored.live_metrics
         shown = shown_of(metrics)
         return TrainingEntry(
             training_id=record.training_id,
@@ -70,9 +74,9 @@ def list_trainings(trainings: Trainings, request: Request) -> Response:
     query = read_query(request, TrainingsQuery)
     records = trainings.list_records()
     selected = {
-        one.training_id: one
-        for one in records
-        if query.id in (None, one.training_id) and query.task in (None, one.task)
+        record.training_id: record
+        for record in records
+        if query.id in (None, record.training_id) and query.task in (None, record.task)
     }
     page, following = page_after(selected, query.next, limits.RUNS_PAGE)
     describe = partial(trainings.entry, numbers=_number_trainings(records), has_history=query.id is not None)

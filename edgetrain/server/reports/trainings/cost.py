@@ -10,8 +10,9 @@ SECONDS_PER_HOUR: Final = 3600
 
 
 def cost_of_training(facts: TrainingFacts) -> Cost:
-    """Estimate the job's cost, if it has ended and its instance type has a known price,
-    and the storage of the version.
+    """Estimate the cost of a training's job, and of storing its version.
+
+    The job has no line until it has ended, or if the price of its instance type is unknown.
     """
     files = () if facts.manifest is None else facts.manifest.files
     return Cost(_job(facts), sum(entry.size for entry in files))

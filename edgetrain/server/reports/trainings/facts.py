@@ -35,10 +35,10 @@ class TrainingRecordStores(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class TrainingFacts:
-    """A central training. Fields are None if the training has not reached them.
+    """Everything that a report shows about a central training. Fields are None if it has not reached them.
 
-    `images` are the inputs of those in `scored`, by their rows.
-    `was_stopped`: the execution has ended without writing an outcome.
+    `images` are the inputs of the worst examples in `scored`, by their rows. `was_stopped` means that the execution has
+    ended without writing an outcome.
     """
 
     record: TrainingRecord
@@ -68,13 +68,15 @@ class TrainingFacts:
         """Return the seconds from its record to its end, including the time spent waiting for instances."""
         if self.outcome is None:
             return None
-        begun, ended = (datetime.fromisoformat(at) for at in (self.record.created_at, self.outcome.ended_at))
+        begun = datetime.fromisoformat(self.record.created_at)
+        ended = datetime.fromisoformat(self.outcome.ended_at)
         return (ended - begun).total_seconds()
 
     @property
     def kept_epoch(self) -> int | None:
-        """Return the epoch whose weights were kept: the first with the lowest validation loss,
-        or without `patience` the last.
+        """Return the epoch whose weights were kept, counted from 1.
+
+        With `patience` that is the first with the lowest validation loss, and otherwise the last.
         """
         if self.scored and not self.record.input.patience:
             return len(self.scored.history) or None
@@ -89,7 +91,7 @@ class TrainingFacts:
 
     @property
     def verdict(self) -> Verdict | None:
-        """Return how good a detector is, once it is scored."""
+        """Return how good the model is, once it is scored."""
         scored = self.scored
         return None if scored is None else judge_training(scored)
 

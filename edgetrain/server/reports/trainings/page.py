@@ -76,13 +76,15 @@ def _failure(facts: TrainingFacts) -> Markup | None:
 
 
 def _figures(facts: TrainingFacts, dollars: float | None) -> list[tuple[str, str, str]]:
+    """Return the key figures at the top of the report, each as (term, value, remark)."""
     scored = facts.scored
     outcome = facts.outcome
     shown = []
-    for name, value in (scored.metrics if scored else {}).items():
-        live = (scored.live_metrics if scored else None) or {}
-        beside = f"{numbers.metric(name, live[name])} before" if name in live else "test set"
-        shown.append((name, numbers.metric(name, value), beside))
+    if scored is not None:
+        live = scored.live_metrics or {}
+        for name, value in scored.metrics.items():
+            remark = f"{numbers.metric(name, live[name])} before" if name in live else "test set"
+            shown.append((name, numbers.metric(name, value), remark))
     if outcome is not None and outcome.version is not None:
         shown.append(("version", str(outcome.version), outcome.status.lower()))
     if scored is not None:

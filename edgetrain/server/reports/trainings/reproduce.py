@@ -25,8 +25,8 @@ def train_command(training_input: TrainingInput, defaults: TrainingDefaults | No
 
     `defaults` are the task's own.
     """
-    least = TrainingInput(task=training_input.task)
-    usual = dict(least if defaults is None else defaults.fill(least))
+    empty_input = TrainingInput(task=training_input.task)
+    usual = dict(empty_input if defaults is None else defaults.fill(empty_input))
     wanted = {
         name: value
         for name, value in training_input.model_dump(exclude=OWN).items()

@@ -28,12 +28,12 @@ DECIDED: Final = {
 
 
 def decision(facts: TrainingFacts) -> Markup:
-    """Build the section about the decision and its reason,
-    which compares the new model's metrics with the live version's.
-    """
+    """Build the section that says whether the version went live and why, with its metrics next to the live one's."""
     scored = facts.scored
     outcome = facts.outcome
-    by_scores, in_the_end = (None if record is None else record.why for record in (scored, outcome))
+    # The two can differ: a version with good scores may still fail its self-test.
+    by_scores = None if scored is None else scored.why
+    in_the_end = None if outcome is None else outcome.why
     return section(
         "decision",
         "Decision",
@@ -102,11 +102,13 @@ def _figure(name: str, value: float | None) -> str:
 
 
 def _chart(metric: str, history: Sequence[Mapping[str, float]]) -> Chart:
-    series = {
-        part: [(float(number), metrics[name]) for number, metrics in enumerate(history, 1) if name in metrics]
-        for part, name in ((part, f"{part}_{metric}") for part in PARTS)
-    }
-    lines = [Line(PARTS[part], points) for part, points in series.items() if points]
+    """Describe the chart of one metric. In the history it has names such as `train_loss` and `validation_loss`."""
+    lines = []
+    for part, title in PARTS.items():
+        name = f"{part}_{metric}"
+        points = [(float(number), metrics[name]) for number, metrics in enumerate(history, 1) if name in metrics]
+        if points:
+            lines.append(Line(title, points))
     courses = [
         f"on the {line.name} from {numbers.metric(metric, line.points[0][1])} to "
         f"{numbers.metric(metric, line.points[-1][1])}"
@@ -194,19 +196,24 @@ def settings(facts: TrainingFacts) -> Markup:
 def lineage(facts: TrainingFacts) -> Markup:
     """Build the section about the training's sources and its results."""
     record = facts.record
-    added = facts.data.source.get("feedback")
+    feedback = facts.data.source.get("feedback")
     files = () if facts.manifest is None else facts.manifest.files
-    made = "generated" if facts.is_generated else str(facts.data.source.get("kind") or "its own")
+    kind = "generated" if facts.is_generated else str(facts.data.source.get("kind") or "its own")
     return section(
         "lineage",
         "Origin",
         facts_list(
             [
-                ("data", f"{record.dataset_id}: {made}"),
-                ("with feedback", f"{added['pictures']} images, added to {added['added_to']}" if added else None),
+                ("data", f"{record.dataset_id}: {kind}"),
+                (
+                    "with feedback",
+                    f"{feedback['pictures']} images, added to {feedback['added_to']}" if feedback else None,
+                ),
                 (
                     "feedback left out",
-                    f"{added['held_out']} test or validation images" if added and "held_out" in added else None,
+                    f"{feedback['held_out']} test or validation images"
+                    if feedback and "held_out" in feedback
+                    else None,
                 ),
                 ("test set", numbers.counted(facts.data.test_examples, "example")),
                 ("network", f"{facts.spec.model}, {facts.spec.parameters:,} parameters" if facts.spec else None),
