@@ -184,7 +184,11 @@ class Windows(InputSettings):
         return self.has_calendar or self.steps is not None
 
     def count_samples(self, season: float) -> int:
-        """Return the samples in a `season`, given in seconds. It is 0 unless it has several and fits into a window."""
+        """Return the number of samples in a season, or 0 unless it has several and fits into a window.
+
+        Args:
+            season: The season's length in seconds.
+        """
         return self._fit_season(self.calendar.count_steps(season))
 
     def count_year(self) -> int:
@@ -195,7 +199,11 @@ class Windows(InputSettings):
         return samples if 1 < samples <= self.length else 0
 
     def describe_samples(self, samples: int) -> str:
-        """Return the time that samples take, or their rows if these have neither a clock nor a rate."""
+        """Return the time that samples take, or their rows if these have neither a clock nor a rate.
+
+        Args:
+            samples: The number of samples.
+        """
         if self.time_column is None and self.rate == 1:
             return counted(samples, "row")
         return self.calendar.describe(samples)
@@ -207,11 +215,13 @@ class Windows(InputSettings):
         return "the weekday" if self.steps else "the hour and the weekday"
 
     def compute_naive_answers(self, x: "Array", /) -> "dict[str, Array]":
-        """Return simple answers for the windows `x`, by name, with which a model's answers are compared.
+        """Return answers that need no model, by name. A regression has to beat them.
 
-        They are each channel's last value. For a forecast, they are the last value of the first channel, its value at
-        the same time of each season before, and the continuation of its last change. A running total repeats each
-        season's change instead of its value.
+        They are each channel's last value. A forecast gets the last value of the first channel, its last change, and
+        its value one season before.
+
+        Args:
+            x: Windows [examples, length, channels].
         """
         if not self.is_forecast:
             return {f"the column {name}": x[:, -1, at] for at, name in enumerate(self.channels)}
@@ -268,6 +278,9 @@ class Windows(InputSettings):
 
         Stored windows have no times, so they are taken to be one hop apart. The calendar's channel, if there is one,
         also shows gaps, but not the whole weeks in them.
+
+        Args:
+            x: One client's consecutive windows.
         """
         if not self.is_forecast:
             return None
@@ -327,7 +340,11 @@ class Windows(InputSettings):
         return "window"
 
     def explain_shared_data(self, *, by_owners: bool) -> str | None:  # noqa: ARG002 (owners count windows, too)
-        """Say that windows overlap, if they do."""
+        """Say that windows overlap, if they do.
+
+        Args:
+            by_owners: Whether the data are at sites or on devices. For windows, that makes no difference.
+        """
         if self.hop >= self.length:
             return None
         return (
@@ -336,7 +353,11 @@ class Windows(InputSettings):
         )
 
     def describe_protection(self, *, by_owners: bool) -> str:
-        """Say that an epsilon per example is that of one window."""
+        """Say that an epsilon per example is that of one window.
+
+        Args:
+            by_owners: Whether the data are at sites or on devices, and not imported.
+        """
         remedy = " An owner's person_column makes it cover the person." if by_owners else ""
         return (
             f"One protected example is one window of {self.length / self.rate:g} s, not a person or a recording: for k "
@@ -368,6 +389,10 @@ class Windows(InputSettings):
         """Return windows `x` with the `stored` settings as windows with these settings, or None if that is impossible.
 
         Only channels can be left out or reordered, by their names.
+
+        Args:
+            stored: The settings with which the examples were made.
+            x: The examples.
         """
         places = {plain(name): at for at, name in enumerate(stored.channels)}
         if (stored.rate, stored.length) != (self.rate, self.length) or self._list_new_channels(stored):
@@ -387,6 +412,9 @@ class Windows(InputSettings):
         """Return phrases that say why a log that a model with the `old` settings accepted may be refused now.
 
         A new rate alone is no reason, because logs are resampled. Only a log without times then needs its rate.
+
+        Args:
+            old: The earlier settings.
         """
         added = self._list_new_channels(old)
         seconds = self.length / self.rate
