@@ -130,6 +130,10 @@ class InputSettings(Contract):
         """Return examples `x` that were made with the `stored` settings as these settings would give them.
 
         The result is None if they lack the information for that.
+
+        Args:
+            stored: The settings with which the examples were made.
+            x: The examples.
         """
         return x if stored.describe_encoding() == self.describe_encoding() else None
 
