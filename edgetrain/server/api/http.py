@@ -219,6 +219,7 @@ def _expected(known: tuple[str, ...]) -> str:
 
 def read_number(request: Request, header: str, least: int, most: int) -> float | None:
     """Return the number in a header, or None without that header.
+
     Raises `RequestRefused` if it is not within the bounds.
     """
     if (text := request.headers.get(header.lower())) is None:

@@ -1,1 +1,4 @@
-"""One reading of a run for the commands, the API and the reports, and one redaction of private runs."""
+"""Read what a run has done from its stored records, in one way for the commands, the API and the reports.
+
+`redaction.py` is the one place that decides what a private run may show of that.
+"""

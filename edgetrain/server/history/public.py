@@ -34,6 +34,7 @@ class RoundProgress:
 
 class PublicHistory:
     """The redacted rounds of a deployment's runs.
+
     `record` returns a run's cached record, or raises `ObjectNotFound`.
     """
 

@@ -117,6 +117,7 @@ def by_kind(rows: Iterable[Receipt | TicketRow | UpdateEntry]) -> dict[ClientKin
 @dataclass(frozen=True)
 class FinishedRound:
     """A closed round: its record, which lists every client, and its summary.
+
     Until its model is evaluated, `evaluated_at` is None.
     """
 

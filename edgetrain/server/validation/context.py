@@ -25,6 +25,7 @@ from edgetrain.server.validation.evaluations import EvaluationPlan
 
 class RunContext(Protocol):
     """Provides the checks with the facts of a deployment or a simulation.
+
     `edgetrain.server.state.run_context` implements it.
     """
 

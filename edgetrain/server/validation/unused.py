@@ -12,6 +12,7 @@ from edgetrain.server.validation.run_options import FLAGS
 @dataclass(frozen=True)
 class Unused:
     """A field of the input that has no effect in a run with a feature.
+
     It is accepted, so that one input serves several kinds of runs.
     """
 

@@ -20,6 +20,7 @@ DECISIONS: Final[dict[str, Decision]] = {"accept": "ACCEPTED", "reject": "REJECT
 
 def review_feedback(store: FeedbackStore, now: Callable[[], datetime], request: Request) -> Response:
     """Accept or reject feedback; `objects` in the body replace those that were sent.
+
     Repeating the same decision changes nothing.
 
     Raises:

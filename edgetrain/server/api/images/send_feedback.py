@@ -66,6 +66,7 @@ def send_feedback(
 
 def correction_of(body: dict[str, Any], expected: str = EXPECTED) -> Correction:
     """Parse the fields of a JSON body. `objects` are checked later, against the version's labels.
+
     Errors quote `expected`.
 
     Raises:

@@ -50,6 +50,7 @@ class Catalogue:
 
     def versions(self, task: str) -> list[int]:
         """Return the published versions of a task, newest first.
+
         A version is published when it has a manifest, until it is deleted.
 
         Raises:
@@ -119,6 +120,7 @@ class Catalogue:
 
     def read_onnx_caveats(self, manifest: Manifest) -> tuple[str, ...]:
         """Return the caveats of a result of `with_attached`.
+
         They are not remembered, because a later measurement changes them.
         """
         return read_onnx_caveats(manifest, self._store.get)

@@ -10,6 +10,7 @@ from edgetrain.server.api.models.catalogue import Catalogue
 
 def get_latest_model(catalogue: Catalogue, request: Request) -> Response:
     """Return the manifest as stored, or 304 if the caller has it.
+
     Callers without a role get it without the names of sites.
 
     Raises:

@@ -1,8 +1,8 @@
 """The classes with which routes are declared, and the error codes and grants that several routes share.
 
 Each topic's `routes.py` is a table of `ApiRoute`s. One declaration has three readers: the CDK stack deploys the route
-with its function and exactly the grants that it lists, `openapi.py` describes it, and `changes/recording.py` records
-its calls. The code that answers a route is in the module that is named after it.
+with its function and the grants that it lists, `openapi.py` describes it, and `changes/recording.py` records its calls.
+The code that answers the routes is in the topic's other modules.
 """
 
 from collections.abc import Mapping
@@ -160,6 +160,7 @@ class ApiRoute:
     @property
     def is_recorded(self) -> bool:
         """Return whether its calls go into the record of changes.
+
         All but `GET` do, unless they have a reason not to.
         """
         return self.records.is_wanted or (not self.key.startswith("GET ") and self.records.why_not is None)

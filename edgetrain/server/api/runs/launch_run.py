@@ -24,6 +24,7 @@ class Launched(RunAccess, Protocol):
 
 def launch_run(access: Launched, request: Request) -> Response:
     """Start the run that the body describes, in the state machine's own format.
+
     A body with only a `run_id` resumes that run.
 
     Raises:

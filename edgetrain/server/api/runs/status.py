@@ -152,6 +152,7 @@ class Runs:
 
     def entry(self, state: RunState, place: RunPlace | None, *, admin: bool) -> RunEntry:
         """Return the public view of a run.
+
         Only administrators get the names of clients, which its error and its promotion may have.
         """
         row = state.row

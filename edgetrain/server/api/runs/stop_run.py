@@ -1,4 +1,5 @@
 """`POST /runs/{run}/stop`: stop a run. Only administrators may.
+
 Its finished rounds stay, and `POST /runs` resumes it.
 """
 
