@@ -96,13 +96,15 @@ def compare(
     from edgetrain.tasks.registry import find_task_file, get_task, read_task_name
 
     Settings(large_batch, warm_up_epochs, instance, central_epochs)  # refuses invalid ones before a run starts
-    name = get_task(task).name if (file := find_task_file(task)) is None else read_task_name(str(file))
+    file = find_task_file(task)
+    name = get_task(task).name if file is None else read_task_name(str(file))
     run_options = {"rounds": rounds, "clients_per_round": clients_per_round, "strategy": strategy, "seed": seed}
     given = {option: value for option, value in run_options.items() if value is not None}
     folder = out or Path("build", "compare", name)
-    check_folder(folder)
+    check_folder(folder)  # before the run, so that its results are not lost to a folder that cannot be written
+    run_id = run_federation(deployment, task, name, given) if run is None else checked(deployment, name, run, given)
     document = deployment.compare(
-        run_federation(deployment, task, name, given) if run is None else checked(deployment, name, run, given),
+        run_id,
         large_batch=large_batch,
         warm_up_epochs=warm_up_epochs,
         central_epochs=central_epochs,

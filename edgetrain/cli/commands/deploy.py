@@ -1,4 +1,10 @@
-"""`edgetrain deploy`: from an account's credentials to a checked deployment."""
+"""`edgetrain deploy`: from an account's credentials to a checked deployment.
+
+Settings come from three places, of which each later one wins: those that the last deployment has recorded in its
+outputs, those `written` in the project's cdk.json, and those `typed` with `-c`. `edgetrain.cli.deploying.plan` merges
+them. This module checks the input and asks for confirmation, and then runs the steps of
+`edgetrain.cli.deploying.steps`.
+"""
 
 import json
 import os
@@ -106,7 +112,10 @@ def deploy(
     with locked(folder / "app.py", partial(console.note, "waiting for another deployment from this machine")):
         plan = make_plan(*read_stacks(connection), added=stacks or (), given=written | typed, reset=reset_settings)
         setup_options = _list_setup_options(plan, operator, typed_coco)
-        words = (*(stacks or ()), *setup_options, *cloud_options, *(["--reset-settings"] if reset_settings else []))
+        # Remedies repeat the user's command with other settings.
+        words = (*(stacks or ()), *setup_options, *cloud_options)
+        if reset_settings:
+            words += ("--reset-settings",)
         plan = replace(plan, command=TypedCommand(words, typed), is_earlier_copy=_is_earlier_copy(folder))
         upgrade = plan_upgrade(connection)
         _warn_of_lost_settings(folder, written, typed)
@@ -115,7 +124,10 @@ def deploy(
         try:
             with signals_interrupt():
                 needs_bootstrap = steps.check_requirements()
-                steps.synthesise({} if typed_coco is None else {COCO_VARIABLE: "yes" if typed_coco else "no"})
+                variables = {}
+                if typed_coco is not None:
+                    variables[COCO_VARIABLE] = "yes" if typed_coco else "no"
+                steps.synthesise(variables)
                 if folder == project_dir():  # nobody runs the CDK in the cache's copy
                     steps.keep_settings()
                 if needs_bootstrap:
@@ -133,8 +145,10 @@ def deploy(
 
 
 def _find_application() -> Path:
-    """Return the application's folder. Raise `UsageError` if the user has their own application,
-    or a copy that is too old.
+    """Return the folder of the application to deploy.
+
+    Raises:
+        UsageError: the user has their own application, or a copy that is too old.
     """
     if stack := os.environ.get(STACK_VARIABLE):
         raise UsageError(
@@ -168,8 +182,10 @@ def _read_project_settings(folder: Path) -> dict[str, str]:
 
 
 def _warn_of_lost_settings(folder: Path, written: Mapping[str, str], typed: Mapping[str, str]) -> None:
-    """Say which settings a later deployment will not keep:
-    `typed` ones that those `written` in cdk.json contradict, or all.
+    """Say which settings a later deployment will not keep.
+
+    A `typed` one is lost if cdk.json has another value `written`. With an earlier release's application, a plain `cdk
+    deploy` loses all.
     """
     for name, value in typed.items():
         if name != "site" and written.get(name, value) != value:

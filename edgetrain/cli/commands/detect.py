@@ -102,22 +102,22 @@ def detect(
         raise UsageError(f"--out is {out}, the image itself: expected another file, so that the original stays")
     if user is None and token is None and api_url is None:
         try:
-            found = deployment.detect_with_details(body, task, min_score=min_score, max_detections=max_detections)
+            document = deployment.detect_with_details(body, task, min_score=min_score, max_detections=max_detections)
         except RequestRefused as error:
             raise UsageError(str(error)) from error
     else:
-        read = read_image(body)
+        decoded = read_image(body)
         api = DetectionApi(api_url or deployment.api_url(), _token(deployment, token, user), http_send(), console.note)
-        found = api.detect(body, read, task=task, min_score=min_score, max_detections=max_detections)
+        document = api.detect(body, decoded, task=task, min_score=min_score, max_detections=max_detections)
     if out is not None:
         from edgetrain.models.detection.drawing import draw
 
-        write_image(draw(read_rgb(OwnImage(body)), found.detections), out)
-        found = found.model_copy(update={"out": str(out.absolute())})
+        write_image(draw(read_rgb(OwnImage(body)), document.detections), out)
+        document = document.model_copy(update={"out": str(out.absolute())})
     if as_json:
-        console.emit(found)
+        console.emit(document)
         return
-    for note in found.notes or ():
+    for note in document.notes or ():
         console.note(note)
     rows = [
         (
@@ -125,13 +125,13 @@ def detect(
             f"{detection.score:.2f}",
             *(f"{edge:.3f}" for edge in (detection.xmin, detection.ymin, detection.xmax, detection.ymax)),
         )
-        for detection in found.detections
+        for detection in document.detections
     ]
     if rows:
         console.table(("label", "score", *SIDES), rows, right=("score", *SIDES))
     else:
         console.result(f"No objects detected in {image}.")
-    if task == PRETRAINED_TASK and found.model_version in (None, 1):
+    if task == PRETRAINED_TASK and document.model_version in (None, 1):
         console.note("This detector is small. `--task coco` uses a better one.")
     if out is not None:
         console.note(f"Image with boxes: {out}")
@@ -155,11 +155,14 @@ def write_image(image: "Image.Image", out: Path) -> None:
         UsageError: the file cannot be written.
     """
     kind = ENDINGS.get(out.suffix.lower(), "JPEG")
-    image.save(body := io.BytesIO(), kind, **({"quality": QUALITY} if kind == "JPEG" else {}))
+    settings = {"quality": QUALITY} if kind == "JPEG" else {}
+    body = io.BytesIO()
+    image.save(body, kind, **settings)
     save_file(out, body.getvalue())
 
 
 def _token(deployment: "Deployment", token: str | None, user: str | None) -> str:
+    """Return the bearer token for the API: a new one for the machine `user`, or else the given one, checked."""
     if user is not None:
         return deployment.users.token(user)
     if token is None or not token.strip():

@@ -1,4 +1,9 @@
-"""`edgetrain device run`: answer this machine's input with the version that is rolled out."""
+"""`edgetrain device run`: answer this machine's input with the version that is rolled out.
+
+One process does up to three things. It answers input and fetches new versions (`Runner`). With `--train` it takes part
+in runs, and with `--personal` it adapts each version to its own examples; both happen in background threads, or with
+`--once` in turn. This module only checks the options and connects these parts of `edgetrain.clients.device`.
+"""
 
 import os
 import sys
@@ -234,9 +239,12 @@ def run(
         raise UsageError("--examples is for a personal model: add --personal, or use --train to take part in runs")
     if personal and model is not None:
         raise UsageError("--personal is given with --model: a personal model needs the version that is rolled out")
-    own = None if model is None else OwnModel(model, task, delegate)
+    own_model = None if model is None else OwnModel(model, task, delegate)
     home = choose_folder(folder)
     say = console.note
+    excluded = [home]  # the device's own files are no input, even if they are in a watched folder
+    if keep is not None:
+        excluded.append(keep.expanduser())
     source = choose_source(
         camera=camera,
         input_=input_,
@@ -248,9 +256,9 @@ def run(
         say=say,
         reading=Reading.from_options(options),
         options={name: value for name, value in (("rate", rate), ("time_column", time_column)) if value is not None},
-        excluded=[home, *([] if keep is None else [keep.expanduser()])],
+        excluded=excluded,
     )
-    kept = KeepOptions.parse(keep, keep_mb, camera or input_)
+    keep_options = KeepOptions.parse(keep, keep_mb, camera or input_)
     allowed = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent)
     day_seconds = round(parse_duration(count_every, "--count-every", at_least=1))
     sharing = None
@@ -258,14 +266,17 @@ def run(
         sharing = _choose_sharing(task, allowed)
         if data is None and sharing.terms.rules.data is None:  # a policy may be only for counts
             allowed = allowed._replace(policy=None)
-        if not resume and any(given and os.path.isdir(given) for given in (input_, camera)):  # noqa: PTH112 (may be a long URL)
+        if not resume and any(place and os.path.isdir(place) for place in (input_, camera)):  # noqa: PTH112 (may be a long URL)
             raise UsageError(
                 "with --share-counts, each start would count the folder anew, "
                 "and two such counts reveal what was added between them: add --resume"
             )
     with ExitStack() as opened:
-        take_part = trained_on = for_personal = None
+        take_part = None
+        trained_on = None
+        personal_options = None
         if data is None and allowed.policy is None:
+            # These two options also apply to the training of a personal model.
             limited: dict[str, object] = {} if personal else {"only_when": only_when, "cores": cores}
             _refuse_without_training(rounds=rounds, **limited, **allowed._asdict())
         elif source is not None and source.ends_by_itself and not once:
@@ -287,7 +298,7 @@ def run(
             )
             take_part = opened.enter_context(training)
         if personal:
-            for_personal = choose_personal_options(
+            personal_options = choose_personal_options(
                 home, task, trained_on, examples, only_when=only_when or (), cores=cores, every=every
             )
         with (
@@ -298,8 +309,8 @@ def run(
                 api=api,
                 http=UrllibHttp(),
                 say=say,
-                keep=kept,
-                model=own,
+                keep=keep_options,
+                model=own_model,
                 sharing=sharing,
                 day_seconds=day_seconds,
                 is_personal=personal,
@@ -307,8 +318,8 @@ def run(
             ExitStack() as personalising,
         ):
             personaliser = None
-            if for_personal is not None:
-                personaliser = create_personaliser(home, device, for_personal, api=api, http=UrllibHttp(), say=say)
+            if personal_options is not None:
+                personaliser = create_personaliser(home, device, personal_options, api=api, http=UrllibHttp(), say=say)
             runner = Runner(
                 device,
                 source,
@@ -347,6 +358,7 @@ def _choose_sharing(task: str, allowed: Permissions) -> "Sharing":
 
 
 def _refuse_without_training(**options: object) -> None:
+    """Raise `UsageError` if one of these options, which only training uses, is set."""
     for name, value in options.items():
         if value is not None and value is not False and value != []:
             raise UsageError(f"--{name.replace('_', '-')} is for training: expected --train DIR, too")

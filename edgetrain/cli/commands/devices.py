@@ -1,4 +1,7 @@
-"""`edgetrain devices`: manage the fleet, with permissions in the AWS account."""
+"""`edgetrain devices`: the operator's commands for the fleet. They need permissions in the AWS account.
+
+The commands that run on a device itself are `edgetrain device`, in `device.py`.
+"""
 
 import shlex
 from typing import TYPE_CHECKING, Annotated
@@ -12,6 +15,7 @@ from edgetrain.common.text.printable import printable
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
+
 group = new_group("Manage devices that run and train models: enrol, list, rename and revoke them.")
 
 ClientsTask = Annotated[str | None, typer.Option("--task", help="Only clients of this task.", show_default=False)]
@@ -49,12 +53,13 @@ def enrol(
     """Print an enrolment code for one device, or for a fleet. It expires after an hour."""
     from edgetrain.tasks.registry import find_task_file, read_task_name
 
-    made = deployment.devices.enrol(name, count=count, task=task and (find_task_file(task) or task))
+    task_file = find_task_file(task) if task else None
+    enrolment = deployment.devices.enrol(name, count=count, task=task_file or task)
     if as_json:
-        console.emit(made)
+        console.emit(enrolment)
     else:
-        console.note(f"Run this on {'each' if count else 'the'} device before {made.expires_at}:")
-        console.result(f"edgetrain device enrol --api {made.api or 'URL'} --code {made.code}")
+        console.note(f"Run this on {'each' if count else 'the'} device before {enrolment.expires_at}:")
+        console.result(f"edgetrain device enrol --api {enrolment.api or 'URL'} --code {enrolment.code}")
     if task is not None:
         task_name = read_task_name(task)
         console.note(f"The code is not limited to {task_name}: an enrolled device may run and train every task.")
@@ -82,8 +87,11 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
     rows: list[tuple[object, ...]] = []
     reasons: list[str] = []
     for device in listed.devices:
-        state = f"suspended {device.suspended_at}" if device.suspended_at else "enrolled"
-        state = f"revoked {device.revoked_at}" if device.revoked_at else state
+        state = "enrolled"
+        if device.revoked_at:
+            state = f"revoked {device.revoked_at}"
+        elif device.suspended_at:
+            state = f"suspended {device.suspended_at}"
         if not device.tasks:
             rows.append((device.name, device.device, state))
         for report in device.tasks:
@@ -96,7 +104,8 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
             if report.drift_summary not in (None, *report.reasons):
                 reasons.append(f"{device.name}, task {report.task}: {report.drift_summary}")
     columns = ("name", "device", "state", "task", "assigned", "running", "health", "last seen")
-    console.table(columns, [(*row, *[None] * (len(columns) - len(row))) for row in rows], right=("assigned", "running"))
+    padded = [(*row, *[None] * (len(columns) - len(row))) for row in rows]  # a device without reports has a short row
+    console.table(columns, padded, right=("assigned", "running"))
     for reason in reasons:
         console.result(" ".join(printable(reason).split()))
     for rollout in listed.rollouts:
@@ -128,22 +137,22 @@ def revoke(
     """
     from edgetrain.common.text.figures import counted
 
-    done = deployment.devices.revoke(device, fleet=fleet)
+    revoked = deployment.devices.revoke(device, fleet=fleet)
     if as_json:
-        console.emit(done)
+        console.emit(revoked)
         return
-    if not done.devices:
+    if not revoked.devices:
         console.result(f"The code of {device} is cancelled. No device was revoked.")
-        if done.fleet is not None and not fleet:
+        if revoked.fleet is not None and not fleet:
             console.note(f"To revoke the devices that have used it: `edgetrain devices revoke {device} --fleet`")
     elif fleet:
-        console.result(f"Fleet {device} is revoked, with {counted(len(done.devices), 'device')} and its code.")
+        console.result(f"Fleet {device} is revoked, with {counted(len(revoked.devices), 'device')} and its code.")
     else:
         console.result(f"{device} is revoked.")
-        if done.fleet is not None:
+        if revoked.fleet is not None:
             console.note(
                 "The code of its fleet no longer works. "
-                f"For further devices: `edgetrain devices enrol {done.fleet} --count N`"
+                f"For further devices: `edgetrain devices enrol {revoked.fleet} --count N`"
             )
 
 
@@ -211,9 +220,9 @@ def restore(
     as_json: bool,
 ) -> None:
     """Lift the suspension of a client: that by `suspend`, or after too many refused updates."""
-    done = deployment.devices.restore(client, task, fleet=fleet)
+    restored = deployment.devices.restore(client, task, fleet=fleet)
     if as_json:
-        console.emit(done)
+        console.emit(restored)
         return
-    work = f": it receives work for {', '.join(done.tasks)} again" if done.tasks else ""
+    work = f": it receives work for {', '.join(restored.tasks)} again" if restored.tasks else ""
     console.result(f"{'Fleet ' if fleet else ''}{client} is no longer suspended{work}.")

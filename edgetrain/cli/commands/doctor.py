@@ -1,4 +1,9 @@
-"""`edgetrain doctor`: check this machine, an AWS account or a deployment, and suggest fixes."""
+"""`edgetrain doctor`: check this machine, an AWS account or a deployment, and suggest fixes.
+
+Each check yields *findings*: a level (`ok`, `warn` or `fail`), what was found, and a remedy. The checks before a
+deployment are in `edgetrain.cli.doctor`, and those of `--deployed` in `edgetrain.sdk.doctor`. Findings are printed as
+they arrive.
+"""
 
 from collections.abc import Iterator
 from enum import StrEnum
@@ -89,16 +94,18 @@ def doctor(
     Its output contains no account number and no secret.
     """
     typed = {name for name in context.params if advice.is_typed(name, context)}
-    for name in REQUIREMENTS if deployed else ("stack",):
+    without_effect = REQUIREMENTS if deployed else ("stack",)
+    for name in without_effect:
         if name in typed:
             raise UsageError(
                 f"--{name.replace('_', '-')} has no effect {'with' if deployed else 'without'} --deployed: omit it"
             )
-    of_cloud = Target.AWS if cloud is CloudName.AWS else Target.EMBEDDED
-    if {"target", "cloud"} <= typed and target is not of_cloud:
+    target_of_cloud = Target.AWS if cloud is CloudName.AWS else Target.EMBEDDED
+    # `--target` and `--cloud` say the same. A cloud that was not typed counts only for `--deployed`.
+    if {"target", "cloud"} <= typed and target is not target_of_cloud:
         raise UsageError(f"--target {target} contradicts --cloud {cloud}: expected only one of them")
     if "cloud" in typed or (deployed and "target" not in typed):
-        target = of_cloud
+        target = target_of_cloud
     if deployed:
         _check_deployment(CloudName.AWS if target is Target.AWS else CloudName.LOCAL, data_dir, stack, as_json)
         return
@@ -109,7 +116,7 @@ def doctor(
         "endpoints": endpoints,
         "training_instance": training_instance,
     }
-    for finding in _look(target, wanted, port, data_dir):
+    for finding in _check_requirements(target, wanted, port, data_dir):
         findings.append(finding)
         if not as_json:
             show_finding(finding)
@@ -126,7 +133,10 @@ def _check_deployment(cloud: CloudName, data_dir: Path | None, stack: str | None
     _finish(document, as_json)
 
 
-def _look(target: Target, wanted: dict[str, Any], port: int, data_dir: Path | None) -> "Iterator[Finding]":
+def _check_requirements(
+    target: Target, wanted: dict[str, Any], port: int, data_dir: Path | None
+) -> "Iterator[Finding]":
+    """Yield the findings for this machine, and for the embedded cloud or the AWS account of the `target`."""
     from edgetrain.cli.doctor import machine
 
     yield from machine.of_every_target()

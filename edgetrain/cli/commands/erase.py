@@ -60,6 +60,7 @@ def _ask(task: str, client: str) -> None:
 
 
 def _show(document: "ErasedDocument") -> None:
+    """Print what was erased, and what still has something of the client."""
     from edgetrain.common.text.numbers import named_ranges
     from edgetrain.server.reports.numbers import counted
 

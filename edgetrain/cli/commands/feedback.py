@@ -1,4 +1,8 @@
-"""`edgetrain feedback`: review corrected images for the next training."""
+"""`edgetrain feedback`: review corrected images for the next training.
+
+People and devices send images with the boxes that a detector should have found. Each waits until a reviewer accepts or
+rejects it, and `feedback retrain` (`retrain.py`) trains on the accepted ones.
+"""
 
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
@@ -50,11 +54,11 @@ def list_(
     """List feedback, oldest first."""
     from edgetrain.sdk.feedback.documents import FeedbackListDocument
 
-    found = tuple(deployment.feedback.list(task, status=status.value))
+    feedback_list = tuple(deployment.feedback.list(task, status=status.value))
     if as_json:
-        console.emit(FeedbackListDocument(feedback=found))
-    elif found:
-        _table(found)
+        console.emit(FeedbackListDocument(feedback=feedback_list))
+    elif feedback_list:
+        _print_table(feedback_list)
     else:
         which = "" if status is Wanted.ALL else f" {status}"
         console.note(f"There is no{which} feedback for task {task}.")
@@ -88,7 +92,7 @@ def show(
     if as_json:
         console.emit(FeedbackShownDocument(feedback=document, labels=shown.labels, out=str(file.absolute())))
         return
-    _table([document])
+    _print_table([document])
     if document.objects:
         rows = [
             (box.label, *(f"{edge:.3f}" for edge in (box.xmin, box.ymin, box.xmax, box.ymax)))
@@ -119,7 +123,7 @@ def accept(
     """Accept feedback for the next training. A decision is final; repeating it has no effect."""
     if boxes is not None and len(ids) > 1:
         raise UsageError(f"--boxes applies to one image: expected one ID, not {len(ids)}")
-    _report((deployment.feedback.accept(one, task, boxes=boxes) for one in dict.fromkeys(ids)), as_json)
+    _report((deployment.feedback.accept(each_id, task, boxes=boxes) for each_id in dict.fromkeys(ids)), as_json)
 
 
 @group.command()
@@ -131,7 +135,7 @@ def reject(
     as_json: bool,
 ) -> None:
     """Reject feedback, so that no training uses it. The images stay in the bucket until you delete them."""
-    _report((deployment.feedback.reject(one, task) for one in dict.fromkeys(ids)), as_json)
+    _report((deployment.feedback.reject(each_id, task) for each_id in dict.fromkeys(ids)), as_json)
 
 
 def _report(decided: "Iterator[FeedbackDocument]", as_json: bool) -> None:
@@ -145,8 +149,8 @@ def _report(decided: "Iterator[FeedbackDocument]", as_json: bool) -> None:
         console.result(f"{row.id} is {row.status.lower()}: {_labels_of(row)}")
 
 
-def _table(found: "Sequence[FeedbackDocument]") -> None:
-    rows = [(row.id, row.status.lower(), row.created_at, row.source, _labels_of(row)) for row in found]
+def _print_table(feedback_list: "Sequence[FeedbackDocument]") -> None:
+    rows = [(row.id, row.status.lower(), row.created_at, row.source, _labels_of(row)) for row in feedback_list]
     console.table(("id", "status", "sent", "by", "objects"), rows)
 
 

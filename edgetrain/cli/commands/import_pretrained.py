@@ -71,7 +71,9 @@ def import_pretrained(
             f"{document.task} version {document.version} ({origin}) "
             + ("is registered" if document.imported else "was already registered")
         )
-    if model is Model.DETR if promote is None else promote:
+    if promote is None:
+        promote = model is Model.DETR
+    if promote:
         document = document.model_copy(update={"endpoint": _promote(deployment, document)})
     if as_json:
         console.emit(document)
@@ -91,6 +93,7 @@ def _promote(deployment: "Deployment", document: "PretrainedDocument") -> str:
 
 
 def _advise(document: "PretrainedDocument") -> None:
+    """Say after an import of DETR where it runs, and how to change that."""
     console.note("It is too large for browsers and small devices; they keep the version that they run.")
     if document.endpoint is None:
         console.note(f"To make it live: `edgetrain models promote objects --version {document.version}`")

@@ -1,4 +1,8 @@
-"""`edgetrain predict`: apply a published model to raw input."""
+"""`edgetrain predict`: apply a model to new input on this machine, and write the answers as CSV.
+
+The input is answered in batches, so that it need not fit into memory. The output waits in a *spool*, which moves from
+memory to a temporary file as it grows.
+"""
 
 import io
 import tempfile
@@ -66,7 +70,9 @@ def predict(
     from edgetrain.sdk.models import predictions
     from edgetrain.sdk.models.documents import PredictionsDocument
 
-    paths = [*map(from_home, [*(inputs or ()), *([] if table is None else [table])])]
+    paths = [from_home(path) for path in inputs or ()]
+    if table is not None:
+        paths.append(from_home(table))
     folder = from_home(model)
     paths = [STANDARD_INPUT if path == Path("-") else path for path in paths]
     if not paths:
@@ -88,15 +94,17 @@ def predict(
         with naming_missing_folder(model):
             batches = deployment.models.predict_in_batches(model, rows, version=version, thresholds=threshold or None)
     if as_json:
-        batches = [found := predictions.join_predictions(batches)]
+        joined = predictions.join_predictions(batches)
+        batches = [joined]
     # Nothing is printed before the whole input has been read: an error refuses all of it.
     with (
         tempfile.SpooledTemporaryFile(SPOOL_BYTES, "w+", encoding="utf-8", newline="") as spool,
         showing_progress(console.note),
     ):
-        notes = dict[str, None]()
-        for at, batch in enumerate(batches):
-            batch.write(text := io.StringIO(), header=not at)
+        notes = dict[str, None]()  # each note once, in order
+        for index, batch in enumerate(batches):
+            text = io.StringIO()
+            batch.write(text, header=index == 0)
             _append(spool, text.getvalue())
             notes |= dict.fromkeys(batch.notes)
         for note in notes:
@@ -108,7 +116,7 @@ def predict(
             while lines := spool.readlines(SPOOL_BYTES):
                 console.result("".join(lines).removesuffix("\n"))
     if as_json:
-        console.emit(PredictionsDocument.from_result(found))
+        console.emit(PredictionsDocument.from_result(joined))
 
 
 def _append(spool: IO[str], text: str) -> None:

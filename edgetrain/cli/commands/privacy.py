@@ -1,4 +1,8 @@
-"""`edgetrain privacy`: the privacy loss of private runs, planned and spent."""
+"""`edgetrain privacy`: plan, show and limit the privacy loss of private runs.
+
+These figures are about whole clients. Losses add up over all private runs on a task's data, and a *budget* bounds their
+total epsilon (docs/privacy.md).
+"""
 
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
@@ -45,12 +49,14 @@ def plan(
     from edgetrain.server.validation.inputs import parse_input
 
     wanted = compose("planned", run_options, None if delta is None else {"privacy": {"delta": delta}})
-    found = plan_privacy(parse_input(wanted.input).fitted_to(clients), clients)
+    planned = plan_privacy(parse_input(wanted.input).fitted_to(clients), clients)
     if as_json:
-        console.emit(found)
+        console.emit(planned)
         return
-    console.result(f"{found.rounds} rounds, each with about {found.clients_per_round} of {found.clients} clients:")
-    console.result(words_of(found))
+    console.result(
+        f"{planned.rounds} rounds, each with about {planned.clients_per_round} of {planned.clients} clients:"
+    )
+    console.result(words_of(planned))
 
 
 @group.command("show")
@@ -81,6 +87,7 @@ def budget(
     """Set a privacy budget for a task's data. From then on, only private runs can use the data,
     until the budget is spent.
     """
+    # Only `--lost-epsilon` by itself leaves the budget as it is. Otherwise exactly one of the two has to be given.
     sets_limit = lost_epsilon is None or lift or epsilon is not None or delta is not None
     if sets_limit and lift is (epsilon is not None):
         raise UsageError("expected --epsilon with a number, or --lift")
@@ -89,40 +96,43 @@ def budget(
     check_budget(epsilon, delta, prefix="--")
     if lost_epsilon is not None:
         deployment.privacy.set_lost_epsilon(task, lost_epsilon)
-    found = deployment.privacy.set_budget(task, epsilon, delta) if sets_limit else deployment.privacy.show(task)
-    _show(found, as_json=as_json)
+    document = deployment.privacy.set_budget(task, epsilon, delta) if sets_limit else deployment.privacy.show(task)
+    _show(document, as_json=as_json)
 
 
-def _show(found: "PrivacyDocument", *, as_json: bool) -> None:
+def _show(document: "PrivacyDocument", *, as_json: bool) -> None:
+    """Print the epsilon of a task's data with its parts, or the uses because of which none holds."""
     if as_json:
-        console.emit(found)
+        console.emit(document)
         return
-    bound = "no budget" if found.budget is None else f"budget {found.budget:g}"
-    spent = f"epsilon {found.epsilon:.3g} at delta {found.delta:g}, {bound}"
-    if found.without_privacy:
-        console.result(f"{found.task}: no epsilon holds, because the data were used without privacy")
-        console.table(("without privacy", "id"), [(USES[use.kind], use.id) for use in found.without_privacy])
-        if any(use.kind == "run" for use in found.without_privacy):
+    bound = "no budget" if document.budget is None else f"budget {document.budget:g}"
+    spent = f"epsilon {document.epsilon:.3g} at delta {document.delta:g}, {bound}"
+    if document.without_privacy:
+        console.result(f"{document.task}: no epsilon holds, because the data were used without privacy")
+        console.table(("without privacy", "id"), [(USES[use.kind], use.id) for use in document.without_privacy])
+        if any(use.kind == "run" for use in document.without_privacy):
             console.result(
                 "This is about whole clients, so it also lists runs that protect only single examples. "
-                f"`edgetrain models show {found.task}` has a version's epsilon per example."
+                f"`edgetrain models show {document.task}` has a version's epsilon per example."
             )
-        if not (found.runs or found.statistics or found.lost_epsilon):
+        if not (document.runs or document.statistics or document.lost_epsilon):
             console.result(f"private uses: none, {bound}")
             return
-    console.result(f"{'private uses alone' if found.without_privacy else found.task}: {spent}")
-    if found.runs:
-        console.result(f"for those who know who was drawn: epsilon {found.cohort_epsilon:.3g}")
-    if found.reserved_epsilon > found.epsilon:
-        console.result(f"with the rounds that are reserved: epsilon {found.reserved_epsilon:.3g}")
-    if found.lost_epsilon:
-        console.result(f"runs that a restore has lost: epsilon {found.lost_epsilon:.3g}; their deltas are not included")
-    for statistics in found.statistics:
+    console.result(f"{'private uses alone' if document.without_privacy else document.task}: {spent}")
+    if document.runs:
+        console.result(f"for those who know who was drawn: epsilon {document.cohort_epsilon:.3g}")
+    if document.reserved_epsilon > document.epsilon:
+        console.result(f"with the rounds that are reserved: epsilon {document.reserved_epsilon:.3g}")
+    if document.lost_epsilon:
+        console.result(
+            f"runs that a restore has lost: epsilon {document.lost_epsilon:.3g}; their deltas are not included"
+        )
+    for statistics in document.statistics:
         console.result(f"means and deviations of the task ({statistics.release}): epsilon {statistics.epsilon:.3g}")
-    if found.runs:
+    if document.runs:
         columns = ("run", "rounds", "noise", "sampling probability", "epsilon", "cohort known")
-        console.table(columns, [_row(run) for run in found.runs], right=columns[1:])
-    if earlier := [run.run_id for run in found.runs if run.is_earlier]:
+        console.table(columns, [_row(run) for run in document.runs], right=columns[1:])
+    if earlier := [run.run_id for run in document.runs if run.is_earlier]:
         console.note(
             f"An earlier version began {', '.join(earlier)}, and published more than epsilon covers: "
             f"`edgetrain runs show {earlier[0]}`."

@@ -34,11 +34,11 @@ def promote(
     A detector that does not beat a constant box is refused. For a task with its own trainer, give its file:
     the model.onnx that its export writes is attached to the version, and served.
     """
-    done = deployment.models.promote(task, version, force=force, confirm=None if yes else confirm_worse)
+    promotion = deployment.models.promote(task, version, force=force, confirm=None if yes else confirm_worse)
     if as_json:
-        console.emit(done)
+        console.emit(promotion)
         return
-    console.result(f"{done.task} version {done.version} is live on endpoint {done.endpoint}")
-    if done.curl is not None:
+    console.result(f"{promotion.task} version {promotion.version} is live on endpoint {promotion.endpoint}")
+    if promotion.curl is not None:
         console.note("To ask it: `edgetrain users add NAME --scopes predict`, TOKEN=$(edgetrain token NAME), and")
-        console.note(done.curl)
+        console.note(promotion.curl)

@@ -56,6 +56,7 @@ def prune(
     shown = set[tuple[str, str, str]]()
 
     def confirm(preview: "PruneDocument") -> bool:
+        """Show what would be deleted, and return whether to delete it. The Python API calls this first."""
         shown.update((item.task, item.kind, item.id) for item in preview.deleted)
         if not as_json:
             _show(preview)
@@ -75,6 +76,7 @@ def prune(
     if as_json:
         console.emit(document)
         return
+    # What the preview has listed for deletion may have come into use since then.
     for item in document.kept:
         if (item.task, item.kind, item.id) in shown:
             console.result(f"{item.kind} {item.id} of task {item.task} stays after all: {item.why}")
@@ -84,7 +86,11 @@ def prune(
 
 def _show(preview: "PruneDocument") -> None:
     if preview.kept:
-        console.table(("stays", "task", "why"), [(f"{one.kind} {one.id}", one.task, one.why) for one in preview.kept])
+        console.table(
+            ("stays", "task", "why"), [(f"{item.kind} {item.id}", item.task, item.why) for item in preview.kept]
+        )
     if preview.deleted:
-        rows = [(f"{one.kind} {one.id}", one.task, one.created_at[:10], f"{one.bytes:,}") for one in preview.deleted]
+        rows = [
+            (f"{item.kind} {item.id}", item.task, item.created_at[:10], f"{item.bytes:,}") for item in preview.deleted
+        ]
         console.table(("goes", "task", "created", "bytes"), rows, right=("bytes",))

@@ -77,7 +77,9 @@ def remove(
 
 def _forget_settings(connected: "Connection", prefix: str) -> None:
     """Delete the settings that `edgetrain deploy` has kept in the project.
-    Raise `UsageError` if their file cannot be changed.
+
+    Raises:
+        UsageError: their file cannot be changed.
     """
     from edgetrain.deployment.kept_settings import forget_settings
 

@@ -65,7 +65,7 @@ def rollout(
     In a terminal, a version that is worse than the one on the devices, or has another interface, needs a confirmation;
     scripts get a warning.
     """
-    done = deployment.models.rollout(
+    document = deployment.models.rollout(
         task,
         version,
         percent=percent,
@@ -75,8 +75,8 @@ def rollout(
         follow=follow,
         confirm=None if yes else confirm_worse,
     )
-    _tell(done, as_json=as_json)
-    if done.state == "HALTED":
+    _show(document, as_json=as_json)
+    if document.state == "HALTED":
         raise typer.Exit(1)
 
 
@@ -88,27 +88,27 @@ def rollback(task: TaskArgument, *, deployment: "Deployment", as_json: bool) -> 
     The endpoint keeps its version if you have promoted that:
     use `edgetrain models promote TASK --version N` with the earlier version.
     """
-    _tell(deployment.models.rollback(task), as_json=as_json)
+    _show(deployment.models.rollback(task), as_json=as_json)
 
 
-def print_progress(done: "RolloutDocument") -> None:
+def print_progress(document: "RolloutDocument") -> None:
     """Print why a roll-out has halted, or how far its stages are, if either applies."""
     from edgetrain.federated.fleet.stage_plans import describe_progress
 
-    if (progress := describe_progress(done)) is not None:
+    if (progress := describe_progress(document)) is not None:
         console.result_with_advice(" ".join(printable(progress).split()))
 
 
-def _tell(done: "RolloutDocument", *, as_json: bool) -> None:
+def _show(document: "RolloutDocument", *, as_json: bool) -> None:
     if as_json:
-        console.emit(done)
+        console.emit(document)
         return
-    if done.stages is not None:
-        print_progress(done)
+    if document.stages is not None:
+        print_progress(document)
         return
-    others = "no model yet" if done.previous_version is None else f"version {done.previous_version}"
-    rest = "" if done.percent == 100 else f"; the other devices run {others}"
+    others = "no model yet" if document.previous_version is None else f"version {document.previous_version}"
+    rest = "" if document.percent == 100 else f"; the other devices run {others}"
     console.result(
-        f"{done.task} version {done.version} is rolled out to {done.percent} % of the devices (currently "
-        f"{done.chosen}){rest}"
+        f"{document.task} version {document.version} is rolled out to {document.percent} % of the devices (currently "
+        f"{document.chosen}){rest}"
     )

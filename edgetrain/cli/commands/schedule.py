@@ -1,4 +1,9 @@
-"""`edgetrain schedule`: set, list, run, pause and remove schedules."""
+"""`edgetrain schedule`: set, list, run, pause and remove schedules.
+
+The options decide what the command does. Any setting replaces the whole schedule. `--pause`, `--resume` and `--remove`
+each stand alone, `--now` makes an attempt at once, and without any of these the schedules are listed. A task may have
+one schedule that retrains and one that only measures; `--rounds 0` means the second.
+"""
 
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
@@ -79,13 +84,14 @@ def schedule(
     typed = {"every": every, "monthly_dollars": monthly_dollars, "input": input_file, **settings}
     typed |= {"central": central or None, "without_counts": without_counts or None, "yes": yes or None}
     is_evaluation = run_options.get("rounds") == 0
-    alone = [name for name, is_given in (("--remove", remove), ("--pause", pause), ("--resume", resume)) if is_given]
-    if is_evaluation and (now or alone):  # it only chooses the schedule
+    actions = [name for name, is_given in (("--remove", remove), ("--pause", pause), ("--resume", resume)) if is_given]
+    if is_evaluation and (now or actions):  # it only chooses the schedule
         del typed["rounds"]
     given = [name_option(name) for name, value in typed.items() if value is not None]
-    if alone and (given or now or alone[1:]):
-        raise UsageError(f"{alone[0]} and {(*given, *alone[1:], '--now')[0]}: expected only one of them")
-    if task is None and (given or now or alone):
+    if actions and (given or now or actions[1:]):
+        conflicting = (*given, *actions[1:], "--now")[0]
+        raise UsageError(f"{actions[0]} and {conflicting}: expected only one of them")
+    if task is None and (given or now or actions):
         raise UsageError("the task is missing: expected `edgetrain schedule TASK`")
     if task is not None and given:
         if every is None or monthly_dollars is None:
@@ -146,9 +152,9 @@ def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
         limit = "" if row.monthly_dollars is None else f" of {dollars(row.monthly_dollars)}"
         epsilon = "" if row.total_epsilon is None else f"; epsilon {entry.epsilon:g} of {row.total_epsilon:g}"
         console.result(f"Spent: {dollars(entry.month_dollars)}{limit} this month{epsilon}.")
-        for one in entry.attempts:
-            started = f" [{one.id}, {dollars(one.dollars)}]" if one.dollars else ""
-            console.result(f"  {_format_minute(one.due_at)}  {_describe_outcome(one)}{started}")
+        for attempt in entry.attempts:
+            started = f" [{attempt.id}, {dollars(attempt.dollars)}]" if attempt.dollars else ""
+            console.result(f"  {_format_minute(attempt.due_at)}  {_describe_outcome(attempt)}{started}")
 
 
 def _format_minute(at: str) -> str:

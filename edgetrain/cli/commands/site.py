@@ -1,4 +1,9 @@
-"""`edgetrain site`: a data owner's commands for the own site."""
+"""`edgetrain site`: the commands with which a data owner runs their own site.
+
+A *site* trains on data that stay in its owner's AWS account or on their server, within the policy in `site.toml`. Each
+command opens that policy as a `Site` of the Python API, and calls one method. The operator's commands for sites are
+`edgetrain sites`, in `sites.py`.
+"""
 
 from contextlib import suppress
 from pathlib import Path
@@ -67,7 +72,8 @@ def new(
     from edgetrain.ids import is_id
     from edgetrain.sdk.sites.owner import new_site
 
-    named = {task: place for task, _, place in (one.partition("=") for one in data)}
+    # A single `--data` may be a bare place, even one that has `=` in its path.
+    named = {task: place for task, _, place in (value.partition("=") for value in data)}
     is_named = len(data) > 1 or all(place and is_id(task) for task, place in named.items())
     rules = new_site(
         invitation,
@@ -77,10 +83,12 @@ def new(
         data_dir=data_dir,
         progress=console,
     ).policy
-    deploy = "`edgetrain site deploy`, " if is_on_this_machine(rules.api or "") else "`cdk deploy EdgetrainSite`, "
-    steps = (
-        f"{deploy}and `edgetrain site join`" if rules.account else "`edgetrain site join`, and `edgetrain site serve`"
-    )
+    if not rules.account:
+        steps = "`edgetrain site join`, and `edgetrain site serve`"
+    elif is_on_this_machine(rules.api or ""):
+        steps = "`edgetrain site deploy`, and `edgetrain site join`"
+    else:
+        steps = "`cdk deploy EdgetrainSite`, and `edgetrain site join`"
     console.result(f"Wrote {policy} for site {rules.name}.")
     console.note(f"Read it, and change what you do not agree with. Then: `edgetrain site check`, {steps}.")
 
@@ -245,8 +253,13 @@ def peer(
         site.unpin(name)
     else:
         site.peer(name, key)
-    now = site.policy.peers.get(name)
-    done = "Unpinned" if now is None else "Pinned" if earlier in (None, now) else "Replaced the key of"
+    current = site.policy.peers.get(name)
+    if current is None:
+        done = "Unpinned"
+    elif earlier in (None, current):
+        done = "Pinned"
+    else:
+        done = "Replaced the key of"
     console.result(f"{done} {name}. Peers of {site.policy.name}: {', '.join(site.policy.peers) or 'none'}.")
 
 
@@ -269,8 +282,9 @@ def approvals(
     if as_json:
         console.emit(document)
         return
-    for one in document.approvals:
-        console.result(f"{one.program}  task {one.task}, by {'the policy' if one.by == 'policy' else 'site approve'}")
+    for approval in document.approvals:
+        origin = "the policy" if approval.by == "policy" else "site approve"
+        console.result(f"{approval.program}  task {approval.task}, by {origin}")
     if not document.approvals:
         console.note("No program may run: `edgetrain site approve` allows one.")
 

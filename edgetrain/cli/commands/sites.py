@@ -1,4 +1,7 @@
-"""`edgetrain sites`: the operator's commands for sites."""
+"""`edgetrain sites`: the operator's commands for sites, which train on data that stay with their owners.
+
+The commands of a site's owner are `edgetrain site`, in `site.py`.
+"""
 
 import shlex
 from typing import TYPE_CHECKING, Annotated, Literal
@@ -14,6 +17,7 @@ from edgetrain.errors import UsageError
 if TYPE_CHECKING:
     from edgetrain.contracts import SiteRow
     from edgetrain.sdk.deployment import Deployment
+
 group = new_group(
     "Work with sites, which train on data that stay in their owners' accounts: invite, list, describe and remove them."
 )
@@ -79,6 +83,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
 
 
 def _budget(row: "SiteRow") -> str:
+    """Return how much of its privacy budget a site has declared as spent, for the list."""
     from edgetrain.federated.privacy.site_budgets import compute_site_epsilon
 
     if row.declared is None:
@@ -120,7 +125,7 @@ def describe(
     from edgetrain.sdk.sites.tasks import choose_task_file
 
     if label_column is not None:
-        choose_task_file(task)
+        choose_task_file(task)  # refuses a task that exists already, before the sites are asked
     elif learn or model:
         raise UsageError(f"--{'learn' if learn else 'model'} is given without a column: expected --label-column, too")
     operator = deployment.sites

@@ -1,4 +1,8 @@
-"""`edgetrain status`: show the cloud that commands use, and its stacks."""
+"""`edgetrain status`: show the cloud that commands use, and its stacks.
+
+That is AWS with `--cloud aws`, or else the endpoint in AWS_ENDPOINT_URL, or else the embedded cloud of the data
+directory.
+"""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -47,7 +51,9 @@ def show_not_deployed(commands: Mapping[str, str], *, is_aws: bool) -> None:
 
 def _show_accounts(document: "StatusDocument") -> None:
     if document.accounts:
-        rows = [(one.account, one.region or "", one.endpoint or "not running") for one in document.accounts]
+        rows = [
+            (account.account, account.region or "", account.endpoint or "not running") for account in document.accounts
+        ]
         console.table(("additional account", "region", "endpoint"), rows)
 
 

@@ -21,11 +21,11 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
     """List all central trainings, newest first."""
     from edgetrain.sdk.documents import TrainingsDocument
 
-    found = tuple(deployment.trainings())
+    trainings = tuple(deployment.trainings())
     if as_json:
-        console.emit(TrainingsDocument(trainings=found))
+        console.emit(TrainingsDocument(trainings=trainings))
         return
-    if not found:
+    if not trainings:
         console.note("There are no central trainings yet: start one with `edgetrain train --task TASK`.")
         return
     rows = [
@@ -37,7 +37,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
             training.created_at,
             training.error,
         )
-        for training in found
+        for training in trainings
     ]
     console.table(("training", "task", "status", "version", "started", "error"), rows, right=("version",))
 
@@ -67,7 +67,7 @@ def _show(document: "TrainingDocument") -> None:
         ("status", document.status),
         ("error", document.error),
         ("why", document.why),
-        *([("base version", " ".join(document.carried))] if document.carried else []),
+        ("base version", " ".join(document.carried) if document.carried else None),
         ("version", document.version),
         ("started", document.created_at),
         ("ended", document.ended_at),

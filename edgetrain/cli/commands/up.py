@@ -1,4 +1,8 @@
-"""`edgetrain up`: start the embedded cloud, deploy the application into it and set it up."""
+"""`edgetrain up`: start the embedded cloud, deploy the application into it and set it up.
+
+The cloud is a separate process, which keeps its state in the data directory. The command stops it again on any error or
+Ctrl-C, unless `--detach` has succeeded.
+"""
 
 import time
 from collections.abc import Mapping, Sequence
@@ -110,15 +114,15 @@ def up(
             _start_accounts(folder, accounts or ())
             context = keeper_context(folder, keeper_account, console.note) if deploy else {}
             stacks = _deploy(running, context) if deploy else {}
-            done = None
+            setup_result = None
             if deploy and web:
                 console.note("Setting up the detector, the sample data and the web app.")
-                done = set_up(Connection.embedded(running.endpoint), _note_briefly, coco=False)
-            _say(running, stacks, None if done is None else done.web_url, as_json=as_json)
-            if coco and done is not None and done.coco == "skipped":
+                setup_result = set_up(Connection.embedded(running.endpoint), _note_briefly, coco=False)
+            _show_cloud(running, stacks, None if setup_result is None else setup_result.web_url, as_json=as_json)
+            if coco and setup_result is not None and setup_result.coco == "skipped":
                 start_coco(folder, report_end=not detach)
             if detach:
-                stopping.pop_all()
+                stopping.pop_all()  # so that the cloud outlives the command
                 console.note("It runs until `edgetrain down`.")
                 return
             console.note("Press Ctrl-C to stop it.")
@@ -135,8 +139,9 @@ def _note_briefly(text: str) -> None:
 
 
 def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, str]:
-    """Deploy the application, name the settings of the last deployment that it no longer has,
-    and return stack -> status.
+    """Deploy the application, and return each stack's status.
+
+    A note names the settings of the last deployment that no longer apply.
     """
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.cloud.outputs import parse_recorded_settings, read_outputs
@@ -172,7 +177,8 @@ def say_restored(running: "RunningCloud") -> None:
         console.note(f"Not restored: {failure}")
 
 
-def _say(running: "RunningCloud", stacks: dict[str, str], page: str | None, *, as_json: bool) -> None:
+def _show_cloud(running: "RunningCloud", stacks: dict[str, str], page: str | None, *, as_json: bool) -> None:
+    """Print the running cloud with its stacks and accounts. `page` is the web app's URL, if it was published."""
     from edgetrain.sdk.documents import StatusDocument
 
     if as_json:

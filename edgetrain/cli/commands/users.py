@@ -1,4 +1,7 @@
-"""`edgetrain users`: manage accounts for people and machine users."""
+"""`edgetrain users`: manage the accounts of people and of machine users.
+
+People sign in to the web app, and have *roles*. Machine users are for scripts: they get API tokens with *scopes*.
+"""
 
 import re
 import sys
@@ -170,7 +173,7 @@ def changes(
         console.note("Nothing has been changed through the API or the console yet.")
         return
     has_scripts = any(change.kind == "script" for change in record.changes)
-    scripts = {one.client_id: one.name for one in deployment.users.list().machines} if has_scripts else {}
+    scripts = {machine.client_id: machine.name for machine in deployment.users.list().machines} if has_scripts else {}
     rows = [
         (
             change.at[:19].replace("T", " "),

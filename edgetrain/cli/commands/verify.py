@@ -1,4 +1,8 @@
-"""`edgetrain verify`: recompute a run's rounds and report differences."""
+"""`edgetrain verify`: recompute a run's rounds from their stored updates, and report differences.
+
+A round's sum is exact, so the same updates must give the same model bit for bit. A failure is raised through `give_up`,
+because with `--json` the document has been printed already.
+"""
 
 from typing import TYPE_CHECKING, Annotated
 
@@ -40,7 +44,7 @@ def verify(
         console.emit(document)
     else:
         _show(document)
-    if not document.findings and (deleted := _deleted(document)):
+    if not document.findings and (deleted := _describe_deletions(document)):
         raise give_up(
             RunNotVerified(f"run {run!r} could not be verified completely: {deleted}; everything else is intact")
         )
@@ -52,7 +56,7 @@ def verify(
         )
 
 
-def _deleted(document: "VerifiedRunDocument") -> str:
+def _describe_deletions(document: "VerifiedRunDocument") -> str:
     """Return which rounds can no longer be recomputed, and why; nothing if no update was deleted on purpose."""
     from edgetrain.common.text.numbers import named_ranges
 
@@ -66,9 +70,11 @@ def _deleted(document: "VerifiedRunDocument") -> str:
     )
 
 
-def _outcome(round_: "VerifiedRound") -> str:
-    if round_.recomputed or round_.is_summed:
-        return "identical" if round_.recomputed else "identical sums"
+def _describe_outcome(round_: "VerifiedRound") -> str:
+    if round_.recomputed:
+        return "identical"
+    if round_.is_summed:
+        return "identical sums"
     return "NOT RECOMPUTED" if round_.deleted is None else "updates deleted"
 
 
@@ -78,7 +84,7 @@ def _show(document: "VerifiedRunDocument") -> None:
             (
                 round_.round,
                 round_.updates,
-                _outcome(round_),
+                _describe_outcome(round_),
                 "chained" if round_.chained else "no chain",
                 round_.closed_sha256,
             )
@@ -90,12 +96,9 @@ def _show(document: "VerifiedRunDocument") -> None:
     else:
         console.note("This run has no closed round to verify.")
     for finding in document.findings:
-        console.result(
-            f"{finding.code}: {finding.message}"
-            if finding.round is None
-            else f"round {finding.round}: {finding.code}: {finding.message}"
-        )
-    if document.findings and (deleted := _deleted(document)):
+        place = "" if finding.round is None else f"round {finding.round}: "
+        console.result(f"{place}{finding.code}: {finding.message}")
+    if document.findings and (deleted := _describe_deletions(document)):
         console.result(deleted)
     if document.verified and document.rounds:
         console.result(f"verified: {len(document.rounds)} rounds, head {document.head_sha256}")

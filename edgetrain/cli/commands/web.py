@@ -37,7 +37,9 @@ def publish(
     Uploads changed files, the page last, and invalidates CloudFront's cache.
     Files of earlier versions are kept for a week, for pages that are still open.
     """
-    _tell(deployment.web.publish(dist if build else dist or _built()), as_json=as_json)
+    if dist is None and not build:
+        dist = _find_built_app()
+    _show_published(deployment.web.publish(dist), as_json=as_json)
 
 
 group.command()(share.share)
@@ -65,7 +67,7 @@ def remove(*, deployment: "Deployment", as_json: bool) -> None:
     console.result(f"{len(document.removed)} files are deleted: {document.url}/ is offline.")
 
 
-def _built() -> Path:
+def _find_built_app() -> Path:
     """Return the folder with the application's built web app.
 
     Raises:
@@ -77,7 +79,7 @@ def _built() -> Path:
     return folder
 
 
-def _tell(document: "PublishedDocument", *, as_json: bool) -> None:
+def _show_published(document: "PublishedDocument", *, as_json: bool) -> None:
     if as_json:
         console.emit(document)
         return

@@ -1,4 +1,8 @@
-"""`edgetrain demo edge`: a federation of Lambda functions and browsers, in a separate embedded cloud."""
+"""`edgetrain demo edge`: a federation of Lambda functions and browsers, in a separate embedded cloud.
+
+Functions train on imported digits. Two automated browsers draw their own digits in the web app, and join the same run.
+`demonstrate` has the steps, and `learn_page.py` operates the page.
+"""
 
 import secrets
 import shutil
@@ -116,7 +120,7 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
         with ExitStack() as browsers:
             # Drawing comes first: on a slow machine the functions would have trained the model before a browser joins.
             with steps.step("Draw digits in two browsers") as say:
-                pages = _drawn(browsers, program, url, password, say)
+                pages = _open_and_draw(browsers, program, url, password, say)
             with steps.step("Start a run, and join it") as say:
                 run = start_or_resume(
                     federation,
@@ -138,7 +142,7 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
     console.note("The demo's cloud is stopped.\n")
 
 
-def _drawn(browsers: ExitStack, program: str | None, url: str, password: str, say: Say) -> list[LearnPage]:
+def _open_and_draw(browsers: ExitStack, program: str | None, url: str, password: str, say: Say) -> list[LearnPage]:
     """Open two browsers, one of them on an emulated phone, and draw digits in them.
 
     Without a browser there are no pages.
@@ -159,7 +163,7 @@ def _drawn(browsers: ExitStack, program: str | None, url: str, password: str, sa
 def _wait_for_round(federation: "Federation", run_id: str) -> None:
     """Wait a limited time until the first round accepts browsers.
 
-    One that asks earlier asks again only after half a minute.
+    A browser that asked for work before that would ask again only after half a minute.
     """
     deadline = time.monotonic() + SECONDS
     while federation.tickets.opened(TASK, run_id) is None and time.monotonic() < deadline:
@@ -191,9 +195,9 @@ def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
 def _stay(endpoint: str, url: str, password: str, host: str | None) -> None:
     """Share the web app on the network until Ctrl-C."""
     console.note(f"\nJoin: open {url}/#handwriting - sign in as {PERSON} with the password {password}")
-    with ExitStack() as doors:
+    with ExitStack() as sharing:
         try:
-            doors.enter_context(shared(endpoint, url, host, console.note))
+            sharing.enter_context(shared(endpoint, url, host, console.note))
         except NetworkMissing as error:
             console.note(f"Phones cannot join: {error}")
         console.note("Press Ctrl-C to stop the cloud.")

@@ -1,4 +1,7 @@
-"""`edgetrain demo central`: a detector that learns from corrected images of a device, through one full cycle."""
+"""`edgetrain demo central`: a detector that learns from corrected images of a device, through one full cycle.
+
+The steps are in `loop/stages.py`. This module has the command, which fails if the second version is no better.
+"""
 
 from pathlib import Path
 from typing import Annotated

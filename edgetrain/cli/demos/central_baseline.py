@@ -1,4 +1,7 @@
-"""Central training in a separate process, in parallel with a federation."""
+"""Train the demo's task centrally in a separate process, as the baseline for its federation.
+
+It runs while the cloud starts and deploys, so the comparison adds little time.
+"""
 
 import os
 import signal
@@ -66,7 +69,7 @@ def central_training(task: str, folder: Path, log: Path) -> Iterator[CentralTrai
 
 
 def _end(process: "subprocess.Popen[bytes]") -> None:
-    """Stop all processes of the session."""
+    """Stop the process and its children: first by SIGTERM, and after a grace period by SIGKILL."""
     for number in (signal.SIGTERM, signal.SIGKILL):
         try:
             os.killpg(process.pid, number)

@@ -1,4 +1,7 @@
-"""`edgetrain demo`: a complete federation on this machine, up to a published model, a plot and predictions."""
+"""`edgetrain demo`: a complete federation on this machine, up to a published model, a plot and predictions.
+
+`demonstrate` has the steps. The other demonstrations also use `deployed_cloud` and `fresh_cloud`.
+"""
 
 import shutil
 from collections.abc import Iterator, Sequence
@@ -90,7 +93,11 @@ def demo(*, out: Out = OUT, as_json: bool) -> None:
 
 
 def demonstrate(out: Path) -> "tuple[ImportDocument, TrainDocument, RunDocument]":
-    """Run all steps and write the results to `out`. All processes end with it, also after an error."""
+    """Run all steps, and write the results to `out`. All processes end with it, also after an error.
+
+    Returns:
+        The import, the central training that serves as the baseline, and the federated run.
+    """
     from edgetrain.cli.demos.central_baseline import LOG, central_training
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.session import Session
@@ -122,8 +129,14 @@ def demonstrate(out: Path) -> "tuple[ImportDocument, TrainDocument, RunDocument]
 def deployed_cloud(
     running: ExitStack, steps: Steps, out: Path, stacks: Sequence[str], parts: str = "it"
 ) -> "RunningCloud":
-    """Run the first two steps of a demo: start a separate cloud in `out`, which stops with `running`,
-    and deploy the application.
+    """Run the first two steps of a demo: start a separate cloud, and deploy the application into it.
+
+    Args:
+        running: The cloud is stopped when this stack closes.
+        steps: Prints the steps.
+        out: The demo's output folder, which gets the cloud's data directory.
+        stacks: The stacks to deploy, without their dependencies.
+        parts: What the step's title calls them.
     """
     with steps.step("Start a separate embedded cloud") as say:
         cloud = running.enter_context(fresh_cloud(out / CLOUD))
@@ -157,7 +170,7 @@ def fresh_cloud(folder: Path) -> "Iterator[RunningCloud]":
 
 
 def spread(federation: "Federation", say: Say) -> "ImportDocument":
-    """Import the data and the training program."""
+    """Split the digits unevenly over the clients, and import them with the training program."""
     from edgetrain.sdk.data.importing import import_task
     from edgetrain.tasks.partition import Split
     from edgetrain.tasks.registry import get_task
@@ -214,12 +227,9 @@ def predicted_digits(model: Path) -> list[str]:
     from edgetrain.tasks.registry import get_task
 
     digits = get_task(TASK).load().test_x[:SHOWN]
-    found = predict(model, digits)
-    columns = [
-        [
-            *("".join(INK[round(ink * (len(INK) - 1))] for ink in row) for row in digit[..., 0].tolist()),
-            f"{label}: {100 * max(values):.0f} %",
-        ]
-        for digit, label, values in zip(digits, found.classes or (), found.values, strict=True)
-    ]
+    answers = predict(model, digits)
+    columns = []
+    for digit, label, values in zip(digits, answers.classes or (), answers.values, strict=True):
+        drawing = ["".join(INK[round(ink * (len(INK) - 1))] for ink in row) for row in digit[..., 0].tolist()]
+        columns.append([*drawing, f"{label}: {100 * max(values):.0f} %"])
     return ["".join(f"{part:<12}" for part in parts).rstrip() for parts in zip(*columns, strict=True)]

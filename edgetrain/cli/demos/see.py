@@ -83,10 +83,11 @@ def demo_see(
     and tries the web app in an automated browser. Does not affect a cloud that is already running.
     """
     make_folder(out)
-    stays = sys.stdout.isatty() and not as_json if stay is None else stay
+    if stay is None:
+        stay = sys.stdout.isatty() and not as_json
     try:
         with signals_interrupt():
-            seen = demonstrate(out.absolute(), stays=stays, coco=coco)
+            seen = demonstrate(out.absolute(), stays=stay, coco=coco)
     except KeyboardInterrupt as error:
         raise Interrupted("interrupted: the demo's cloud is stopped") from error
     missed = _missed(seen)
@@ -95,14 +96,13 @@ def demo_see(
     if missed is not None:
         raise give_up(missed) if as_json else missed
     say = console.note if as_json else console.result
-    say(
-        "Images with boxes: "
-        f"{out}/*-boxes.jpg{f'. Screenshots of the web app: {out}/page-*.png' if seen.screenshots else ''}.\n"
-    )
+    screenshots = f". Screenshots of the web app: {out}/page-*.png" if seen.screenshots else ""
+    say(f"Images with boxes: {out}/*-boxes.jpg{screenshots}.\n")
     say(NEXT)
 
 
 def _missed(seen: "SeenDocument") -> ThingNotFound | None:
+    """Return an error that names the expected objects which the detector has not found, or None if it found all."""
     wrong = [
         f"no {photograph.expected.lower()} in {photograph.name}"
         for photograph in seen.photographs
@@ -179,7 +179,8 @@ def _look(
         detections = api.detect(body, read, task=shown.task).detections
         save_file(out / f"{name}.jpg", body)
         boxes = out / f"{name}-boxes.jpg"
-        draw(read.rgb, detections).save(drawn := io.BytesIO(), "JPEG", quality=92)
+        drawn = io.BytesIO()
+        draw(read.rgb, detections).save(drawn, "JPEG", quality=92)
         save_file(boxes, drawn.getvalue())
         found = ", ".join(f"{detection.label.lower()} {detection.score:.2f}" for detection in detections) or "nothing"
         say(f"{name}: {found}")
@@ -201,38 +202,36 @@ def _browse(
     out: Path,
     say: Say,
 ) -> tuple[str, ...]:
-    """Use the web app in a browser, print its answers, and return the paths of the screenshots;
-    none without a browser.
-    """
+    """Use the web app in a browser, print its answers, and return the screenshots' paths; none without a browser."""
     if program is None:
         say(
             f"no browser found ({', '.join(PROGRAMS)}): "
             "run `edgetrain demo see --stay` to open the web app in another browser"
         )
         return ()
-    kept = []
-    eyes = {"permissions": ["camera"]}
+    screenshots = []
+    with_camera = {"permissions": ["camera"]}
     account = (url, person.name, person.password or "", PATIENCE_MS)
     with browser(program, camera=images["astronaut"]) as running:
-        with signed_in(running, *account, {**eyes, "viewport": DESKTOP}) as page:
+        with signed_in(running, *account, {**with_camera, "viewport": DESKTOP}) as page:
             page.choose_sample(scene.name)
             say(f"with a sample, and the detector {scene.task}: {page.wait_until_found()}")
-            kept.append(page.screenshot(out / "page-scene.png"))
+            screenshots.append(page.screenshot(out / "page-scene.png"))
             page.use_camera()
             page.take()
             say(f"with the camera, on a desktop: {page.wait_until_found()}")
-            kept.append(page.screenshot(out / "page-camera.png"))
+            screenshots.append(page.screenshot(out / "page-camera.png"))
             page.choose(out / "chelsea.jpg")
             page.wait_until_found()
             page.run_on_this_device()
             say(f"with a file, and with the model in the browser: {page.agreement.inner_text()}")
-            kept.append(page.screenshot(out / "page-this-device.png"))
+            screenshots.append(page.screenshot(out / "page-this-device.png"))
         dark = {"color_scheme": "dark", "device_scale_factor": 2, "is_mobile": True}
-        with signed_in(running, *account, {**eyes, "viewport": PHONE, **dark}) as page:
+        with signed_in(running, *account, {**with_camera, "viewport": PHONE, **dark}) as page:
             page.choose(out / "coffee.jpg")
             say(f"with a file, on a phone: {page.wait_until_found()}")
-            kept.append(page.screenshot(out / "page-phone.png"))
-    return tuple(kept)
+            screenshots.append(page.screenshot(out / "page-phone.png"))
+    return tuple(screenshots)
 
 
 def _stay(url: str, person: "InvitedDocument") -> None:

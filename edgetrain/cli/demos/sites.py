@@ -1,5 +1,7 @@
-"""`edgetrain demo sites`: an operator, a mask keeper and three hospitals,
-each in its own account of an embedded cloud.
+"""`edgetrain demo sites`: three hospitals train one model, and their data stay in their own accounts.
+
+One embedded cloud has five accounts: the operator's, that of the *mask keeper* of secure aggregation, and one for each
+hospital's site. The demo plays all parties, and at the end shows that the operator cannot reach the data.
 """
 
 import shutil
@@ -138,22 +140,22 @@ def demonstrate(out: Path) -> "SitesDemoDocument":
             trained = {name: site.check().tasks[0].examples or 0 for name, site in sites.items()}
     shutil.rmtree(folder, ignore_errors=True)
     console.note("The demo's cloud is stopped.\n")
-    found = {
-        name: DemoSite(
-            account=PLACES[name][0],
-            examples=trained[name],
-            test_examples=one.examples,
-            alone=one.alone["accuracy"],
-            together=one.together["accuracy"],
-            epsilon_spent=log.example_epsilon or 0,
-        )
-        for name, log in logs.items()
-        if (one := log.comparison) is not None
-    }
+    results = {}
+    for name, log in logs.items():
+        comparison = log.comparison
+        if comparison is not None:
+            results[name] = DemoSite(
+                account=PLACES[name][0],
+                examples=trained[name],
+                test_examples=comparison.examples,
+                alone=comparison.alone["accuracy"],
+                together=comparison.together["accuracy"],
+                epsilon_spent=log.example_epsilon or 0,
+            )
     return SitesDemoDocument(
         status=run.status,
         rounds=len(run.rounds),
-        sites=found,
+        sites=results,
         metrics=run.rounds[-1].metrics,
         metrics_deviation=run.rounds[-1].metrics_deviation,
         denied=denied,
@@ -169,7 +171,8 @@ def _store_tables(folder: Path) -> list[str]:
     for name, table in tables().items():
         account, region = PLACES[name]
         s3 = start_account(folder, account, region=region).client("s3")
-        buckets.append(bucket := f"ward-{name}")
+        bucket = f"ward-{name}"
+        buckets.append(bucket)
         s3.create_bucket(Bucket=bucket, CreateBucketConfiguration={"LocationConstraint": region})
         s3.put_object(Bucket=bucket, Key=TABLE, Body=table.encode())
     return buckets
@@ -184,6 +187,7 @@ def _write_task(operator: "Deployment", file: Path, say: Say) -> None:
 
 
 def _joined(operator: "Deployment", out: Path, say: Say, name: str, bucket: str) -> "Site":
+    """Invite a hospital, and as its owner write the policy, deploy the site and join. Return the site."""
     from edgetrain.sdk.sites.owner import new_site
 
     account, region = PLACES[name]

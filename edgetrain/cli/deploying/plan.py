@@ -29,7 +29,15 @@ WITH_INSTANCES: Final = ("instance_type", "shared_instance_type", "notebook_inst
 
 @dataclass(frozen=True, kw_only=True)
 class Plan:
-    """The stacks to deploy, without their prefix, and their settings. An empty value selects the default."""
+    """What `edgetrain deploy` is about to deploy.
+
+    Attributes:
+        stacks: The stacks, without their prefix.
+        settings: Their settings. An empty value selects the default.
+        last_settings: Those that the last deployment has recorded.
+        is_new: Nothing is deployed yet.
+        command: The user's command, which remedies repeat with other settings.
+    """
 
     stacks: tuple[str, ...]
     settings: Mapping[str, str]
@@ -117,13 +125,18 @@ def make_plan(
     given: Mapping[str, str],
     reset: bool,
 ) -> Plan:
-    """Plan to deploy the main stack, the `deployed` ones and the `added` ones.
+    """Plan to deploy the main stack, those that are deployed already, and the added ones.
 
-    The `given` settings replace those that the `outputs` have recorded. With `reset`, the recorded ones are not used.
+    Args:
+        deployed: The names of the stacks that exist.
+        outputs: Their outputs, in which the last deployment has recorded its settings.
+        added: The stacks that the user has named.
+        given: The settings from cdk.json and `-c`, which replace the recorded ones.
+        reset: Do not use the recorded settings.
 
     Raises:
-        UsageError: a stack is unknown, the last settings are unknown,
-            or a setting belongs to another kind of deployment.
+        UsageError: a stack is unknown, the last settings are unknown, or a setting belongs to another kind of
+            deployment.
     """
     stacks = _choose_stacks(deployed, added)
     is_new = "DataBucket" not in outputs
@@ -163,9 +176,7 @@ def _keep_endpoints(outputs: Mapping[str, str]) -> dict[str, str]:
 
 
 def _refuse_other_deployments(settings: Mapping[str, str]) -> None:
-    """Raise `UsageError` for settings with which the CDK would deploy something else than what is set
-    up and checked.
-    """
+    """Raise `UsageError` for settings with which the CDK would deploy other stacks than the later steps check."""
     if settings.get("prefix", prefix_of()) != prefix_of():
         raise UsageError(f"all commands need the prefix: run `export {PREFIX_VARIABLE}={settings['prefix']}` first")
     if settings.get("site", "") not in ("", "none"):

@@ -1,4 +1,8 @@
-"""The steps of `edgetrain deploy`. Each prints the command with which a user would do the same."""
+"""The steps of `edgetrain deploy`, in the order in which it runs them.
+
+Each prints the command with which a user would do the same, and raises `DeploymentFailed` with a message that says what
+has been changed so far. Nothing changes in the account before `bootstrap`.
+"""
 
 import shlex
 import subprocess
@@ -175,9 +179,7 @@ class Steps:
         console.result(f"The deployment works: {passed} of {len(document.findings)} checks are ok.")
 
     def _run_cdk(self, *words: str, **variables: str) -> bool:
-        """Run the CDK's command line in the account and region that the user has confirmed,
-        and return whether it has succeeded.
-        """
+        """Run the CDK's command line in the confirmed account and region, and return whether it has succeeded."""
         _announce(*(f"{name}={value}" for name, value in variables.items()), "npx", "cdk", *words)
         command = [str(npm_package("aws-cdk") / "bin" / "cdk"), *words]
         environment = self._make_environment() | variables

@@ -1,4 +1,7 @@
-"""Repeat the user's `edgetrain deploy` in a remedy, with other settings."""
+"""Repeat the user's `edgetrain deploy` with other settings, for a remedy that can be pasted.
+
+An update may fit SageMaker's quotas only in several deployments (`edgetrain.cli.doctor.serverless`).
+"""
 
 import shlex
 from collections.abc import Mapping, Sequence

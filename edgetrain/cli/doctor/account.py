@@ -1,5 +1,7 @@
-"""Checks of an AWS account: region, credentials, bootstrap, quotas, deployed stacks,
-their release and their operators.
+"""The doctor's checks of an AWS account: region, credentials, bootstrap, quotas, and what is deployed there.
+
+They only read. `of_the_account` runs them all, and compares the quotas with what is `Wanted`. A check that may not read
+something gives a warning, so that the others still run.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -80,9 +82,9 @@ class Wanted:
 
 def of_the_account(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
     """Run all checks, or stop after the first ones if the region or the credentials are missing."""
-    for found in check_access(connection):
-        yield found
-        if found.level == "fail":
+    for finding in check_access(connection):
+        yield finding
+        if finding.level == "fail":
             return
     yield from run_check(bootstrap.TOPIC, connection, lambda cloud: bootstrap.check_bootstrap(cloud, wanted.qualifier))
     yield from run_check("lambda concurrency", connection, lambda cloud: _lambda(cloud, wanted.max_concurrency))
@@ -144,8 +146,9 @@ def _region(connection: "Connection") -> Finding:
 
 
 def missing_services(region: str) -> list[str]:
-    """Return the services that have no endpoint in a region.
-    boto3's own function would load each service's whole description.
+    """Return the application's services that have no endpoint in a region.
+
+    This reads botocore's list of endpoints, because boto3's own function would load each service's whole description.
     """
     from botocore.loaders import create_loader
     from botocore.regions import EndpointResolver
@@ -161,6 +164,7 @@ def _explain_access(error: Exception) -> Finding:
 
 
 def _lambda(connection: "Connection", max_concurrency: int | None) -> Iterator[Finding]:
+    """Compare Lambda's quota of concurrent executions with what a run needs."""
     what = "lambda concurrency"
     limit = connection.client("lambda").get_account_settings()["AccountLimit"]
     free = int(limit["UnreservedConcurrentExecutions"])
@@ -178,6 +182,7 @@ def _lambda(connection: "Connection", max_concurrency: int | None) -> Iterator[F
 
 
 def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
+    """Compare SageMaker's quotas with the training instance and the endpoints that are wanted."""
     count = wanted.endpoints if wanted.are_own_serverless else 0
     if wanted.is_shared_serverless:
         count += 1
@@ -186,7 +191,7 @@ def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
         return
     quotas = _sagemaker_quotas(connection, "list_service_quotas")
     needed = [serverless.find_quota(quotas, words) for words in (serverless.CONCURRENCY_QUOTA, serverless.NUMBER_QUOTA)]
-    needed += [quotas.get(endpoint_instances.name_quota(one)) for one in wanted.endpoint_instances]
+    needed += [quotas.get(endpoint_instances.name_quota(instance_type)) for instance_type in wanted.endpoint_instances]
     if None in needed or (instance is not None and _training_quota(quotas, instance) is None):
         # The first list leaves out quotas without a value for this account.
         quotas = _sagemaker_quotas(connection, "list_aws_default_service_quotas") | quotas

@@ -1,7 +1,10 @@
-"""Check an account's bootstrap as the CDK does, and tell an empty account from one that its organisation
-has bootstrapped.
+"""Check whether an account is *bootstrapped*: whether it has the bucket and the roles with which the CDK deploys.
 
-The CDK reads only one SSM parameter, whose name has the qualifier. Which stack or template has made it does not matter.
+The CDK reads only one SSM parameter, whose name has the *qualifier*. Which stack or template has made it does not
+matter, so this check does the same.
+
+`edgetrain deploy` bootstraps an empty account by itself. It must not overwrite what an organisation has set up in its
+own way, so most of this module tells these two cases apart.
 """
 
 import json
@@ -84,17 +87,20 @@ def read_expected(qualifier: str | None) -> Expected:
     """
     project = read_project(application_dir(), app="app.py")
     boundary = project.context.get(BOUNDARY_KEY)
+    boundary_policy = None
+    if isinstance(boundary, dict):
+        boundary_policy = boundary.get("arn") or boundary.get("name")
     return Expected(
         qualifier=str(qualifier or project.context.get(QUALIFIER_KEY) or QUALIFIER),
         stack=project.toolkit_stack or TOOLKIT,
-        boundary=boundary.get("arn") or boundary.get("name") if isinstance(boundary, dict) else None,
+        boundary=boundary_policy,
     )
 
 
 def _explain_missing(connection: "Connection", expected: Expected) -> Finding:
     """Return the failure for an account without the parameter.
 
-    Only if nothing hints at another bootstrap, it has `TOPIC`.
+    It has `TOPIC`, which lets `edgetrain deploy` bootstrap the account, only if nothing hints at another bootstrap.
     """
     missing = f"{expected.parameter} does not exist"
     try:
@@ -126,9 +132,7 @@ def _list_qualifiers(connection: "Connection") -> list[str]:
 
 
 def _list_bootstrap_stacks(connection: "Connection", name: str) -> list[str]:
-    """Return the stack that `cdk bootstrap` would overwrite, and others with a bootstrap's output,
-    such as those of StackSets.
-    """
+    """Return the stack that `cdk bootstrap` would overwrite, and other bootstraps, such as those of StackSets."""
 
     def is_bootstrap(stack: Mapping[str, Any]) -> bool:
         if stack["StackStatus"] in NEVER_CREATED:
@@ -143,8 +147,9 @@ def _list_bootstrap_stacks(connection: "Connection", name: str) -> list[str]:
 
 
 def _check_boundary(connection: "Connection", expected: Expected) -> Iterator[Finding]:
-    """Warn if CloudFormation's role has a boundary and ours would get none:
-    a boundary usually forbids creating such roles.
+    """Warn if CloudFormation's role has a permissions boundary, and the application's roles would get none.
+
+    A boundary usually forbids creating roles without it.
     """
     if expected.boundary is not None:
         yield ok(BOUNDARY_TOPIC, f"{expected.boundary} limits the application's roles")
@@ -159,8 +164,8 @@ def _check_boundary(connection: "Connection", expected: Expected) -> Iterator[Fi
     if arn := role.get("PermissionsBoundary", {}).get("PermissionsBoundaryArn"):
         policy = arn.partition(":policy/")[2]
         found = f"the bootstrap has the boundary {policy}, which may forbid creating roles without it"
-        own = {"arn": arn} if ":aws:policy/" in arn else {"name": policy}
-        yield warn(BOUNDARY_TOPIC, found, _advise_context(BOUNDARY_KEY, own))
+        setting = {"arn": arn} if ":aws:policy/" in arn else {"name": policy}
+        yield warn(BOUNDARY_TOPIC, found, _advise_context(BOUNDARY_KEY, setting))
 
 
 def _advise_context(key: str, value: Any) -> str:

@@ -27,5 +27,7 @@ def check_instances(quotas: Mapping[str, int], instances: Iterable[str]) -> Iter
         remedy = f"{MORE} of `{name_quota(instance)}` to {2 * count}"
         if quota >= 2 * count:
             yield ok(what, found)
+        elif quota >= count:
+            yield warn(what, found, remedy)
         else:
-            yield (warn if quota >= count else fail)(what, found, remedy)
+            yield fail(what, found, remedy)

@@ -1,4 +1,7 @@
-"""Checks of this machine: the software that runs and deploys Edgetrain."""
+"""The doctor's checks of this machine: the software that runs and deploys Edgetrain.
+
+Each returns a `Finding`, with a remedy unless it is `ok`. What only some commands need is a warning, not a failure.
+"""
 
 import json
 import os
@@ -193,11 +196,9 @@ def _cdk(folder: Path) -> Finding:
         installed = json.loads((folder / "node_modules" / "aws-cdk" / "package.json").read_text())["version"]
     except OSError:
         return warn("cdk", "the CDK's command line is not installed", f"`edgetrain deploy` installs it; or {do}")
-    return (
-        ok("cdk", installed)
-        if installed == pinned
-        else fail("cdk", f"version {installed} is installed: expected {pinned}", do)
-    )
+    if installed != pinned:
+        return fail("cdk", f"version {installed} is installed: expected {pinned}", do)
+    return ok("cdk", installed)
 
 
 def _existing(data_dir: Path) -> Path:

@@ -1,5 +1,8 @@
-"""Compare the serverless endpoints that a deployment needs, also during its update,
-with what an account's quotas have left.
+"""Check that a deployment's serverless endpoints fit into what an account's quotas have left.
+
+SageMaker limits the number of serverless endpoints, and their total concurrency. An update needs more than its result,
+because old and new endpoints exist together for a while, and so may its rollback. If only that peak does not fit, the
+finding advises deploying in steps.
 """
 
 import sys
@@ -56,16 +59,19 @@ def read_existing(connection: "Connection") -> Existing:
     outputs = stack_outputs(connection, f"{prefix_of()}EdgetrainInference")
     ids = {value: name.removesuffix(ENDPOINT) for name, value in outputs.items() if name.endswith(ENDPOINT)}
     sagemaker = connection.client("sagemaker")
-    found = {}
+    concurrencies = {}
     for page in sagemaker.get_paginator("list_endpoints").paginate():
-        for name in (one["EndpointName"] for one in page["Endpoints"]):
+        for endpoint in page["Endpoints"]:
+            name = endpoint["EndpointName"]
             variants = sagemaker.describe_endpoint(EndpointName=name).get("ProductionVariants", [])
-            configs = (one.get("DesiredServerlessConfig") or one.get("CurrentServerlessConfig") for one in variants)
+            configs = (
+                variant.get("DesiredServerlessConfig") or variant.get("CurrentServerlessConfig") for variant in variants
+            )
             if concurrency := sum(config["MaxConcurrency"] for config in configs if config):
-                found[name] = concurrency
+                concurrencies[name] = concurrency
     return Existing(
-        deployed={ids[name]: share for name, share in found.items() if name in ids},
-        others=[share for name, share in found.items() if name not in ids],
+        deployed={ids[name]: share for name, share in concurrencies.items() if name in ids},
+        others=[share for name, share in concurrencies.items() if name not in ids],
         tasks=list(parse_endpoints(outputs)),
     )
 
@@ -133,8 +139,8 @@ def _check_update(existing: Existing, wanted: EndpointChoice, free: Usage, descr
     found = f"old and new ones together take up to {peak.concurrency} concurrent requests in {peak.endpoints} endpoints"
     if peak.fits(free):
         return ok(UPDATE, found)
-    is_number = peak.endpoints > free.endpoints
-    found += f", and the quota leaves {f'{free.endpoints} endpoints' if is_number else f'{free.concurrency} requests'}"
+    left = f"{free.endpoints} endpoints" if peak.endpoints > free.endpoints else f"{free.concurrency} requests"
+    found += f", and the quota leaves {left}"
     steps = find_steps(existing.deployed, existing.tasks, wanted, free)
     is_avoidable = bool(steps) and count_peak(existing.deployed, steps[0]).fits(free)
     if not is_avoidable and count_peak(existing.deployed, wanted, with_rollback=False).fits(free):
@@ -148,7 +154,9 @@ def _list_changes(step: EndpointChoice, wanted: EndpointChoice) -> dict[str, str
     """Return the settings that give the endpoints of `step` in place of the `wanted` ones."""
     changes = {} if step.concurrency is None else {"serverless_concurrency": str(step.concurrency)}
     if step.tasks != wanted.tasks:
-        changes |= {"serve": ",".join(step.tasks)} | ({} if step.tasks else {"endpoints": "shared"})
+        changes["serve"] = ",".join(step.tasks)
+        if not step.tasks:
+            changes["endpoints"] = "shared"
     if step.are_own_serverless != wanted.are_own_serverless:
         changes["instance_type"] = ""
     return changes

@@ -1,4 +1,8 @@
-"""Images of the device's camera: generated scenes at night with their objects, and scores of detections."""
+"""The images of the demo device's camera, and how well a detector does on them.
+
+They are generated scenes at night, whose true objects are known. The first version is trained only on scenes by day, so
+it makes mistakes here that corrected images can fix.
+"""
 
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
@@ -67,7 +71,7 @@ def score(images: Sequence[Sight], found: Found, labels: Sequence[str]) -> float
     """Return the AP50 of detections."""
     most = max(len(sight.objects) for sight in images)
     truths = np.zeros((len(images), most, OBJECT_NUMBERS), np.float32)
-    truths[:, :, 0] = -1
+    truths[:, :, 0] = -1  # the class of the rows that only pad an image's objects
     for image, sight in zip(truths, images, strict=True):
         image[: len(sight.objects), :5] = sight.objects
     detections = [[Detection(int(row[0]), *row[1:]) for row in found.get(sight.name, [])] for sight in images]
@@ -82,16 +86,17 @@ def is_wrong(image: Sight, rows: Sequence[Sequence[float]]) -> bool:
 
 
 def _is_same(truth: Sequence[float], row: Sequence[float]) -> bool:
-    label, *one = truth
-    found, _score, *other = row
-    wide = max(0.0, min(one[2], other[2]) - max(one[0], other[0]))
-    high = max(0.0, min(one[3], other[3]) - max(one[1], other[1]))
-    both = sum((box[2] - box[0]) * (box[3] - box[1]) for box in (one, other)) - wide * high
-    return label == found and wide * high >= OVERLAP * both
+    """Return whether a detection has an object's class, and an intersection over union of at least `OVERLAP`."""
+    label, *true_box = truth
+    found_label, _score, *found_box = row
+    wide = max(0.0, min(true_box[2], found_box[2]) - max(true_box[0], found_box[0]))
+    high = max(0.0, min(true_box[3], found_box[3]) - max(true_box[1], found_box[1]))
+    union = sum((box[2] - box[0]) * (box[3] - box[1]) for box in (true_box, found_box)) - wide * high
+    return label == found_label and wide * high >= OVERLAP * union
 
 
 def sheet(images: Sequence[Sight], found: Sequence[Found], labels: Sequence[str], out: Path) -> None:
-    """Write one image with a row of images and their boxes for each of `found`."""
+    """Write a sheet that shows the images side by side with their boxes, in one row for each set of detections."""
     from PIL import Image
 
     rows = []

@@ -9,11 +9,12 @@ from edgetrain.server.state.central.feedback import FeedbackStore
 
 
 def review(feedback: FeedbackStore, wrong: Mapping[str, Sight], most: int) -> int:
-    """Correct and accept at most `most` pending images with wrong detections, and reject the rest.
+    """Correct and accept pending images with wrong detections, reject the rest, and return how many were accepted.
 
-    Returns the number of accepted ones.
-
-    `wrong` has the images by SHA-256.
+    Args:
+        feedback: The store with the images that the device has sent.
+        wrong: The images with wrong detections, by their SHA-256.
+        most: The most images to accept.
     """
     accepted = 0
     now = datetime.now(UTC).isoformat(timespec="seconds")

@@ -97,6 +97,7 @@ def _import(connection: Connection, scenes: int, say: Say) -> tuple[str, ...]:
 
 
 def _train(connection: Connection, training_input: dict[str, Any], say: Say) -> TrainingDocument:
+    """Run a central training with these fields of its input, print its progress, and return its result."""
     trainings = connect_trainings(connection)
     started = start_training(trainings, {"task": TASK, "margin": MARGIN, **training_input})
     for line in follow(trainings, started, poll_interval(is_local=True)):

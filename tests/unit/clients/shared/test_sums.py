@@ -5,7 +5,7 @@ import hashlib
 import numpy as np
 import pytest
 
-from edgetrain.cli.display.site_log import _sent
+from edgetrain.cli.display.site_log import _describe_sent
 from edgetrain.clients.shared.rules import check_summed_examples
 from edgetrain.contracts import TaskPolicy, program_hash
 from edgetrain.contracts.learners import Trees
@@ -59,7 +59,7 @@ def test_sums_leave_only_as_the_policy_says(client, of_trees, kind, of_site, of_
     owner.file = lambda *_: file
     assert owner.turn(**of_trees, **terms) == ("sums for" in logged)
     entry = owner.log().entries[-1]
-    assert logged in f"{_sent(entry.record)} {entry.record.reason} {entry.notes}"
+    assert logged in f"{_describe_sent(entry.record)} {entry.record.reason} {entry.notes}"
 
 
 def test_people_are_counted():
