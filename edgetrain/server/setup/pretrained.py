@@ -16,6 +16,7 @@ from edgetrain import keys
 from edgetrain.contracts import FileEntry, GoldenTest, Manifest
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.notes import mark_routine
 from edgetrain.server.state.published_versions import read_manifests
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, find_record, write_record
@@ -160,5 +161,5 @@ def register_small_detector(
     if read_manifests(models, PRETRAINED_TASK):
         return False
     manifest = register_first_version(models, state_table, detector).manifest
-    say(f"registered {manifest.task} version {manifest.version} from {detector.source}")
+    say(mark_routine(f"registered {manifest.task} version {manifest.version} from {detector.source}"))
     return True

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain.contracts.detectors import PRETRAINED_TASK
+from edgetrain.notes import mark_routine
 from edgetrain.storage.s3 import delete_objects
 
 if TYPE_CHECKING:
@@ -194,7 +195,7 @@ class SitePublisher:
         """
         if self._is_stored(file, stored.get(file.key)):
             return False
-        say(f"uploading {file.key}")
+        say(mark_routine(f"uploading {file.key}"))
         self._s3.put_object(
             Bucket=self._site.bucket, Key=file.key, Body=file.body, Metadata=file.metadata, **file.headers
         )
