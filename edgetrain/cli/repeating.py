@@ -36,7 +36,7 @@ def format_changed(context: Any, document: Mapping[str, Any], changes: Mapping[s
     for name, value in values.items():
         if isinstance(value, bool):
             flags = options[name].opts if value else options[name].secondary_opts
-            words += flags[:1]  # none for a false flag that has no `--no-...` form
+            words += flags[:1]  # none for a false flag that has no opposite
         elif value is not None:
             items = value if isinstance(value, list | tuple) else [value]
             for item in items:

@@ -57,7 +57,7 @@ FOLLOWED: Final = {
         "tasks.py: devices enrol {} --count N --task {}",
         "tasks.py: sites invite NAME --task {} --server",
         "devices.py: federate --task {}",
-        "following.py: models rollout {} {}",
+        "run_result.py: models rollout {} {}",
         "device.py: device run --task TASK --train DIR --input DIR{}",
     ),
     "integration/devices/test_left_out_examples.py::test_the_interval_has_the_score_on_untouched_rows_before_and_after_the_advice": (  # noqa: E501

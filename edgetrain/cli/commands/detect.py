@@ -156,8 +156,7 @@ def write_image(image: "Image.Image", out: Path) -> None:
     """
     kind = ENDINGS.get(out.suffix.lower(), "JPEG")
     settings = {"quality": QUALITY} if kind == "JPEG" else {}
-    body = io.BytesIO()
-    image.save(body, kind, **settings)
+    image.save(body := io.BytesIO(), kind, **settings)
     save_file(out, body.getvalue())
 
 

@@ -179,8 +179,7 @@ def _look(
         detections = api.detect(body, read, task=shown.task).detections
         save_file(out / f"{name}.jpg", body)
         boxes = out / f"{name}-boxes.jpg"
-        drawn = io.BytesIO()
-        draw(read.rgb, detections).save(drawn, "JPEG", quality=92)
+        draw(read.rgb, detections).save(drawn := io.BytesIO(), "JPEG", quality=92)
         save_file(boxes, drawn.getvalue())
         found = ", ".join(f"{detection.label.lower()} {detection.score:.2f}" for detection in detections) or "nothing"
         say(f"{name}: {found}")

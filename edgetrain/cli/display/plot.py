@@ -66,8 +66,7 @@ def save(figure: "Figure", path: Path) -> tuple[Path, Path]:
     svg = path.with_suffix(".svg")
     for file in (png, svg):
         kind = file.suffix.removeprefix(".")
-        body = io.BytesIO()
-        figure.savefig(body, format=kind, dpi=150, facecolor="white", metadata=METADATA[kind])
+        figure.savefig(body := io.BytesIO(), format=kind, dpi=150, facecolor="white", metadata=METADATA[kind])
         save_file(file, body.getvalue())
     return png, svg
 
