@@ -1,6 +1,6 @@
-"""Routes that describe what is served: `edgetrain.server.api.models` and `.predictions`.
+"""Routes GET /labels/{task}, GET /predictions and GET /predictions/{task}, which describe what is served.
 
-They are GET /labels/{task}, GET /predictions and GET /predictions/{task}.
+They are answered by `edgetrain.server.api.models` and `edgetrain.server.api.predictions`.
 """
 
 from functools import partial
