@@ -44,10 +44,14 @@ def deployed(
     context: Mapping[str, str] | None = None,
     lambda_concurrency: int = DEFAULTS.lambda_concurrency,
 ) -> Iterator[Application]:
-    """Deploy the CDK project in a folder into a cloud on a free port, and stop the cloud at the end.
+    """Deploy the CDK project in a folder into a cloud on a free port, and stop the cloud at the end of the block.
 
-    `stacks` are names or patterns of the stacks to deploy (default: all), and `context` corresponds to `--context`.
-    The cloud keeps its data in `data_dir`, and throttles functions beyond `lambda_concurrency` concurrent executions.
+    Args:
+        folder: The project's folder, which contains cdk.json.
+        data_dir: The folder in which the cloud keeps its data.
+        stacks: Names or patterns of the stacks to deploy. Default: all.
+        context: Values for the CDK's context, as `--context` gives them.
+        lambda_concurrency: The number of concurrent executions beyond which functions are throttled.
 
     Raises:
         LocalCloudError: the project does not synthesise, the cloud does not start, or a stack does not deploy.

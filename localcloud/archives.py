@@ -7,12 +7,13 @@ from pathlib import Path
 
 
 def unpack(body: bytes, folder: Path) -> None:
-    """Write the archive's files below `folder`.
-    (`tarfile`'s own filters are missing from some releases of Python 3.11.)
+    """Write the archive's files below `folder`, and refuse members that would end up outside it.
+
+    The members are checked here, because `tarfile`'s own filters are missing from some releases of Python 3.11.
 
     Raises:
-        tarfile.TarError, OSError, EOFError: the body is not a gzip-compressed tar archive,
-            or has members other than files and folders.
+        tarfile.TarError, OSError, EOFError: the body is not a gzip-compressed tar archive, or has members other than
+            files and folders.
     """
     root = folder.resolve()
     with tarfile.open(fileobj=io.BytesIO(body), mode="r:gz") as archive:

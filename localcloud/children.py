@@ -1,4 +1,10 @@
-"""Child processes that end with the cloud: those of functions and of containers."""
+"""Child processes that end with the cloud, even if the cloud is killed: those of functions and of containers.
+
+Each child has a *lifeline*: a pipe whose writing end only the cloud holds. The operating system closes that end when
+the cloud ends for any reason, and this kills the child's process group. On Linux, the child arranges that itself
+(`die_with_parent` in functions/bootstrap.py). The portable mechanism, for macOS, is a *guard*: a shell in the child's
+group that reads the pipe (docs/adr/0021).
+"""
 
 import os
 import signal
@@ -24,10 +30,13 @@ NO_PROXY: Final = {"no_proxy": "*"}
 
 @dataclass(frozen=True)
 class Pipes:
-    """File descriptors of a child process.
+    """The file descriptors of a child's two pipes.
 
-    The child gets `theirs` and writes to `printing`. It is killed when `lifeline` is closed.
-    `output` reads what it wrote.
+    Attributes:
+        theirs: The child's end of the lifeline.
+        lifeline: The cloud's end. Closing it kills the child.
+        output: The end from which the cloud reads what the child prints.
+        printing: The child's standard output and standard error.
     """
 
     theirs: int
@@ -130,21 +139,30 @@ def spawn(command: Callable[[int], Sequence[str | Path]], *, folder: Path, varia
 
     The program must pass that descriptor to `die_with_parent` (functions/bootstrap.py).
     """
-    with pipes() as made:
-        streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": made.printing, "stderr": made.printing}
+    with pipes() as descriptors:
+        streams: dict[str, Any] = {
+            "stdin": subprocess.DEVNULL,
+            "stdout": descriptors.printing,
+            "stderr": descriptors.printing,
+        }
         if not system.PORTABLE:
             process = subprocess.Popen(
-                command(made.theirs),
+                command(descriptors.theirs),
                 cwd=folder,
                 env=variables,
-                pass_fds=(made.theirs,),
+                pass_fds=(descriptors.theirs,),
                 start_new_session=True,
                 **streams,
             )
-            return Child(process.pid, made.lifeline, made.output, process)
+            return Child(process.pid, descriptors.lifeline, descriptors.output, process)
         # The guard starts first, so that the child is never without it.
         guard = subprocess.Popen(
-            GUARD, env={}, stdin=made.theirs, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0
+            GUARD,
+            env={},
+            stdin=descriptors.theirs,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            process_group=0,
         )
         with ExitStack() as undo:
             undo.callback(guard.wait)
@@ -153,4 +171,4 @@ def spawn(command: Callable[[int], Sequence[str | Path]], *, folder: Path, varia
                 command(NO_LIFELINE), cwd=folder, env={**NO_PROXY, **variables}, process_group=guard.pid, **streams
             )
             undo.pop_all()
-        return GuardedChild(process.pid, made.lifeline, made.output, process, guard)
+        return GuardedChild(process.pid, descriptors.lifeline, descriptors.output, process, guard)

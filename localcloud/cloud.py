@@ -1,4 +1,12 @@
-"""The embedded cloud: moto, behind the services that moto lacks."""
+"""The embedded cloud of one account: create all services, and connect them to each other.
+
+Every request arrives at `Front`, which authorises it and passes it to the service that is registered for it. Most
+services wrap moto: they answer what moto lacks or gets wrong, and pass on the rest. Services call each other through
+`Loopback`, whose boto3 clients reach `Front` without a socket.
+
+`server.py` creates the cloud, calls `restore_data`, begins to serve, and then calls `restore_stacks`. The stacks come
+last, because restoring them may run functions, which call the cloud over HTTP.
+"""
 
 import json
 import os
@@ -104,22 +112,28 @@ class EmbeddedCloud:
         observe: Callable[[Observed], None] | None = None,
         record: Callable[[dict[str, object]], None] | None = None,
     ) -> None:
-        """Create the cloud's services.
+        """Create the cloud's services. Call `restore_data` before serving requests, and `restore_stacks` afterwards.
 
-        `application` answers at `endpoint`, where functions call it; `web` answers at the URL `web`.
-        Call `restore_data` before serving requests, and `restore_stacks` afterwards.
-        `observe` receives every decision of IAM, and `record` every request to DynamoDB with its answer.
+        Args:
+            data_dir: The folder in which the cloud keeps its state.
+            endpoint: The URL at which the WSGI application `self.application` answers, and functions call it.
+            web: The URL at which the WSGI application `self.web` answers for CloudFront's distributions.
+            settings: The quota of concurrent executions, the modules to preload, and the folders of assemblies.
+            observe: Receives every decision of IAM.
+            record: Receives every request to DynamoDB, with its answer.
 
         Raises:
             StoreUnreadable: the data directory cannot be read.
         """
         store = self._store = Store(data_dir)
         record_start(store, data_dir)
+        # Opening the engine creates the journal, so a missing one can only be noticed before that.
         self._had_journal = (data_dir / EXECUTIONS).exists()
         scratch = data_dir / SCRATCH
         shutil.rmtree(scratch, ignore_errors=True)
         scratch.mkdir(parents=True)
         moto = self._moto = MotoApplication()
+        # The lambda defers the use of the Step Functions engine, which is created later and needs the authoriser.
         iam = Iam(lambda token: self._engine.machine_of_token(token), observe)
         authoriser = iam.authoriser
         self._role_delays = authoriser.delays
@@ -135,7 +149,7 @@ class EmbeddedCloud:
         self._executor = Executor(
             services,
             scratch=scratch / FUNCTIONS,
-            packages=_packages(data_dir),
+            packages=_choose_packages_folder(data_dir),
             endpoint_url=endpoint,
             region=REGION,
             running_at_once=max(2, os.cpu_count() or 1),
@@ -277,10 +291,8 @@ class EmbeddedCloud:
         self._store.close()
 
 
-def _packages(data_dir: Path) -> Path:
-    """Return the folder for unpacked function packages:
-    in the user's cache, or in the data directory if that is not writable.
-    """
+def _choose_packages_folder(data_dir: Path) -> Path:
+    """Return the folder for unpacked function packages: in the user's cache if it is writable, else in `data_dir`."""
     try:
         shared = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "localcloud", FUNCTIONS)
         shared.mkdir(parents=True, exist_ok=True)

@@ -140,13 +140,13 @@ def _positive(text: str) -> int:
 
 
 def _up(options: argparse.Namespace) -> None:
-    before = process.status(options.data_dir)
-    if before is not None and options.port not in {None, 0, int(before.endpoint.rpartition(":")[2])}:
+    already_running = process.status(options.data_dir)
+    if already_running is not None and options.port not in {None, 0, int(already_running.endpoint.rpartition(":")[2])}:
         raise PortInUse(
-            f"the cloud in {options.data_dir} already runs at {before.endpoint}",
+            f"the cloud in {options.data_dir} already runs at {already_running.endpoint}",
             "stop it first: `python -m localcloud down`",
         )
-    if before is not None and options.lambda_concurrency is not None:
+    if already_running is not None and options.lambda_concurrency is not None:
         raise UsageError(
             f"--lambda-concurrency applies when a cloud starts, and the one in {options.data_dir} already runs",
             "leave the option out, or stop the cloud first: `python -m localcloud down`",
@@ -162,7 +162,7 @@ def _up(options: argparse.Namespace) -> None:
         lambda_concurrency=options.lambda_concurrency or DEFAULTS.lambda_concurrency,
     )
     _show(application)
-    if before is not None:
+    if already_running is not None:
         return
     if options.detach:
         _note("it runs until `python -m localcloud down`")

@@ -1,4 +1,8 @@
-"""Types of resources that are restored from the store with their data, and how their leftovers are removed."""
+"""The resource types that are restored from the store with their data, such as buckets, tables and user pools.
+
+After a restart, CloudFormation's `StackKeeper` has two questions about such a resource: whether it still exists, and
+how to remove it if an interrupted deployment has left it behind. Each `DataKind` here answers both.
+"""
 
 from localcloud.cloudformation import DataKind
 from localcloud.cognito.pools import backend as pools

@@ -1,4 +1,8 @@
-"""Deploy a cloud assembly through the cloud's API, as the CDK's command line does."""
+"""Deploy a cloud assembly through the cloud's API, as the CDK's command line does.
+
+There are three steps: create the part of the CDK's bootstrap stack that has the bucket for assets, upload the assets,
+and create or update each stack after its dependencies. It is all done with boto3, so it needs no Node.js.
+"""
 
 import hashlib
 import io
@@ -53,11 +57,17 @@ class StackArtifact:
 def deploy(
     endpoint: str, assembly: Path, progress: Progress, only: Collection[str] | None = None, place: Place = FIRST
 ) -> dict[str, str]:
-    """Publish an assembly's files and deploy its stacks one after the other. Return stack -> status.
+    """Publish an assembly's files and deploy its stacks one after the other. Unchanged ones are skipped.
 
-    Unchanged files and stacks are skipped. `only` has names or patterns of stacks (`*Api`),
-    which are deployed with their dependencies.
-    `place` is the account that answers at `endpoint`.
+    Args:
+        endpoint: The URL of the cloud.
+        assembly: The folder of the cloud assembly, such as cdk.out.
+        progress: Called with each line of progress.
+        only: Names or patterns of stacks (`*Api`), which are deployed with their dependencies. Default: all.
+        place: The account and region that answer at `endpoint`.
+
+    Returns:
+        The status of each stack, by its name.
 
     Raises:
         DeploymentFailed: the assembly has no such stack, or a deployment failed and was rolled back.
@@ -141,7 +151,7 @@ class _Clients:
     def __init__(self, endpoint: str, place: Place) -> None:
         self.endpoint = endpoint
         self.place = place
-        self.staging_bucket = _placed(STAGING, place)
+        self.staging_bucket = _fill_placeholders(STAGING, place)
         from boto3.session import Session
         from botocore.config import Config
 
@@ -163,8 +173,9 @@ def _ensure_toolkit(clients: _Clients) -> None:
 
 
 def _toolkit_template(bucket: str) -> dict[str, Any]:
-    """Return the parts of `cdk bootstrap`'s stack that a deployment needs, under the same logical ids,
-    so that it can add the rest.
+    """Return the parts of `cdk bootstrap`'s stack that a deployment needs.
+
+    They have the same logical ids as there, so that a later `cdk bootstrap` can add the rest.
     """
     return {
         "Description": "The part of the CDK's bootstrap stack that the embedded cloud needs",
@@ -192,7 +203,9 @@ def _publish(clients: _Clients, assembly: Path, manifest: Mapping[str, Any], pro
         for asset in listed.get("files", {}).values():
             source = assembly / asset["source"]["path"]
             for destination in asset["destinations"].values():
-                bucket, key = (_placed(destination[name], clients.place) for name in ("bucketName", "objectKey"))
+                bucket, key = (
+                    _fill_placeholders(destination[name], clients.place) for name in ("bucketName", "objectKey")
+                )
                 if bucket != clients.staging_bucket:  # for an application with a custom bootstrap stack
                     _ensure_bucket(clients, bucket)
                 if not _exists(clients, bucket, key):
@@ -214,14 +227,16 @@ def _find_image(clients: _Clients, repository: str, tag: str) -> None:
     from botocore.exceptions import ClientError
 
     try:
-        clients.ecr.describe_images(repositoryName=_placed(repository, clients.place), imageIds=[{"imageTag": tag}])
+        clients.ecr.describe_images(
+            repositoryName=_fill_placeholders(repository, clients.place), imageIds=[{"imageTag": tag}]
+        )
     except ClientError as error:
         raise DeploymentFailed(
             f"the container image {tag} does not belong to an assembly that the embedded cloud can run"
         ) from error
 
 
-def _placed(text: str, place: Place) -> str:
+def _fill_placeholders(text: str, place: Place) -> str:
     """Fill in the environment's placeholders in a name."""
     for name, value in (("Partition", PARTITION), ("AccountId", place.account), ("Region", place.region)):
         text = text.replace(f"${{AWS::{name}}}", value)

@@ -1,4 +1,9 @@
-"""DynamoDB: moto's tables behind one lock, with transactions that only touch their own items."""
+"""DynamoDB: moto's tables behind one lock, with transactions that only touch their own items.
+
+In moto alone, two conditional writes can both succeed, so `DynamoDbApi` answers one request at a time. It also saves
+each change (`dynamodb_keeping`), and imitates conflicts with ongoing transactions (`dynamodb_conflicts`).
+`QuickBackend` replaces the operations of moto whose cost grows with the whole table.
+"""
 
 import copy
 import json
@@ -31,6 +36,8 @@ from localcloud.wsgi import Application, Environ, Reply, Request, call
 MAX_ACTIONS: Final = 100
 #: Types of an item's values that moto keeps as it returns them.
 PLAIN: Final = frozenset({"S", "N", "BOOL", "NULL", "SS", "NS"})
+#: The result of one action of a transaction: error code, message, and the item if it was asked for.
+#: All are None for an action that has not failed.
 Failure = tuple[str | None, str | None, Mapping[str, Any] | None]
 
 
@@ -58,12 +65,13 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
     and restores the written items if a write fails. moto's Query sorts whole tables, so it receives a single partition.
     """
 
-    def query(self, *given: Any, **others: Any) -> Any:
+    def query(self, *arguments: Any, **others: Any) -> Any:
         """See DynamoDB's Query."""
-        table_name, _, _, _, limit, _, _, _projection = given
-        items, count, last = self._query_partition(*given, **others)
+        table_name, _, _, _, limit, _, _, _projection = arguments
+        items, count, last = self._query_partition(*arguments, **others)
         if last is None and count == limit:
-            evaluated, _, _ = self._query_partition(*given[:-1], None, **others | {"filter_expression": None})
+            # The key is that of the last item evaluated, so the query is repeated without filter and projection.
+            evaluated, _, _ = self._query_partition(*arguments[:-1], None, **others | {"filter_expression": None})
             last = self._find_last_key(table_name, others["index_name"], evaluated)
         return items, count, last
 
@@ -93,6 +101,7 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
             return super().query(table_name, hash_key_dict, *more, **others)
         table = self.get_table(table_name)
         hash_key = DynamoType(hash_key_dict)
+        # moto gets shallow copies of the back end and the table, which contain only the one partition.
         partition = copy.copy(table)
         narrowed = copy.copy(self)
         partition.items = {hash_key: table.items[hash_key]} if hash_key in table.items else {}
@@ -104,8 +113,8 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
         if len(transact_items) > MAX_ACTIONS:
             raise TooManyTransactionsException
         actions = [self._action(item) for item in transact_items]
-        named = {(action.table.name, repr(sorted(action.key.items()))) for action in actions}
-        if len(named) != len(actions):
+        distinct_items = {(action.table.name, repr(sorted(action.key.items()))) for action in actions}
+        if len(distinct_items) != len(actions):
             raise MultipleTransactionsException
         failures = [self._check(action) for action in actions]
         if not any(code for code, _, _ in failures):
@@ -263,8 +272,10 @@ class DynamoDbApi:
     def _ask(self, environ: Environ) -> Reply:
         """Call moto, and apply the one table setting that moto's update ignores."""
         request = Request(environ)
-        asked = json.loads(request.body() or b"{}") if request.header("x-amz-target").endswith(".UpdateTable") else {}
+        parameters = (
+            json.loads(request.body() or b"{}") if request.header("x-amz-target").endswith(".UpdateTable") else {}
+        )
         reply = call(self._moto, environ)
-        if reply.succeeded and "SSESpecification" in asked:
-            tables()[asked["TableName"]].sse_specification = asked["SSESpecification"]
+        if reply.succeeded and "SSESpecification" in parameters:
+            tables()[parameters["TableName"]].sse_specification = parameters["SSESpecification"]
         return reply

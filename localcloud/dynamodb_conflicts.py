@@ -37,7 +37,7 @@ def items_of(operation: str, body: bytes) -> list[Identity]:
 
 
 def refusal(operation: str, held: Sequence[bool]) -> Reply:
-    """Return DynamoDB's answer to a request of whose items some are `held`."""
+    """Return DynamoDB's error for a conflict. `held` shows for each item of the request whether it is held."""
     if operation in SINGLE_WRITES:
         return _error("TransactionConflictException", {"message": ONGOING})
     reasons = [{"Code": "TransactionConflict", "Message": ONGOING} if is_held else {"Code": "None"} for is_held in held]

@@ -1,4 +1,8 @@
-"""Save tables and items as rows of the store, and restore them."""
+"""Save DynamoDB's tables and items as rows of the store, and restore them after a restart.
+
+A table is saved as the requests that created and configured it, which are repeated at the next start. An item is saved
+as its current attributes: after each write, the items that the request names are read back from moto.
+"""
 
 import json
 from collections.abc import Callable, Iterator, Mapping
@@ -118,18 +122,18 @@ def identity_of(name: str, attributes: Mapping[str, Any]) -> tuple[str, str]:
 
 def _locate(name: str, attributes: Mapping[str, Any]) -> tuple[Any, DynamoType, DynamoType | None]:
     """Return an item's table, hash key and range key."""
-    table = tables()[_plain(name)]
+    table = tables()[_table_name(name)]
     range_key = DynamoType(attributes[table.range_key_attr]) if table.range_key_attr else None
     return table, DynamoType(attributes[table.hash_key_attr]), range_key
 
 
-def _plain(name: str) -> str:
+def _table_name(name: str) -> str:
     """Return a table's name, given its name or ARN."""
     return name.rsplit("table/", 1)[-1].split("/")[0] if name.startswith("arn:") else name
 
 
-def _table_named(asked: Mapping[str, Any]) -> str:
-    return _plain(str(asked.get("TableName") or asked.get("ResourceArn")))
+def _table_named(parameters: Mapping[str, Any]) -> str:
+    return _table_name(str(parameters.get("TableName") or parameters.get("ResourceArn")))
 
 
 def _key(hash_key: DynamoType, range_key: DynamoType | None) -> str:
@@ -149,22 +153,22 @@ def _row(table: Any, item: Any) -> Row:
 # --- the items that an operation names
 
 
-def _put(asked: Mapping[str, Any]) -> Iterator[Named]:
-    yield asked["TableName"], asked["Item"]
+def _put(parameters: Mapping[str, Any]) -> Iterator[Named]:
+    yield parameters["TableName"], parameters["Item"]
 
 
-def _by_key(asked: Mapping[str, Any]) -> Iterator[Named]:
-    yield asked["TableName"], asked["Key"]
+def _by_key(parameters: Mapping[str, Any]) -> Iterator[Named]:
+    yield parameters["TableName"], parameters["Key"]
 
 
-def _batch(asked: Mapping[str, Any]) -> Iterator[Named]:
-    for name, writes in asked["RequestItems"].items():
+def _batch(parameters: Mapping[str, Any]) -> Iterator[Named]:
+    for name, writes in parameters["RequestItems"].items():
         for write in writes:
             yield name, write["PutRequest"]["Item"] if "PutRequest" in write else write["DeleteRequest"]["Key"]
 
 
-def _transaction(asked: Mapping[str, Any]) -> Iterator[Named]:
-    for action in asked["TransactItems"]:
+def _transaction(parameters: Mapping[str, Any]) -> Iterator[Named]:
+    for action in parameters["TransactItems"]:
         for kind, about in action.items():
             if kind != "ConditionCheck":
                 yield about["TableName"], about["Item"] if kind == "Put" else about["Key"]

@@ -123,13 +123,13 @@ class EcrApi:
         operation = request.header("x-amz-target").removeprefix(TARGET)
         body = request.body()
         if operation == "DescribeImages":
-            asked = json.loads(body or b"{}")
-            if asked.get("repositoryName") == REPOSITORY:
-                return self._describe_images(asked)
+            parameters = json.loads(body or b"{}")
+            if parameters.get("repositoryName") == REPOSITORY:
+                return self._describe_images(parameters)
         return call(self._moto, request.environ)
 
-    def _describe_images(self, asked: Mapping[str, Any]) -> Reply:
-        tags = [image_id.get("imageTag", "") for image_id in asked.get("imageIds", [])] or self._images.tags()
+    def _describe_images(self, parameters: Mapping[str, Any]) -> Reply:
+        tags = [image_id.get("imageTag", "") for image_id in parameters.get("imageIds", [])] or self._images.tags()
         images = []
         for tag in tags:
             if self._images.find(tag) is None:

@@ -70,7 +70,7 @@ class EventSources:
                 message = f"The function execution role does not have permissions to call {action} on SQS"
                 raise ValueError(f"{message}: {error}") from error
         stopped = self._stopped[identity] = threading.Event()
-        threading.Thread(target=self._ask, args=(mapped, stopped), name="event-source", daemon=True).start()
+        threading.Thread(target=self._poll, args=(mapped, stopped), name="event-source", daemon=True).start()
 
     def stop(self, identity: str) -> None:
         """Stop polling a queue. Messages in progress are still processed."""
@@ -86,16 +86,16 @@ class EventSources:
         """Assume the function's role, as Lambda does."""
         return self._authoriser.role_of_service(self._role_of(mapped.function), LAMBDA, mapped.function[-64:])
 
-    def _ask(self, mapped: Mapped, stopped: threading.Event) -> None:
+    def _poll(self, mapped: Mapped, stopped: threading.Event) -> None:
         while not stopped.is_set():
             try:
                 with acting_as(self._caller(mapped)):
-                    self._ask_once(mapped, stopped)
+                    self._poll_once(mapped, stopped)
             except Exception as error:  # the queue or the role was deleted or changed, and may be restored
                 logger.warning("queue %s does not call function %s: %s", mapped.queue, mapped.function, error)
                 stopped.wait(PAUSE_SECONDS)
 
-    def _ask_once(self, mapped: Mapped, stopped: threading.Event) -> None:
+    def _poll_once(self, mapped: Mapped, stopped: threading.Event) -> None:
         sqs = self._client("sqs")
         queue = {"QueueUrl": sqs.get_queue_url(QueueName=mapped.queue.rpartition(":")[2])["QueueUrl"]}
         received = sqs.receive_message(

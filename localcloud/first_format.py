@@ -44,28 +44,30 @@ def _read_key(row: dict[str, Any]) -> None:
     """Let moto create a key of the same kind, and replace its content by the saved one."""
     from localcloud.moto_internals import Grant
 
-    made = kms().create_key(row["policy"], row["key_usage"], row["key_spec"], row["description"], None)
-    kms().keys.pop(made.id)
-    vars(made).update({name: value for name, value in row.items() if name in vars(made) and name not in _MADE})
+    key = kms().create_key(row["policy"], row["key_usage"], row["key_spec"], row["description"], None)
+    kms().keys.pop(key.id)
+    vars(key).update(
+        {name: value for name, value in row.items() if name in vars(key) and name not in _CONVERTED_FIELDS}
+    )
     if row["regions"]:
-        made.multi_region_configuration = row["regions"]
-    made.key_material = base64.b64decode(row["material"])
-    made.deletion_date = datetime.fromisoformat(row["deletion"]) if row["deletion"] else None
+        key.multi_region_configuration = row["regions"]
+    key.key_material = base64.b64decode(row["material"])
+    key.deletion_date = datetime.fromisoformat(row["deletion"]) if row["deletion"] else None
     if row["private"]:
-        made.private_key.private_key = load_pem_private_key(row["private"].encode(), None)
+        key.private_key.private_key = load_pem_private_key(row["private"].encode(), None)
     for fields in row["grants"]:
         grant = object.__new__(Grant)
         vars(grant).update(fields)
-        made.grants[grant.id] = grant
-    kms().keys[made.id] = made
+        key.grants[grant.id] = grant
+    kms().keys[key.id] = key
     for name in row["aliases"]:
-        kms().create_alias(made.id, name)
+        kms().create_alias(key.id, name)
     if row["tags"]:
-        kms().tagger.tag_resource(made.id, row["tags"])
+        kms().tagger.tag_resource(key.id, row["tags"])
 
 
 #: Fields of a key that need a conversion.
-_MADE: Final = frozenset({"aliases", "grants"})
+_CONVERTED_FIELDS: Final = frozenset({"aliases", "grants"})
 
 
 def _read_pool(pool_id: str, row: Mapping[str, Any]) -> None:

@@ -1,4 +1,14 @@
-"""The front of the embedded cloud: routes each request to its service. Services without an API here are moto's."""
+"""The front of the embedded cloud: the WSGI application that routes each request to its service.
+
+All of AWS's services share one port here, so the service is read from the request's signature. A request then takes
+these steps:
+
+1. Unsigned requests to a public path, such as an HTTP API or the sign-in page, go directly to its handler.
+2. A request for another account's resource is forwarded to that account.
+3. The *guard*, which is IAM, may refuse it.
+4. The service's own `Api` answers it, or moto if the service has none.
+5. The *keeper* saves what has changed, before the response is sent.
+"""
 
 import logging
 import re
@@ -58,9 +68,7 @@ class Others(Protocol):
     """Reaches the cloud's other accounts."""
 
     def answer(self, service: str, request: Request) -> Reply | None:
-        """Return the response to a request for another account's resource,
-        or None if the request is for this account.
-        """
+        """Return the response to a request for another account's resource, or None if it is for this account."""
         ...
 
 
@@ -140,8 +148,8 @@ class Front:
         return call(self._moto, request.environ)
 
     def _public_api(self, request: Request) -> Api | None:
-        is_ours = request.path.startswith(RESERVED)
-        if not is_ours and (service_of(request) or request.header("x-amz-target")):
+        is_reserved = request.path.startswith(RESERVED)
+        if not is_reserved and (service_of(request) or request.header("x-amz-target")):
             return None
         return next((api for path, api in self._public if path.fullmatch(request.path)), None)
 

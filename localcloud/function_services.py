@@ -26,9 +26,7 @@ KEPT_VALUES: Final = 200_000
 
 
 class CloudServices:
-    """Implements `FunctionServices` with moto's back ends,
-    for the AWS service that runs the functions (`lambda.amazonaws.com`).
-    """
+    """Implements `FunctionServices` with moto's back ends, acting as `service`: Lambda, or SageMaker for containers."""
 
     def __init__(self, clients: Loopback, authoriser: Authoriser, service: str = LAMBDA) -> None:
         self._clients = clients
@@ -125,7 +123,9 @@ class CloudServices:
 
     def _put(self, logs: Any, group: str, stream: str, events: Sequence[tuple[int, str]]) -> None:
         for start in range(0, len(events), MAX_EVENTS):
-            batch = [{"timestamp": at, "message": text} for at, text in events[start : start + MAX_EVENTS]]
+            batch = [
+                {"timestamp": timestamp, "message": text} for timestamp, text in events[start : start + MAX_EVENTS]
+            ]
             self._ensure_stream(logs, group, stream)
             try:
                 logs.put_log_events(logGroupName=group, logStreamName=stream, logEvents=batch)
@@ -180,10 +180,10 @@ def keep_metrics(data: Mapping[str, list[dict[str, Any]]]) -> None:
 
 def _read_event_retries(record: Any) -> EventRetries:
     """Return the settings for asynchronous invocations that were last put for moto's function."""
-    given = record.event_invoke_config[-1].config if record.event_invoke_config else {}
+    settings = record.event_invoke_config[-1].config if record.event_invoke_config else {}
     return EventRetries(
-        given.get("MaximumRetryAttempts", DEFAULT_RETRIES.attempts),
-        given.get("MaximumEventAgeInSeconds", DEFAULT_RETRIES.max_age_seconds),
+        settings.get("MaximumRetryAttempts", DEFAULT_RETRIES.attempts),
+        settings.get("MaximumEventAgeInSeconds", DEFAULT_RETRIES.max_age_seconds),
     )
 
 

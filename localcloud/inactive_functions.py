@@ -1,5 +1,7 @@
-"""Inactive functions. Lambda reclaims the resources of a function after weeks without an invocation;
-here a tag has that effect.
+"""Imitate inactive Lambda functions, so that tests can show how an application copes with them.
+
+Lambda reclaims the resources of a function after weeks without an invocation, and refuses calls while it restores them.
+Here the tag `TAG` has that effect.
 """
 
 import threading

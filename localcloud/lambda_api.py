@@ -89,9 +89,8 @@ class LambdaApi:
         try:
             wanted = int(json.loads(body)["ReservedConcurrentExecutions"])
         except (ValueError, KeyError, TypeError):
-            return Refused("InvalidParameterValueException", "ReservedConcurrentExecutions must be a number").reply(
-                JSON
-            )
+            refused = Refused("InvalidParameterValueException", "ReservedConcurrentExecutions must be a number")
+            return refused.reply(JSON)
         try:
             if record is not None:
                 self._concurrency.check_reservation(wanted, int(record.reserved_concurrency or 0))
@@ -103,12 +102,12 @@ class LambdaApi:
         """Save the settings that moto ignores, and add them to its responses."""
         try:
             answer = json.loads(b"".join(reply.body))
-            asked = json.loads(body) if body else {}
+            parameters = json.loads(body) if body else {}
         except ValueError:
             return reply
         name = answer.get("FunctionName") or answer.get("Configuration", {}).get("FunctionName")
-        if name and request.method in {"POST", "PUT"} and isinstance(asked, dict):
-            remember(name, asked, FORGOTTEN if request.method == "POST" else FORGOTTEN_ON_UPDATE)
+        if name and request.method in {"POST", "PUT"} and isinstance(parameters, dict):
+            remember(name, parameters, FORGOTTEN if request.method == "POST" else FORGOTTEN_ON_UPDATE)
         for described in (answer, answer.get("Configuration"), *answer.get("Functions", [])):
             if isinstance(described, dict) and "FunctionArn" in described:
                 described.update(_settings(described["FunctionName"]))
@@ -116,12 +115,12 @@ class LambdaApi:
         return Reply.of(reply.status, json.dumps(answer).encode(), JSON, headers)
 
 
-def remember(name: str, asked: Mapping[str, Any], forgotten: tuple[str, ...]) -> None:
+def remember(name: str, parameters: Mapping[str, Any], forgotten: tuple[str, ...]) -> None:
     """Store settings in moto's record of the function."""
     function = latest_function(name)
     if function is None:
         return
-    kept = {setting: asked[setting] for setting in forgotten if setting in asked}
+    kept = {setting: parameters[setting] for setting in forgotten if setting in parameters}
     if tracing := kept.pop("TracingConfig", None):
         function.tracing_config = tracing
     if storage := kept.pop("EphemeralStorage", None):

@@ -1,4 +1,9 @@
-"""boto3 clients for code in the cloud's own process. Requests reach the front directly, without a socket."""
+"""boto3 clients for code in the cloud's own process. Requests reach the front directly, without a socket.
+
+botocore lets a handler of its event `before-send` return the response itself. That handler converts the request to a
+WSGI environment, and calls the application in the same thread. So internal calls pass through IAM and are saved like
+any other request.
+"""
 
 import io
 import threading

@@ -89,7 +89,7 @@ def _load_managed_policies_once() -> None:
     """
     from localcloud.moto_internals import iam_backends
 
-    iam_backends[ACCOUNT][PARTITION]
+    iam_backends[ACCOUNT][PARTITION]  # the look-up creates the back end, which loads the policies
     os.environ[MANAGED_POLICIES] = "false"
 
 

@@ -76,17 +76,16 @@ _HOMES: Final = {name: module for module, names in NAMES.items() for name in nam
 
 
 def __getattr__(name: str) -> Any:
+    """Import a name of `NAMES` or `MODULES` from moto on its first use (PEP 562)."""
     if name not in _HOMES and name not in MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    found = import_module(MODULES[name]) if name in MODULES else getattr(import_module(_HOMES[name]), name)
-    globals()[name] = found
-    return found
+    value = import_module(MODULES[name]) if name in MODULES else getattr(import_module(_HOMES[name]), name)
+    globals()[name] = value
+    return value
 
 
 def look_up_once(file_loader: Any) -> None:
-    """Have moto keep what it would look up again: the services' models, which `file_loader` reads,
-    and the names of its own methods.
-    """
+    """Make moto cache the services' models, which `file_loader` reads, and the names of its own methods."""
     from moto.core import loaders, utils
     from moto.core.base_backend import AccountSpecificBackend
 
@@ -135,9 +134,7 @@ def services_in_use() -> list[Any]:
 
 @cache
 def serialise_unchanged(is_plain: Callable[[str, Any], bool]) -> None:
-    """Have moto put structures into JSON answers as they are,
-    if `is_plain` is true for their shape's name and their value.
-    """
+    """Make moto copy a structure into a JSON answer unchanged if `is_plain(shape's name, value)` is true."""
     from moto.core.serialize import BaseJSONSerializer
 
     usual = BaseJSONSerializer._serialize_type_structure

@@ -1,6 +1,7 @@
-"""The account and region of this process.
+"""The AWS account and region of this process, which together are called its *place*.
 
-A cloud's process gets them from its environment; any other has the first account's.
+Each account of a cloud is a separate process, and gets its place from its environment. Any other process has the first
+account's.
 """
 
 import os

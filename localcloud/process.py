@@ -1,4 +1,9 @@
-"""Run the embedded cloud, with a process for each account: start it, find it, stop it."""
+"""Run the embedded cloud, with a process for each account: start it, find it, stop it.
+
+This file has both sides. `start` runs this very module as a detached child process, and waits for one line of JSON on a
+pipe: the cloud's URLs, or its error. In the child, `main` calls `serve`, which locks the data directory and runs the
+cloud until a signal arrives. Other processes find the cloud by its pid file (`running.py`).
+"""
 
 import gc
 import json
@@ -217,9 +222,9 @@ def _stop_process(data_dir: Path) -> RunningCloud | None:
     running = status(data_dir)
     if running is None:
         return None
-    for how in (signal.SIGTERM, signal.SIGKILL):
+    for signal_number in (signal.SIGTERM, signal.SIGKILL):
         with suppress(ProcessLookupError):
-            os.kill(running.pid, how)
+            os.kill(running.pid, signal_number)
         if _is_gone_within(STOP_SECONDS, running):
             break
     (running.data_dir / PID_FILE).unlink(missing_ok=True)
@@ -382,17 +387,17 @@ def main(arguments: list[str]) -> int:
     settings = Settings.from_json(arguments[2])
     report = int(os.environ.pop(REPORT_FD))
 
-    def tell(what: dict[str, Any]) -> None:
+    def send_report(message: dict[str, Any]) -> None:
         with suppress(BrokenPipeError), os.fdopen(report, "w") as pipe:
-            pipe.write(json.dumps(what) + "\n")
+            pipe.write(json.dumps(message) + "\n")
 
     def ready(running: RunningCloud) -> None:
-        tell(description_of(running))
+        send_report(description_of(running))
 
     try:
         serve(data_dir, port=port, on_ready=ready, settings=settings)
     except (CloudAlreadyRunning, PortInUse, StoreUnreadable) as error:
-        tell({"error": type(error).__name__, "fact": error.fact, "remedy": error.remedy})
+        send_report({"error": type(error).__name__, "fact": error.fact, "remedy": error.remedy})
         return 2
     gc.freeze()  # the cloud has closed its files; Python would spend another second freeing its objects
     return 0

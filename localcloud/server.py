@@ -1,5 +1,7 @@
-"""The HTTP/1.1 server of the embedded cloud: cheroot, usually on the loopback interface,
-with a thread for each current request.
+"""The HTTP/1.1 server of the embedded cloud: cheroot, with a thread for each current request.
+
+It usually listens on the loopback interface. The private classes adapt cheroot where it loses something that AWS's
+protocols need, such as repeated headers, or where it is slow. `CloudServer` is the interface for other modules.
 """
 
 import errno
@@ -53,7 +55,7 @@ class _Headers(dict[bytes, bytes]):
 
 
 class _HeaderReader(HeaderReader):
-    """cheroot's reader, which keeps only the last value of a repeated header."""
+    """Reads headers into `_Headers`, because cheroot's own reader keeps only the last value of a repeated one."""
 
     def __call__(self, rfile: Any, hdict: dict[bytes, bytes] | None = None) -> dict[bytes, bytes]:
         read: dict[bytes, bytes] = super().__call__(rfile, _Headers())
@@ -106,10 +108,10 @@ class _Reader(io.BufferedReader):
 
 
 class _Writer:
-    """A connection's output. For each part of a piece that the socket accepts,
-    cheroot's own writer copies all the rest.
+    """A connection's output, which sends large responses without copying them.
 
-    `sendall` would apply the connection's time-out to the whole piece, and break off large responses to slow clients.
+    cheroot's own writer copies all the rest of a piece for each part that the socket accepts. `sendall` would apply the
+    connection's time-out to the whole piece, and break off large responses to slow clients.
     """
 
     def __init__(self, connected: socket.socket) -> None:
@@ -122,7 +124,7 @@ class _Writer:
 
 
 class _Connection(HTTPConnection):
-    """A connection with such requests."""
+    """A connection that uses `_Request`, `_Reader` and `_Writer` in place of cheroot's own."""
 
     RequestHandlerClass = _Request
 
@@ -214,9 +216,7 @@ class CloudServer:
 
 
 def web_server(beside: int, *, free: bool) -> CloudServer:
-    """Create the web site's server on the port after `beside`,
-    or on any free port if that is taken or `free` is set.
-    """
+    """Create the web site's server on the port after `beside`; on any port if that is taken or `free` is set."""
     return any_server(0 if free or beside >= LAST_PORT else beside + 1, threads=WEB_THREADS)
 
 

@@ -44,21 +44,25 @@ class LeanFiles(JSONFileLoader):
 
 
 def _lean(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Return an object with empty documentation: botocore requires the key in places.
+    """Return a JSON object with its documentation emptied and its texts interned.
 
-    A member of that name is an object, and stays.
+    The key `documentation` stays, because botocore requires it in places. An API's member of that name is an object,
+    not a text, and so is not emptied.
     """
-    return {
-        name: ("" if name == "documentation" else sys.intern(value)) if isinstance(value, str) else value
-        for name, value in pairs
-    }
+    lean = {}
+    for name, value in pairs:
+        if not isinstance(value, str):
+            lean[name] = value
+        elif name == "documentation":
+            lean[name] = ""
+        else:
+            lean[name] = sys.intern(value)
+    return lean
 
 
 @cache
 def model_loader() -> Loader:
-    """Return the loader that all clients of this process share:
-    each would otherwise parse its service's model again.
-    """
+    """Return the loader that all clients of this process share, so that each service's model is parsed once."""
     loader = create_loader()
     loader.file_loader = LeanFiles()
     return loader
@@ -70,13 +74,13 @@ def service_model(service: str) -> Any:
     return ServiceModel(model_loader().load_service_model(service, "service-2"), service)
 
 
-def check(service: str, operation: str, asked: Mapping[str, Any]) -> None:
+def check(service: str, operation: str, parameters: Mapping[str, Any]) -> None:
     """Reject a request whose parameters do not match the service's model.
 
     Raises:
         Refused: ValidationException, which lists all problems.
     """
-    problems = list(_problems(service_model(service).operation_model(operation).input_shape, asked, ""))
+    problems = list(_problems(service_model(service).operation_model(operation).input_shape, parameters, ""))
     if problems:
         noun = "errors" if len(problems) > 1 else "error"
         raise invalid(f"{len(problems)} validation {noun} detected: {'; '.join(problems)}")
@@ -110,7 +114,8 @@ def _has_type(name: str, value: Any) -> bool:
 def _limits(shape: Any, value: Any) -> Iterator[str]:
     limits = shape.metadata
     is_number = isinstance(value, int | float)
-    size, what = (value, "value") if is_number else (len(value), "length")
+    size = value if is_number else len(value)
+    what = "value" if is_number else "length"
     if "min" in limits and size < limits["min"]:
         yield f"Member must have {what} greater than or equal to {limits['min']}"
     if "max" in limits and size > limits["max"]:

@@ -14,11 +14,13 @@ PRELOADED = ("boto3", "pydantic", "numpy")
 class Settings:
     """Options for starting a cloud.
 
-    `assemblies` are glob patterns of absolute paths to the CDK's cloud assemblies, whose container
-    images the cloud runs. `preloaded` are modules from layers that are imported once for all function processes.
-    `decisions` is a file for each distinct decision of IAM (`localcloud.iam.composed.read_observations`).
-    `lambda_concurrency` is the first account's quota of concurrent executions.
-    If `replayable`, that file also gets the inputs of each decision, and every request to DynamoDB with its answer.
+    Attributes:
+        assemblies: Glob patterns of absolute paths to the CDK's cloud assemblies, whose container images it runs.
+        preloaded: Modules from layers that are imported once for all function processes.
+        decisions: A file for each distinct decision of IAM (`localcloud.iam.composed.read_observations`).
+        lambda_concurrency: The first account's quota of concurrent executions.
+        replayable: Whether the file `decisions` also gets the inputs of each decision, and every request to DynamoDB
+            with its answer.
     """
 
     assemblies: tuple[str, ...] = ()

@@ -80,9 +80,9 @@ class CloudIntegrations:
             with acting_as(self._role(role)):
                 result = client.invoke(FunctionName=function, Payload=payload)
         except ClientError as error:
-            said = error.response["Error"]
+            details = error.response["Error"]
             status = error.response["ResponseMetadata"]["HTTPStatusCode"]
-            raise ServiceError(said["Code"], said["Message"], status_code=status) from error
+            raise ServiceError(details["Code"], details["Message"], status_code=status) from error
         return FunctionResult(
             result["Payload"].read(), result.get("FunctionError"), result["StatusCode"], result["ExecutedVersion"]
         )
@@ -137,16 +137,16 @@ class StatesApi:
 
     def answer(self, request: Request) -> Reply:
         operation = request.header("x-amz-target").removeprefix(TARGET)
-        asked = json_of(request)
+        parameters = json_of(request)
         try:
             if operation in self._api.OPERATIONS:
-                return json_reply(self._api.call(operation, asked), JSON_1_0)
-            _check_supported(operation, asked)
+                return json_reply(self._api.call(operation, parameters), JSON_1_0)
+            _check_supported(operation, parameters)
             if operation == "ValidateStateMachineDefinition":
-                check("stepfunctions", operation, asked)
-                return json_reply(_validation(asked["definition"]), JSON_1_0)
-            if operation in DEFINING and asked.get("definition") is not None:
-                check_definition(asked["definition"])
+                check("stepfunctions", operation, parameters)
+                return json_reply(_validation(parameters["definition"]), JSON_1_0)
+            if operation in DEFINING and parameters.get("definition") is not None:
+                check_definition(parameters["definition"])
         except InvalidDefinition as error:
             return Refused("InvalidDefinition", str(error)).reply(JSON_1_0)
         except Refused as refused:
@@ -164,15 +164,15 @@ def find_state_machine(arn: str) -> StateMachine | None:
     return None
 
 
-def _check_supported(operation: str, asked: dict[str, Any]) -> None:
+def _check_supported(operation: str, parameters: dict[str, Any]) -> None:
     """Raise `Refused` for unsupported features."""
     if operation in NOT_HERE:
         message = f"{operation} is not supported: the embedded cloud has no {NOT_HERE[operation]}"
         raise Refused("UnsupportedOperationException", message)
-    if operation in DEFINING and asked.get("type", "STANDARD") != "STANDARD":
-        message = f"Only state machines of type STANDARD are supported, not {asked['type']}"
+    if operation in DEFINING and parameters.get("type", "STANDARD") != "STANDARD":
+        message = f"Only state machines of type STANDARD are supported, not {parameters['type']}"
         raise Refused("StateMachineTypeNotSupported", message)
-    if operation in DEFINING and asked.get("publish"):
+    if operation in DEFINING and parameters.get("publish"):
         raise invalid("'publish' is not supported: the embedded cloud has no versions of state machines")
 
 

@@ -122,13 +122,14 @@ def _run(command: str, project: Project, out: Path) -> None:
 
 
 def _search_path() -> str:
-    """Return the PATH, beginning with this Python's environment if the CDK is installed there and no other
-    environment is active.
+    """Return the PATH for the app's command, with the folder of this Python's programs added.
+
+    That folder comes first if this Python has the CDK and no virtual environment is active, and otherwise last.
     """
     path = os.environ.get("PATH", os.defpath)
-    own = str(Path(sys.prefix, "bin"))
+    python_folder = str(Path(sys.prefix, "bin"))
     comes_first = "VIRTUAL_ENV" not in os.environ and find_spec("aws_cdk") is not None
-    return os.pathsep.join((own, path) if comes_first else (path, own))
+    return os.pathsep.join((python_folder, path) if comes_first else (path, python_folder))
 
 
 def _check(assembly: Path, project: Project) -> None:

@@ -1,5 +1,6 @@
-"""The switch between Linux's mechanisms and portable ones, which macOS needs (docs/adr/0021),
-and queries about processes in both.
+"""Choose between Linux's mechanisms and the portable ones that macOS needs, and query processes with either.
+
+On Linux, processes are read from /proc. The portable mechanism is psutil (docs/adr/0021).
 """
 
 import os
@@ -28,10 +29,11 @@ def started_at(pid: int) -> float | None:
         return _started_at_by_psutil(pid)
     try:
         # The process's name may contain any character.
-        _, _, known = (PROCESSES / str(pid) / "stat").read_text().rpartition(")")
+        _, _, after_name = (PROCESSES / str(pid) / "stat").read_text().rpartition(")")
     except (FileNotFoundError, ProcessLookupError):
         return None
-    state, *fields = known.split()
+    # After the name come the state, which is field 3 of proc(5), and later `starttime`, field 22, in clock ticks.
+    state, *fields = after_name.split()
     return None if state == "Z" else int(fields[18]) / os.sysconf("SC_CLK_TCK")
 
 

@@ -1,4 +1,7 @@
-"""Requests and responses over WSGI."""
+"""The `Request` and `Reply` types with which all of the cloud's services work, as a thin layer over WSGI.
+
+`call` runs another WSGI application, which is how a service passes a request on to moto.
+"""
 
 import io
 import re
@@ -77,14 +80,16 @@ class Request:
 
         Returns None for the whole content. S3 ignores invalid ranges, and requests with several ranges.
         """
-        asked = RANGE.fullmatch(self.header("range").strip())
-        if asked is None or asked.groups() == ("", ""):
+        match = RANGE.fullmatch(self.header("range").strip())
+        if match is None or match.groups() == ("", ""):
             return None
-        first, last = asked.groups()
+        first, last = match.groups()
         if first and last and int(last) < int(first):
             return None
+        # Without a first position, as in `bytes=-500`, the number counts the bytes at the end.
         start = int(first) if first else max(0, size - int(last))
-        return start, min(int(last), size - 1) if first and last else size - 1
+        end = min(int(last), size - 1) if first and last else size - 1
+        return start, end
 
     def chunks(self) -> Iterator[bytes]:
         """Yield the body in pieces. It can be read once."""

@@ -1,4 +1,5 @@
-"""Additional accounts of a cloud.
+"""Additional AWS accounts of a cloud, for testing access across accounts.
 
-Each is a process with a data directory (`folders`); calls between them are forwarded (`forwarding`).
+Each account is a separate process with its own data directory (`folders`), so that accounts share nothing by accident.
+Requests for another account's functions and buckets are passed to its process (`forwarding`).
 """

@@ -1,4 +1,9 @@
-"""Forward requests for functions and buckets of other accounts to the processes of these accounts."""
+"""Forward requests for functions and buckets of other accounts to the processes of these accounts.
+
+The caller's account authenticates the request, and adds headers with the caller's identity and policies. The account
+that owns the resource then decides whether to allow it. A function's owner is in its ARN. A bucket's name does not show
+its owner, so the other accounts are asked in turn.
+"""
 
 import logging
 import re
@@ -60,16 +65,14 @@ class Forwarder:
         self._connections = PoolManager(num_pools=CONNECTIONS, maxsize=CONNECTIONS, retries=False)
 
     def answer(self, service: str, request: Request) -> Reply | None:
-        """Return the response to a request for another account's resource,
-        or None if the request is for this account.
-        """
+        """Return the response to a request for another account's resource, or None if it is for this account."""
         if service not in {"lambda", "s3"} or is_forwarded(request):
             return None
-        return self._of_function(request) if service == "lambda" else self._of_bucket(request)
+        return self._answer_for_function(request) if service == "lambda" else self._answer_for_bucket(request)
 
     # --- Lambda
 
-    def _of_function(self, request: Request) -> Reply | None:
+    def _answer_for_function(self, request: Request) -> Reply | None:
         named = FUNCTION.match(request.path)
         region = region_of(request)
         place = None if named is None else function_place(named["function"], region)
@@ -84,7 +87,7 @@ class Forwarder:
             return refusal
         caller: Caller = request.environ[AUTHORISED].caller
         folder = folder_of(self._first, place.account)
-        if not _has(folder, place):  # AWS does not reveal what another account lacks
+        if not _has_account(folder, place):  # AWS does not reveal what another account lacks
             need = invocation_need(named["function"], region=region)
             message = denial(caller, need, not_allowed_by(RESOURCE, need.action))
             return refusals.reply("lambda", request, refusals.access_denied(message))
@@ -94,9 +97,9 @@ class Forwarder:
 
     # --- S3
 
-    def _of_bucket(self, request: Request) -> Reply | None:
+    def _answer_for_bucket(self, request: Request) -> Reply | None:
         address = address_of(use_path_style(request))
-        owner = None if not address.bucket or _is_here(address.bucket) else self._owner(address.bucket)
+        owner = None if not address.bucket or _is_here(address.bucket) else self._find_bucket_owner(address.bucket)
         if owner is None:
             return None
         request.body()
@@ -111,7 +114,7 @@ class Forwarder:
         reply = self._forward(owner, "s3", request, caller)
         return reply or S3Error(404, "NoSuchBucket", _not_running(owner.account)).reply(request)
 
-    def _owner(self, bucket: str) -> RunningCloud | None:
+    def _find_bucket_owner(self, bucket: str) -> RunningCloud | None:
         """Return the running account that has a bucket, or None."""
         for folder in (self._first, *additional_folders(self._first)):
             other = None if folder == self._own else status(folder)
@@ -156,7 +159,7 @@ def _is_here(bucket: str) -> bool:
     return bucket in objects.backend().buckets
 
 
-def _has(folder: Path, place: Place) -> bool:
+def _has_account(folder: Path, place: Place) -> bool:
     """Return whether the cloud has this account, in this region."""
     return place == FIRST or (is_further(folder) and place_in(folder) == place)
 

@@ -24,8 +24,9 @@ FOLDER: Final = "regions"
 
 
 class Regions:
-    """Answers EnableRegion, DisableRegion and GetRegionOptStatus. A change takes effect at once;
-    the account's own region is enabled.
+    """Answers EnableRegion, DisableRegion and GetRegionOptStatus.
+
+    A change takes effect at once. The account's own region is always enabled.
     """
 
     def __init__(self, data_dir: Path) -> None:

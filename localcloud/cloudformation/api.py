@@ -1,4 +1,8 @@
-"""CloudFormation's API: the query protocol in front of the stacks."""
+"""CloudFormation's API: the query protocol in front of the stacks.
+
+moto parses the requests and serialises the responses. Operations that change a stack run one at a time, in the thread
+of `Worker`. Reading operations run at once, and may see a stack in the middle of a change.
+"""
 
 import threading
 from collections.abc import Callable, Iterable, Mapping
@@ -32,8 +36,10 @@ Params = Mapping[str, Any]
 
 
 class CloudFormationApi:
-    """Answers requests to CloudFormation. An operation is complete when its request is answered,
-    unless a function takes long.
+    """Answers requests to CloudFormation.
+
+    Unlike on AWS, an operation is complete when its request is answered, unless a custom resource's function takes
+    long.
     """
 
     def __init__(
@@ -48,10 +54,17 @@ class CloudFormationApi:
         take_role: TakeRole | None = None,
         ask: Ask | None = None,
     ) -> None:
-        """`localise` converts the properties of resources and the values of outputs to their values in this cloud.
+        """Create the service without any stacks; `restore` brings back the saved ones.
 
-        `providers` are those that need more of the cloud than its clients. `keeper` saves the result of an operation.
-        `take_role` returns the role that a stack is deployed with. `ask` sends the requests of custom resources.
+        Args:
+            clients: The boto3 clients through which resources are created.
+            incarnations: How often a stack of each name was deleted, which is part of its resources' names.
+            read_object: Reads a template from S3, by bucket and key.
+            localise: Replaces AWS's public hosts in properties and outputs by those of this cloud.
+            providers: Further providers, which need more of the cloud than its clients.
+            keeper: Saves the result of each operation.
+            take_role: Returns the identity of the role that a stack is deployed with.
+            ask: Sends the requests of custom resources to their functions.
         """
         self.stacks = Stacks(Providers(clients, providers, ask), incarnations, self._parameter, localise, keeper.making)
         self._worker = Worker(self.stacks.all)
@@ -90,6 +103,7 @@ class CloudFormationApi:
         model = get_service_model("cloudformation")
         operation = self._operations.get(action)
         if operation is None:
+            # The serialiser needs the model of some operation, even for the error about an unknown one.
             action = action if action in model.operation_names else "DescribeStacks"
         operation_model = model.operation_model(action)
         try:
@@ -97,14 +111,16 @@ class CloudFormationApi:
                 raise StackError("InvalidAction", f"The embedded cloud's CloudFormation has no {form.get('Action')}")
             parsed = QueryParser(operation_model).parse({"values": form})
             with as_caller(request):
-                result: Any = self._do(action, operation, parsed)
+                result: Any = self._run_operation(action, operation, parsed)
         except StackError as error:
             result = error
         serializer = get_serializer_class("cloudformation", "query")(operation_model)
         answer = serializer.serialize(result)
         return Reply.of(int(answer["status_code"]), str(answer["body"]).encode(), XML)
 
-    def _do(self, action: str, operation: Callable[[Params], dict[str, Any]], params: Params) -> dict[str, Any]:
+    def _run_operation(
+        self, action: str, operation: Callable[[Params], dict[str, Any]], params: Params
+    ) -> dict[str, Any]:
         if not action.startswith(READS):
             return self._worker.run(lambda: self._change(operation, params))
         try:
@@ -158,6 +174,7 @@ class CloudFormationApi:
         raise invalid("Either Template URL or Template Body must be specified.")
 
     def _download(self, url: str) -> str:
+        """Read a template from S3. The bucket is in the URL's host, or else is the first part of its path."""
         parts = urlsplit(url)
         host = parts.hostname or ""
         path = unquote(parts.path).lstrip("/")
@@ -171,7 +188,8 @@ class CloudFormationApi:
                 f"TemplateURL must reference a valid S3 object to which you have access: {url} ({error})"
             ) from error
 
-    def _wanted(self, params: Params, previous: Stack | None = None) -> Wanted:
+    def _read_wanted_state(self, params: Params, previous: Stack | None = None) -> Wanted:
+        """Return the state that a request asks for. The tags and the role of `previous` stay unless it names others."""
         before = previous.wanted if previous is not None else None
         parameters = {}
         for parameter in params.get("Parameters", []):
@@ -199,7 +217,7 @@ class CloudFormationApi:
         on_failure = "DO_NOTHING" if params.get("DisableRollback") else params.get("OnFailure", "ROLLBACK")
         stack = self.stacks.create(
             params["StackName"],
-            self._wanted(params),
+            self._read_wanted_state(params),
             on_failure=on_failure,
             is_protected=bool(params.get("EnableTerminationProtection")),
         )
@@ -207,7 +225,7 @@ class CloudFormationApi:
 
     def _update_stack(self, params: Params) -> dict[str, Any]:
         stack = self.stacks.get(params["StackName"])
-        wanted = self._wanted(params, stack)
+        wanted = self._read_wanted_state(params, stack)
         self.stacks.update(params["StackName"], wanted, disables_rollback=bool(params.get("DisableRollback")))
         return {"StackId": stack.stack_id}
 
@@ -271,14 +289,14 @@ class CloudFormationApi:
 
     def _create_change_set(self, params: Params) -> dict[str, Any]:
         stack = self.stacks.find(params["StackName"])
-        made = self.stacks.create_change_set(
+        change_set = self.stacks.create_change_set(
             params["ChangeSetName"],
             params["StackName"],
-            self._wanted(params, stack),
+            self._read_wanted_state(params, stack),
             kind=params.get("ChangeSetType", "UPDATE"),
             description=params.get("Description"),
         )
-        return {"Id": made.change_set_id, "StackId": made.stack.stack_id}
+        return {"Id": change_set.change_set_id, "StackId": change_set.stack.stack_id}
 
     def _change_set(self, params: Params) -> Any:
         return self.stacks.change_set(params["ChangeSetName"], params.get("StackName"))
@@ -309,7 +327,7 @@ class CloudFormationApi:
 
 
 def _refuse_throttled(template: Template) -> Template:
-    """Return a new template, unless it looks up as many outputs as have made a deployment on AWS fail."""
+    """Return the template unchanged, unless it uses `Fn::GetStackOutput` so often that AWS would throttle it."""
     if (count := template.body.count("Fn::GetStackOutput")) >= limits.THROTTLED_LOOK_UPS:
         raise StackError(
             "Throttling", f"Rate exceeded: each of the {count} uses of Fn::GetStackOutput calls DescribeStacks"

@@ -18,7 +18,7 @@ def no_such_stack(name: str) -> StackError:
 
 class Interrupted(BaseException):
     """The cloud is being shut down while an operation waits.
-    It is no `Exception`, because it must not start a rollback.
+    It is not an `Exception`, because it must not start a rollback.
     """
 
 

@@ -1,4 +1,13 @@
-"""Save stacks as rows of the store, and deploy them again after a restart."""
+"""Save stacks as rows of the store, and deploy them again after a restart.
+
+A stack's row has its template and the records of its resources. The resources themselves are saved by their services,
+in the same transaction. After a restart, `restore` finds out which resources came back with their services, and runs
+the template again to create the others under their old names.
+
+Some types, such as buckets and tables, are saved as soon as they are created (`DataKind`). If the process is killed
+during a deployment, they would exist without a stack. So their creation is announced in a `MAKING` row first, and the
+next start removes those that no saved stack has.
+"""
 
 import json
 import logging
@@ -76,9 +85,12 @@ class StackKeeper:
     """
 
     def __init__(self, store: Store, kinds: tuple[DataKind, ...], services: Services) -> None:
-        """`kinds` are types whose resources can exist without their stack.
+        """Create the keeper.
 
-        A parent type comes before the types of its parts.
+        Args:
+            store: The durable rows.
+            kinds: The types whose resources can exist without their stack. A parent comes before its parts.
+            services: Saves the other services together with the stacks.
         """
         self._store = store
         self._services = services
@@ -132,11 +144,12 @@ class StackKeeper:
         self._remove_unfinished({resource["physical_id"] for _, row in kept for resource in row["resources"]})
         self._restore_deleted(stacks)
         saved = [(name, row, _stack_of(row)) for name, row in kept]
-        for _, _, stack in saved:  # before the first deployment, because an updated stack may import from a younger one
+        # All stacks are registered before the first is deployed, because an updated one may import from a younger one.
+        for _, _, stack in saved:
             stacks.take_in(stack)
         failures = []
         for name, row, stack in saved:
-            stack.resources = {resource.logical_id: resource for resource in self._standing(row)}
+            stack.resources = {resource.logical_id: resource for resource in self._surviving_resources(row)}
             failure = self._bring_back(stacks, stack, row)
             if failure is not None:
                 failures.append(f"stack {stack.name} is not whole: {failure}")
@@ -154,24 +167,31 @@ class StackKeeper:
                 stacks.take_in(stack)
                 self._kept[stack.stack_id] = ("", _state(stack))
 
-    def _remove_unfinished(self, known: set[str]) -> None:
+    def _remove_unfinished(self, saved_ids: set[str]) -> None:
         """Remove the resources of unfinished operations.
 
         A client that repeats the request creates them again under the same name.
         """
         order = list(self._kinds)
-        left = [(row, *json.loads(row.text)) for row in self._store.rows(MAKING)]
-        for row, kind, name in sorted(left, key=lambda entry: -order.index(entry[1])):
+        leftovers = [(row, *json.loads(row.text)) for row in self._store.rows(MAKING)]
+        # In the reverse order of the kinds, so that parts are removed before their parents.
+        for row, kind, name in sorted(leftovers, key=lambda entry: -order.index(entry[1])):
             remove = self._kinds[kind].remove
-            if remove is not None and name not in known:
+            if remove is not None and name not in saved_ids:
                 logger.warning("%s %s is removed: what made it did not end", kind, name)
                 remove(name)
             self._store.delete(MAKING, row.owner, row.name)
 
-    def _standing(self, row: Mapping[str, Any]) -> Iterator[Resource]:
+    def _surviving_resources(self, row: Mapping[str, Any]) -> Iterator[Resource]:
+        """Yield those resources of a saved stack that exist after the restart.
+
+        A resource that was saved without attributes belongs to one of moto's models. Its attributes come from moto's
+        restored record.
+        """
         for saved in row["resources"]:
             kind = self._kinds.get(saved["kind"])
-            if not (kind.exists(saved["physical_id"]) if kind is not None else self._came_back(saved)):
+            exists = self._came_back(saved) if kind is None else kind.exists(saved["physical_id"])
+            if not exists:
                 continue
             resource = Resource(**saved, stack_id=row["stack_id"])
             if saved["attributes"] is not None:

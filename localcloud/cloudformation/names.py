@@ -1,4 +1,9 @@
-"""Physical names that stay the same after a restart, and change when a stack is deleted and created again."""
+"""Physical names that stay the same after a restart, and change when a stack is deleted and created again.
+
+AWS appends a random suffix to the names that it generates. Here the suffix is a hash of the logical id and two
+counters. The *incarnation* counts the deletions of stacks of this name, and the *generation* counts the replacements of
+the resource. So a new resource never collides with an earlier one that was retained.
+"""
 
 import hashlib
 import json

@@ -1,4 +1,9 @@
-"""Create, update and delete stacks. A failed operation is rolled back."""
+"""Create, update and delete stacks. A failed operation is rolled back.
+
+This module moves a stack through CloudFormation's statuses. The work on the resources is a `Rollout`: one pass that
+brings them to the state of a template. A failed update is rolled back by another pass with the previous template.
+Replaced resources are deleted only after a pass has succeeded, so a rollback can return to them.
+"""
 
 import uuid
 from collections.abc import Callable, Iterable, Mapping
@@ -35,7 +40,15 @@ class Stacks:
         localise: Callable[[Any], Any],
         making: Callable[[Declared, str], None],
     ) -> None:
-        """`making` is called before a resource is created, with the resource and the property that may name it."""
+        """Begin without any stacks.
+
+        Args:
+            providers: Finds the provider of each resource type.
+            incarnations: How often a stack of each name was deleted.
+            find_parameter: Reads a parameter from Systems Manager.
+            localise: Replaces AWS's public hosts in a value by those of this cloud.
+            making: Called before a resource is created, with the resource and the property that may name it.
+        """
         self.exports = Exports()
         self.change_sets: dict[str, ChangeSet] = {}
         self._stacks: dict[str, Stack] = {}
@@ -141,6 +154,7 @@ class Stacks:
 
     @staticmethod
     def _differs(stack: Stack, wanted: Wanted, rollout: Rollout) -> bool:
+        """Return whether an update has anything to do. After a failure it always has, so that it can be repeated."""
         before = stack.wanted
         return (
             before is None
@@ -171,11 +185,11 @@ class Stacks:
         stack.wanted = wanted
         stack.enter("UPDATE_COMPLETE_CLEANUP_IN_PROGRESS")
         rollout.clean_up()
-        self._touch(stack)
+        self._set_update_time(stack)
         stack.enter("UPDATE_COMPLETE")
 
     def _roll_back(self, stack: Stack, before: Wanted, resources: Mapping[str, Resource]) -> None:
-        """Return the resources to the last template that was deployed successfully."""
+        """Return the stack to `before`, its last successful state. `resources` are those from before the update."""
         abandoned = []
         for logical_id, old in reversed(list(resources.items())):
             new = stack.resources.get(logical_id)
@@ -190,11 +204,11 @@ class Stacks:
             return
         stack.enter("UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS")
         rollout.clean_up(abandoned)
-        self._touch(stack)
+        self._set_update_time(stack)
         stack.enter("UPDATE_ROLLBACK_COMPLETE")
 
     @staticmethod
-    def _touch(stack: Stack) -> None:
+    def _set_update_time(stack: Stack) -> None:
         stack.updated_at = stack.events[-1].timestamp
 
     def delete(self, name: str, *, retained: Iterable[str] = ()) -> None:
@@ -228,11 +242,11 @@ class Stacks:
     def _delete_resources(
         self, stack: Stack, retained: frozenset[str] = frozenset(), *, is_rollback: bool = False
     ) -> str | None:
-        """Delete the resources, the youngest first.
+        """Delete the stack's resources, the youngest first. Return None, or a reason that names those that failed.
 
-        Return a reason for those that remain. `is_rollback`: roll back a creation.
+        `retained` are logical ids to keep whatever their policy is. `is_rollback` means that a creation is rolled back.
         """
-        failed = []
+        failed_ids = []
         for resource in reversed(list(stack.resources.values())):
             policy = "Retain" if resource.logical_id in retained else resource.deletion_policy
             if is_rollback and policy == "RetainExceptOnCreate":
@@ -240,11 +254,11 @@ class Stacks:
             try:
                 delete_resource(stack, resource, policy, self._providers)
             except ResourceFailed as error:
-                failed.append(error.logical_id)
+                failed_ids.append(error.logical_id)
             else:
                 stack.former[resource.logical_id] = replace(resource, status=stack.events[-1].status)
                 del stack.resources[resource.logical_id]
-        return f"The following resource(s) failed to delete: [{', '.join(failed)}]." if failed else None
+        return f"The following resource(s) failed to delete: [{', '.join(failed_ids)}]." if failed_ids else None
 
     def _end(self, stack: Stack) -> None:
         self.exports.replace(stack, [])
@@ -331,10 +345,10 @@ class Stacks:
 
     def change_set(self, name: str, stack_name: str | None) -> ChangeSet:
         """Return a change set as `find_change_set` does; raise `StackError` if it does not exist."""
-        found_set = self.find_change_set(name, stack_name)
-        if found_set is None:
+        change_set = self.find_change_set(name, stack_name)
+        if change_set is None:
             raise StackError("ChangeSetNotFound", f"ChangeSet [{name}] does not exist")
-        return found_set
+        return change_set
 
     def execute(self, change_set: ChangeSet, *, on_failure: str = "ROLLBACK") -> None:
         """Execute a change set.

@@ -20,21 +20,24 @@ def resolve_parameters(
     declared = template.section("Parameters")
     if unknown := sorted(set(given) - set(declared)):
         raise invalid(f"Parameters: [{', '.join(unknown)}] do not exist in the template")
-    missing = sorted(name for name, about in declared.items() if name not in given and "Default" not in about)
+    missing = sorted(
+        name for name, declaration in declared.items() if name not in given and "Default" not in declaration
+    )
     if missing:
         raise invalid(f"Parameters: [{', '.join(missing)}] must have values")
     return {
-        name: _typed(name, about, given.get(name, about.get("Default")), find_parameter)
-        for name, about in declared.items()
+        name: _typed(name, declaration, given.get(name, declaration.get("Default")), find_parameter)
+        for name, declaration in declared.items()
     }
 
 
-def _typed(name: str, about: Mapping[str, Any], value: Any, find_parameter: Callable[[str], str]) -> Any:
-    kind = about.get("Type", "String")
+def _typed(name: str, declaration: Mapping[str, Any], value: Any, find_parameter: Callable[[str], str]) -> Any:
+    """Return a parameter's value as its declared type. For an SSM type, `value` is the name of the SSM parameter."""
+    kind = declaration.get("Type", "String")
     if kind.startswith(FROM_SSM):
         value = find_parameter(str(value))
         kind = kind.removeprefix(FROM_SSM).removesuffix(">")
-    allowed = about.get("AllowedValues")
+    allowed = declaration.get("AllowedValues")
     if allowed is not None and str(value) not in {str(choice) for choice in allowed}:
         raise invalid(f"Parameter '{name}' must be one of AllowedValues")
     if kind == "CommaDelimitedList" or kind.startswith("List<"):

@@ -1,4 +1,8 @@
-"""Evaluate the intrinsic functions of a template."""
+"""Evaluate the intrinsic functions of a template, such as `Ref`, `Fn::GetAtt` and `Fn::Sub`, and its conditions.
+
+`Rollout` resolves each resource's properties just before it creates the resource. `resources` is a mapping that grows
+during that pass, so the order of dependencies makes sure that every reference can be resolved.
+"""
 
 import base64
 import json
@@ -67,8 +71,7 @@ class Resolver:
         }
 
     def value(self, node: Any) -> Any:
-        """Return the value of a resource property or an output:
-        as `resolve`, with public hosts replaced by those of this cloud.
+        """Return a property or an output as `resolve` does, with AWS's public hosts replaced by those of this cloud.
 
         Only the complete value is rewritten, so expressions that take a URL apart see AWS's URL.
         """
@@ -162,15 +165,15 @@ class Resolver:
 
     def _sub(self, argument: str | list[Any]) -> str:
         text, variables = (argument, {}) if isinstance(argument, str) else argument
-        own = {name: self.resolve(value) for name, value in variables.items()}
+        local_values = {name: self.resolve(value) for name, value in variables.items()}
 
         def value_of(name: str) -> str:
-            if name in own:
-                return _plain(own[name])
+            if name in local_values:
+                return _plain(local_values[name])
             return _plain(self._get_att(name) if "." in name and name not in self._values else self._ref(name))
 
-        filled = VARIABLE.sub(lambda found: value_of(found.group(1).strip()), text)
-        return filled.replace("${!", "${")
+        filled = VARIABLE.sub(lambda match: value_of(match.group(1).strip()), text)
+        return filled.replace("${!", "${")  # `${!Name}` is the escape for the text `${Name}`
 
     def _join(self, argument: list[Any]) -> str:
         delimiter, parts = argument
@@ -202,4 +205,5 @@ class Resolver:
 
 
 def _plain(value: Any) -> str:
+    """Return a value as CloudFormation writes it in text, where booleans are in lower case."""
     return str(value).lower() if isinstance(value, bool) else str(value)

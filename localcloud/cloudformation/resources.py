@@ -26,9 +26,7 @@ class Made:
 
 
 class PartlyMade(ValueError):
-    """A creation or change failed, but may have had an effect: a rollback has to delete the resource,
-    or change it back.
-    """
+    """A creation or change failed but may have had an effect, which a rollback has to undo."""
 
     def __init__(self, physical_id: str, reason: str) -> None:
         super().__init__(reason)

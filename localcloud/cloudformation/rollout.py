@@ -1,4 +1,11 @@
-"""Bring a stack's resources to the state that a template describes, in the order of their dependencies."""
+"""Bring a stack's resources to the state that a template describes, in the order of their dependencies.
+
+The same pass serves a creation, an update, a rollback and a restart. `run` leaves each resource as it is, creates it,
+changes it in place, or creates a replacement. `clean_up` then deletes the replaced resources and those that the
+template no longer has. As on AWS, nothing is deleted until the whole of `run` has succeeded.
+
+A resource's *generation* counts its replacements, and is part of its generated name.
+"""
 
 import logging
 from collections.abc import Callable, Iterable, Mapping
@@ -100,7 +107,7 @@ class Rollout:
     def run(self) -> None:
         """Create and change resources, and set the outputs. `clean_up` completes the pass."""
         for logical_id, provider in self._find_providers().items():
-            self._made[logical_id] = self._bring(logical_id, provider)
+            self._made[logical_id] = self._reconcile(logical_id, provider)
             self._stack.resources[logical_id] = self._made[logical_id]
         outputs = self._outputs()
         self._check_exports(outputs)
@@ -121,7 +128,8 @@ class Rollout:
 
     # --- one resource
 
-    def _bring(self, logical_id: str, provider: Provider) -> Resource:
+    def _reconcile(self, logical_id: str, provider: Provider) -> Resource:
+        """Bring one resource to the state of the template, and return its new record."""
         resource = self._stack.resources.get(logical_id)
         kind = self._kind(logical_id)
         if self._is_restoring and has_handler(kind):
@@ -135,18 +143,19 @@ class Rollout:
             self._fail(logical_id, kind, resource, reason_of(error))
         is_whole = resource is not None and not resource.status.endswith("_FAILED")
         if resource is not None and is_whole and (resource.kind, resource.properties) == (kind, properties):
-            return self._described(logical_id, kind, properties, resource, resource.generation, resource.status)
+            return self._build_record(logical_id, kind, properties, resource, resource.generation, resource.status)
         return self._change(provider, logical_id, properties, resource)
 
     def _change(
         self, provider: Provider, logical_id: str, properties: dict[str, Any], existing: Resource | None
     ) -> Resource:
+        """Create, replace or update a resource, add the stack's events for that, and return its new record."""
         replaced = existing is not None and _must_replace(provider, existing, properties)
         if replaced and existing is not None and (taken := _taken_name(provider, existing, properties)):
             reason = "CloudFormation cannot update a stack when a custom-named resource requires replacing. "
             self._fail(logical_id, provider.kind, existing, f"{reason}Rename {taken} and update the stack again.")
-        before = self._generations.get(logical_id, 0) if existing is None else existing.generation
-        generation = before + int(replaced)
+        old_generation = self._generations.get(logical_id, 0) if existing is None else existing.generation
+        generation = old_generation + int(replaced)
         declared = Declared(
             logical_id=logical_id,
             kind=provider.kind,
@@ -154,29 +163,31 @@ class Rollout:
             stack_id=self._stack.stack_id,
             properties=properties,
         )
-        word = "CREATE" if existing is None or replaced else "UPDATE"
+        action = "CREATE" if existing is None or replaced else "UPDATE"
         self._stack.add_event(
-            logical_id, "" if existing is None else existing.physical_id, provider.kind, f"{word}_IN_PROGRESS"
+            logical_id, "" if existing is None else existing.physical_id, provider.kind, f"{action}_IN_PROGRESS"
         )
-        if word == "CREATE":
+        if action == "CREATE":
             self._making(declared, provider.named_by)
         try:
             made = provider.create(declared) if existing is None or replaced else provider.update(existing, declared)
         except PartlyMade as error:
+            # The resource is recorded although it failed, so that the rollback deletes it or changes it back.
             made = Made(error.physical_id, {} if existing is None else existing.attributes)
-            left = self._described(logical_id, provider.kind, properties, made, generation, f"{word}_FAILED")
-            self._stack.resources[logical_id] = left
-            self._fail(logical_id, provider.kind, left, str(error), left.status)
+            remnant = self._build_record(logical_id, provider.kind, properties, made, generation, f"{action}_FAILED")
+            self._stack.resources[logical_id] = remnant
+            self._fail(logical_id, provider.kind, remnant, str(error), remnant.status)
         except Exception as error:
-            self._fail(logical_id, provider.kind, existing, reason_of(error), f"{word}_FAILED")
+            self._fail(logical_id, provider.kind, existing, reason_of(error), f"{action}_FAILED")
+        # A custom resource's function decides on a replacement itself, by returning another physical id.
         if existing is not None and has_handler(provider.kind):
             replaced = made.physical_id != existing.physical_id
         if existing is not None and replaced:
             self._superseded.append(existing)
-        self._stack.add_event(logical_id, made.physical_id, provider.kind, f"{word}_COMPLETE")
-        return self._described(logical_id, provider.kind, properties, made, generation, f"{word}_COMPLETE")
+        self._stack.add_event(logical_id, made.physical_id, provider.kind, f"{action}_COMPLETE")
+        return self._build_record(logical_id, provider.kind, properties, made, generation, f"{action}_COMPLETE")
 
-    def _described(
+    def _build_record(
         self, logical_id: str, kind: str, properties: Any, made: Made | Resource, generation: int, status: str
     ) -> Resource:
         declared = self._template.resources[logical_id]
@@ -257,6 +268,7 @@ class Rollout:
         `abandoned` are the replacements that a rollback has taken back.
         """
         removed = [resource for resource in self._stack.resources.values() if resource.logical_id not in self._made]
+        # A restart calls no function of a custom resource, so it does not delete one either.
         spared = {old.logical_id: old for old in removed if self._is_restoring and has_handler(old.kind)}
         for resource in abandoned:
             self._delete_old(resource, "Delete")
@@ -299,8 +311,8 @@ def delete_resource(stack: Stack, resource: Resource, policy: str, providers: Pr
 def reason_of(error: Exception) -> str:
     """Return the reason for a resource's event. Unexpected errors are also logged."""
     if isinstance(error, ClientError):
-        about = error.response.get("Error", {})
-        return f"{about.get('Message', error)} (Service: {error.operation_name}, Error Code: {about.get('Code')})"
+        details = error.response.get("Error", {})
+        return f"{details.get('Message', error)} (Service: {error.operation_name}, Error Code: {details.get('Code')})"
     if not isinstance(error, (BotoCoreError, ValueError, StackError)):
         logger.exception("a resource failed")
     return str(getattr(error, "message", error)) or type(error).__name__

@@ -1,4 +1,4 @@
-"""A stack: its template, its resources and its events."""
+"""The records of CloudFormation: a stack with its resources and events, change sets, and the exports of all stacks."""
 
 import json
 import threading
@@ -57,8 +57,9 @@ class Wanted:
 
 @dataclass
 class Stack:
-    """A stack. It changes under the lock of CloudFormation's API;
-    concurrent readers see intermediate states, as on AWS.
+    """A stack with its current resources, outputs and events.
+
+    It changes under the lock of CloudFormation's API. Concurrent readers see intermediate states, as on AWS.
     """
 
     stack_id: str
@@ -125,9 +126,7 @@ class Change:
 
     @property
     def replacement(self) -> str | None:
-        """Return `True`, `False` or `Conditional`: whether the resource will be replaced,
-        as CloudFormation reports it.
-        """
+        """Return whether the resource will be replaced, in CloudFormation's words: `True`, `False` or `Conditional`."""
         if self.action != "Modify":
             return None
         replacing = [prop for prop in self.properties if prop.recreates]

@@ -136,13 +136,13 @@ def summary(template: Template) -> dict[str, Any]:
     parameters = [
         _present(
             ParameterKey=name,
-            DefaultValue=about.get("Default"),
-            ParameterType=about.get("Type", "String"),
-            NoEcho=bool(about.get("NoEcho", False)),
-            Description=about.get("Description"),
-            ParameterConstraints=_present(AllowedValues=about.get("AllowedValues")),
+            DefaultValue=declaration.get("Default"),
+            ParameterType=declaration.get("Type", "String"),
+            NoEcho=bool(declaration.get("NoEcho", False)),
+            Description=declaration.get("Description"),
+            ParameterConstraints=_present(AllowedValues=declaration.get("AllowedValues")),
         )
-        for name, about in template.section("Parameters").items()
+        for name, declaration in template.section("Parameters").items()
     ]
     types = sorted({declared.get("Type", "") for declared in template.resources.values()})
     identifiers = [
@@ -180,17 +180,17 @@ def _of_kind(template: Template, kind: str) -> list[str]:
 def _stack_parameters(described: Stack) -> list[dict[str, str]]:
     """Return a stack's parameters.
 
-    The value of one from Systems Manager is its name there, and what was fetched is `ResolvedValue`.
+    For a parameter from Systems Manager, `ParameterValue` is its name there, and `ResolvedValue` is what was fetched.
     """
     shown = _parameters(described.resolved_parameters)
     wanted = described.wanted
     if wanted is None:
         return shown
-    for one in shown:
-        about = wanted.template.section("Parameters").get(one["ParameterKey"], {})
-        if about.get("Type", "").startswith(FROM_SSM):
-            name = wanted.parameters.get(one["ParameterKey"]) or about["Default"]
-            one.update(ParameterValue=name, ResolvedValue=one["ParameterValue"])
+    for parameter in shown:
+        declaration = wanted.template.section("Parameters").get(parameter["ParameterKey"], {})
+        if declaration.get("Type", "").startswith(FROM_SSM):
+            name = wanted.parameters.get(parameter["ParameterKey"]) or declaration["Default"]
+            parameter.update(ParameterValue=name, ResolvedValue=parameter["ParameterValue"])
     return shown
 
 
@@ -206,4 +206,5 @@ def _tags(tags: Any) -> list[dict[str, str]]:
 
 
 def _present(**fields: Any) -> dict[str, Any]:
+    """Return the fields that are not None."""
     return {name: value for name, value in fields.items() if value is not None}

@@ -47,8 +47,9 @@ class Worker:
         return future.result()
 
     def wait_until_saved(self) -> None:
-        """Wait for an operation whose stack already shows its final status,
-        so that no client sees an unsaved result.
+        """Wait for an operation that was answered early, if its stack already shows its final status.
+
+        The operation is then only being saved, and no client should see a result that a crash could still lose.
         """
         early = self._early
         if early is not None and not early[1].status.endswith("_IN_PROGRESS"):

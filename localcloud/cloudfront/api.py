@@ -31,10 +31,10 @@ class CloudFrontApi:
         invalidates = INVALIDATIONS.fullmatch(request.path.rstrip("/"))
         if request.method == "POST" and invalidates and reply.succeeded:
             self._distributions.cache.invalidate(invalidates.group(1), _paths(body))
-        return _spelled(reply) if "/invalidation" in request.path else reply
+        return _with_aws_status(reply) if "/invalidation" in request.path else reply
 
 
-def _spelled(reply: Reply) -> Reply:
+def _with_aws_status(reply: Reply) -> Reply:
     """Return the response with AWS's spelling of the status, which boto3's waiter expects."""
     body = b"".join(reply.body).replace(b"<Status>COMPLETED</Status>", b"<Status>Completed</Status>")
     return Reply(reply.status, {**reply.headers, "Content-Length": str(len(body))}, [body])

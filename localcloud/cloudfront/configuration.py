@@ -143,9 +143,9 @@ def _behaviour(declared: Mapping[str, Any], origins: Mapping[str, Origin]) -> Be
 
 
 def _error_seconds(declared: Iterable[Mapping[str, Any]]) -> dict[int, float]:
-    kept = dict.fromkeys(KEPT_ERRORS, ERROR_SECONDS)
+    seconds_by_status = dict.fromkeys(KEPT_ERRORS, ERROR_SECONDS)
     for response in declared:
         if response.get("ResponsePagePath") or response.get("ResponseCode"):
             raise ValueError("the embedded cloud's CloudFront has no error pages of one's own")
-        kept[int(response["ErrorCode"])] = float(response.get("ErrorCachingMinTTL", ERROR_SECONDS))
-    return kept
+        seconds_by_status[int(response["ErrorCode"])] = float(response.get("ErrorCachingMinTTL", ERROR_SECONDS))
+    return seconds_by_status

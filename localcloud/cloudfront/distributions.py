@@ -1,4 +1,8 @@
-"""The distributions and policies of this cloud."""
+"""The registry of this cloud's CloudFront distributions and header policies, and the ids that they get.
+
+CloudFormation's providers add and remove them, and the web server finds a distribution by a request's host. Ids and
+domains are derived from the resources' names, so they stay the same after a restart.
+"""
 
 import hashlib
 import threading
@@ -20,25 +24,25 @@ class Distributions:
 
     def __init__(self, cache: Cache | None = None) -> None:
         self.cache = cache or Cache()
-        self._standing: dict[str, Distribution] = {}
+        self._distributions: dict[str, Distribution] = {}
         self._policies: dict[str, HeadersPolicy] = {}
         self._lock = threading.Lock()
 
     def keep(self, distribution: Distribution) -> None:
         """Add or update a distribution. An update does not invalidate cached responses."""
         with self._lock:
-            self._standing[distribution.id] = distribution
+            self._distributions[distribution.id] = distribution
 
     def remove(self, identity: str) -> None:
         """Remove a distribution."""
         with self._lock:
-            self._standing.pop(identity, None)
+            self._distributions.pop(identity, None)
         self.cache.invalidate(identity, ["/*"])
 
     @property
     def is_empty(self) -> bool:
         """Return True if there are no distributions."""
-        return not self._standing
+        return not self._distributions
 
     def find(self, host: str) -> Distribution | None:
         """Return the distribution for a `Host` header, or None.
@@ -48,7 +52,9 @@ class Distributions:
         """
         name = host.lower().rsplit(":", 1)[0] if not host.endswith("]") else host.lower()
         with self._lock:
-            enabled = [distribution for distribution in reversed(self._standing.values()) if distribution.is_enabled]
+            enabled = [
+                distribution for distribution in reversed(self._distributions.values()) if distribution.is_enabled
+            ]
         if name in OWN_HOSTS:
             return enabled[0] if enabled else None
         return next((distribution for distribution in enabled if name in _names_of(distribution)), None)

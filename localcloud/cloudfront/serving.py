@@ -1,4 +1,9 @@
-"""The cloud's second listener, which answers the viewers of distributions."""
+"""The cloud's second listener, which answers browsers as CloudFront's distributions would.
+
+A request's host selects the distribution, and its path the cache behaviour. The response comes from the cache, or else
+from the behaviour's origin: a bucket or an HTTP API. A bucket's object is always fetched and cached whole, and
+`viewers.tailored` then applies the request's conditions, range and compression.
+"""
 
 import logging
 from collections.abc import Iterable, Mapping
@@ -81,31 +86,34 @@ class WebApplication:
             return (_page(404, NOTHING) if is_empty else _page(403, NOBODY)), {}
         path = request.encoded_path
         behaviour = distribution.behaviour_of(path)
-        about = {"via": f"1.1 {distribution.domain} (CloudFront)"}
+        via_header = {"via": f"1.1 {distribution.domain} (CloudFront)"}
         if request.method not in behaviour.methods:
-            return _page(403, NOT_CONFIGURED), {**about, "x-cache": "Error from cloudfront"}
-        answer, kept = self._from_cache_or_origin(request, distribution, behaviour, path)
+            return _page(403, NOT_CONFIGURED), {**via_header, "x-cache": "Error from cloudfront"}
+        answer, cache_headers = self._from_cache_or_origin(request, distribution, behaviour, path)
         is_whole = request.method in {"GET", "HEAD"} and behaviour.origin.bucket is not None
         if is_whole:
             answer = tailored(request, answer, may_compress=behaviour.compresses and behaviour.cache.compresses)
         policy = self._distributions.policy(behaviour.headers_policy)
-        return Answer(answer.status, policy.apply(answer.headers), answer.body, answer.cookies), {**about, **kept}
+        return Answer(answer.status, policy.apply(answer.headers), answer.body, answer.cookies), {
+            **via_header,
+            **cache_headers,
+        }
 
     def _from_cache_or_origin(
         self, request: Request, distribution: Distribution, behaviour: Behaviour, path: str
     ) -> tuple[Answer, Mapping[str, str]]:
         cache = self._distributions.cache
-        is_kept = request.method in {"GET", "HEAD"}
-        kept = cache.find(distribution.id, path) if is_kept else None
+        is_cacheable = request.method in {"GET", "HEAD"}
+        kept = cache.find(distribution.id, path) if is_cacheable else None
         if kept is not None:
-            about = {"age": str(cache.age(kept)), "x-cache": _outcome(kept.status, "Hit")}
-            return Answer(kept.status, kept.headers, kept.body), about
+            cache_headers = {"age": str(cache.age(kept)), "x-cache": _outcome(kept.status, "Hit")}
+            return Answer(kept.status, kept.headers, kept.body), cache_headers
         era = cache.era
         if behaviour.origin.api is not None:
             answer = self._from_api(request, behaviour, behaviour.origin.api, path)
         else:
             answer = self._from_bucket(distribution, behaviour, str(behaviour.origin.bucket), path)
-        if is_kept and not (behaviour.origin.api and request.method == "HEAD"):
+        if is_cacheable and not (behaviour.origin.api and request.method == "HEAD"):
             seconds = _seconds(distribution, behaviour, answer)
             cache.keep(
                 distribution.id,

@@ -25,7 +25,7 @@ class Answer:
 def tailored(request: Request, answer: Answer, *, may_compress: bool) -> Answer:
     """Return the response for this viewer, given an origin's response to a GET of the whole object."""
     wants_part = answer.status == 200 and RANGE.fullmatch(request.header("range").strip()) is not None
-    packs = (
+    compresses = (
         may_compress
         and accepts_gzip(request.header("accept-encoding"))
         and is_compressible(answer.status, answer.headers, len(answer.body))
@@ -33,12 +33,12 @@ def tailored(request: Request, answer: Answer, *, may_compress: bool) -> Answer:
     if answer.status == 200 and _is_unchanged(request, answer.headers):
         headers = {name: answer.headers[name] for name in UNCHANGED if name in answer.headers}
         tag = headers.get("etag", "")
-        if packs and tag and not tag.startswith("W/"):
+        if compresses and tag and not tag.startswith("W/"):
             headers |= {"etag": f"W/{tag}", "vary": "Accept-Encoding"}
         return Answer(304, headers, b"")
     if wants_part:
         return _part(request, answer)
-    if packs:
+    if compresses:
         headers, body = compressed(answer.headers, answer.body)
         return Answer(answer.status, headers, body)
     return answer
@@ -63,10 +63,10 @@ def _is_unchanged(request: Request, headers: Mapping[str, str]) -> bool:
 def _part(request: Request, answer: Answer) -> Answer:
     """Return the requested range of the body, as S3 does, or the whole body if the range is invalid."""
     size = len(answer.body)
-    asked = request.byte_range(size)
-    if asked is None or not _range_holds(request, answer):
+    byte_range = request.byte_range(size)
+    if byte_range is None or not _range_holds(request, answer):
         return answer
-    start, end = asked
+    start, end = byte_range
     if start >= size:
         return Answer(416, {"content-range": f"bytes */{size}", "content-length": "0"}, b"")
     part = answer.body[start : end + 1]

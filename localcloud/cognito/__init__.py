@@ -13,10 +13,10 @@ from localcloud.wsgi import Application
 def cognito_apis(
     moto: Application, clients: Loopback, mail: Path | None = None
 ) -> tuple[UserPools, Mapping[str, SignIn]]:
-    """Return the handler of service `cognito-idp`, and the handlers of unsigned requests by regular expressions
-    of their paths.
+    """Return the handler of the service `cognito-idp`, and the handlers of unsigned requests.
 
-    `mail` is the folder for e-mails. Without one, they are dropped.
+    The latter are keyed by regular expressions of their paths. `mail` is the folder for e-mails. Without one, they are
+    dropped.
     """
     state = SignInState()
     sign_in = SignIn(state, clients)

@@ -88,8 +88,9 @@ def known_client(parameters: Mapping[str, str]) -> Client:
 
 
 def _error_of(client: Client, parameters: Mapping[str, str]) -> str | None:
-    """Return the error code that Cognito's developer guide ("Redirect and authorization endpoint") lists
-    for the problem.
+    """Return the OAuth error code for a request's problem, or None.
+
+    The codes are those of Cognito's developer guide, "Redirect and authorization endpoint".
     """
     kind = parameters.get("response_type")
     if kind not in {"code", "token"}:

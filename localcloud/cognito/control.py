@@ -70,25 +70,29 @@ class UserPools:
                 _name_as_stored(body)
                 request.replace_body(json.dumps(body).encode())
             self._before.get(operation, _nothing)(body)
-            gone = self._leaving(operation, body)
-            return self._ask(request, operation, body, gone)
+            signed_out = self._find_signed_out_user(operation, body)
+            return self._ask(request, operation, body, signed_out)
         except Refused as refused:
             return refused.reply()
 
-    def _ask(self, request: Request, operation: str, body: dict[str, Any], gone: tuple[str, str] | None) -> Reply:
+    def _ask(self, request: Request, operation: str, body: dict[str, Any], signed_out: tuple[str, str] | None) -> Reply:
+        """Answer a validated request, and correct what moto does differently from Cognito.
+
+        `signed_out` is the pool and identity of a user whose sessions end if the request succeeds.
+        """
         pool = find_pool(str(body.get("UserPoolId", "")))
         if pool is not None and operation == "AdminCreateUser":
             return create_user(pool, body, lambda: call(self._moto, request.environ), self._mail)
         if pool is not None and operation == "ListUsers" and (listed := list_by_email(pool, body)) is not None:
             return listed
-        kept = (
+        unchangeable_settings = (
             {name: pool.extended_config[name] for name in UNCHANGEABLE if name in pool.extended_config} if pool else {}
         )
         reply = call(self._moto, request.environ)
         if operation.endswith("UserAttributes"):
             note_new_attributes(pool, str(body.get("Username", "")))
         if not reply.succeeded:
-            return _hidden(operation, body, reply)
+            return _hide_unknown_user(operation, body, reply)
         if operation in ("AdminGetUser", "GetUser"):
             return _without_unset_factors(reply)
         if operation == "CreateUserPool":
@@ -96,16 +100,16 @@ class UserPools:
             # A key created by the first token would not be.
             signing_key(find_pool(json.loads(b"".join(reply.body))["UserPool"]["Id"]))
         elif operation == "UpdateUserPool":
-            pool.extended_config = {**pool.extended_config, **kept}
+            pool.extended_config = {**pool.extended_config, **unchangeable_settings}
             pool.mfa_config = body.get("MfaConfiguration", pool.mfa_config)
         elif operation == "AdminSetUserPassword":
             # A temporary password expires relative to this date, which moto does not update.
             find_user(pool, str(body["Username"])).last_modified_date = datetime.now(UTC)
-        elif gone is not None:
-            self._state.sign_out(*gone)
+        elif signed_out is not None:
+            self._state.sign_out(*signed_out)
         return reply
 
-    def _leaving(self, operation: str, body: Mapping[str, Any]) -> tuple[str, str] | None:
+    def _find_signed_out_user(self, operation: str, body: Mapping[str, Any]) -> tuple[str, str] | None:
         """Return the pool and identity of a user whom this operation signs out everywhere."""
         if operation not in SIGNS_OUT:
             return None
@@ -212,7 +216,7 @@ def _without_unset_factors(reply: Reply) -> Reply:
     return Reply.of(reply.status, json.dumps(kept).encode(), "application/x-amz-json-1.1")
 
 
-def _hidden(operation: str, body: Mapping[str, Any], reply: Reply) -> Reply:
+def _hide_unknown_user(operation: str, body: Mapping[str, Any], reply: Reply) -> Reply:
     """Hide that a user does not exist, if the client is configured to."""
     if not operation.endswith("InitiateAuth") or b"UserNotFoundException" not in b"".join(reply.body):
         return reply

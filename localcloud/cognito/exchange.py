@@ -125,19 +125,19 @@ class Exchange:
         """Answer `GET /oauth2/userInfo`: return the user of an access token with scope `openid`."""
         scheme, _, token = request.header("authorization").partition(" ")
         if scheme.lower() != "bearer" or not token:
-            return _not_shown("invalid_request", 400)
+            return _bearer_error("invalid_request", 400)
         for pool in list(backend().user_pools.values()):
             claims = read_access_token(token.strip(), pool, self._state.clock())
             if claims is not None:
                 break
         else:
-            return _not_shown("invalid_token", 401)
+            return _bearer_error("invalid_token", 401)
         client = find_client(str(claims["client_id"]))
         user = user_by_sub(pool, str(claims["sub"]))
         if client is None or user is None or claims.get("origin_jti") in self._state.revoked:
-            return _not_shown("invalid_token", 401)
+            return _bearer_error("invalid_token", 401)
         if OPENID not in str(claims.get("scope", "")).split():
-            return _not_shown("insufficient_scope", 403)
+            return _bearer_error("insufficient_scope", 403)
         shown = {
             name: str(value).lower() if isinstance(value, bool) else value
             for name, value in attributes_of(client, user).items()
@@ -197,5 +197,5 @@ def _is_jwt(token: str) -> bool:
     return True
 
 
-def _not_shown(code: str, status: int) -> Reply:
+def _bearer_error(code: str, status: int) -> Reply:
     return json_reply(status, {"error": code}, {"WWW-Authenticate": f'Bearer error="{code}"'})

@@ -46,7 +46,9 @@ def create_user(pool: Any, body: Mapping[str, Any], store: Callable[[], Reply], 
         user.last_modified_date = datetime.now(UTC)
         reply = reply_with({"User": user.to_json(extended=True)})
     else:
-        attributes = {one["Name"]: str(one.get("Value", "")) for one in body.get("UserAttributes") or ()}
+        attributes = {
+            attribute["Name"]: str(attribute.get("Value", "")) for attribute in body.get("UserAttributes") or ()
+        }
         _check_name(pool, name)
         _check_addresses(body, attributes | dict.fromkeys(pool.extended_config.get("UsernameAttributes") or (), name))
         holders = _find_alias_holders(pool, attributes, may_take=bool(body.get("ForceAliasCreation")))
@@ -65,12 +67,12 @@ def create_user(pool: Any, body: Mapping[str, Any], store: Callable[[], Reply], 
 
 def _choose_password(pool: Any, body: Mapping[str, Any]) -> str:
     """Return the request's temporary password if it fits the pool's policy, or a new one if the request has none."""
-    if given := str(body.get("TemporaryPassword") or ""):
+    if password := str(body.get("TemporaryPassword") or ""):
         try:
-            check_policy(pool, given)
+            check_policy(pool, password)
         except NotSignedIn as refused:
             raise Refused("InvalidPasswordException", str(refused)) from refused
-        return given
+        return password
     length = pool.extended_config.get("Policies", {}).get("PasswordPolicy", {}).get("MinimumLength", 8)
     characters = [secrets.choice(CHARACTERS[place % len(CHARACTERS)]) for place in range(max(length, 8))]
     secrets.SystemRandom().shuffle(characters)

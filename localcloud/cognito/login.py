@@ -1,4 +1,9 @@
-"""The endpoints for browsers: `/oauth2/authorize`, `/login` and `/logout`."""
+"""The endpoints for browsers: `/oauth2/authorize`, `/login` and `/logout`.
+
+They implement the browser's half of OAuth's authorization code flow. `/oauth2/authorize` sends a user without a session
+to the sign-in page. After the password, the page may ask for a further *step*: a new password, or an authenticator's
+code. It then redirects to the client with a code, which `exchange` turns into tokens.
+"""
 
 import hmac
 import secrets
@@ -49,57 +54,59 @@ class Login:
     def authorize(self, request: Request) -> Reply:
         """Answer `GET /oauth2/authorize`: issue a code if the user is signed in, else show the sign-in page."""
         parameters = query_of(request)
-        asked = read_authorization(parameters)
+        authorization = read_authorization(parameters)
         session = self._session(request)
-        if session is not None and session.pool_id == asked.client.pool.id:
-            return asked.redirect({"code": self._code(asked, session)})
+        if session is not None and session.pool_id == authorization.client.pool.id:
+            return authorization.redirect({"code": self._code(authorization, session)})
         return redirect(_login_url(parameters))
 
     def login(self, request: Request) -> Reply:
         """Answer `GET /login` with the form, and handle it in `POST /login`."""
         parameters = query_of(request)
-        asked = read_authorization(parameters)
+        authorization = read_authorization(parameters)
         action = _login_url(parameters)
         if request.method != "POST":
             csrf = secrets.token_urlsafe()
-            return _with_cookies(pages.sign_in_page(action, csrf, asked.redirect_uri), _csrf_cookie(csrf))
+            return _with_cookies(pages.sign_in_page(action, csrf, authorization.redirect_uri), _csrf_cookie(csrf))
         form = form_of(request)
         csrf = cookie_of(request, CSRF_COOKIE)
         if not csrf or not hmac.compare_digest(csrf.encode(), form.get("_csrf", "").encode()):
             csrf = secrets.token_urlsafe()
-            page = pages.sign_in_page(action, csrf, asked.redirect_uri, error=STALE)
+            page = pages.sign_in_page(action, csrf, authorization.redirect_uri, error=STALE)
             return _with_cookies(page, _csrf_cookie(csrf))
         if "step" in form:
-            return self._second(asked, action, csrf, form)
-        return self._first(asked, action, csrf, form)
+            return self._handle_step(authorization, action, csrf, form)
+        return self._handle_password(authorization, action, csrf, form)
 
-    def _first(self, asked: Authorization, action: str, csrf: str, form: Mapping[str, str]) -> Reply:
+    def _handle_password(self, authorization: Authorization, action: str, csrf: str, form: Mapping[str, str]) -> Reply:
         """Handle the form for user name and password."""
         name = form.get("username", "").strip()
         try:
-            user, wanted = check_password(asked.client, name, form.get("password", ""), self._state.clock)
+            user, wanted = check_password(authorization.client, name, form.get("password", ""), self._state.clock)
         except NotSignedIn as refused:
-            return pages.sign_in_page(action, csrf, asked.redirect_uri, error=str(refused), username=name)
+            return pages.sign_in_page(action, csrf, authorization.redirect_uri, error=str(refused), username=name)
         if wanted is not None:
-            return self._ask(asked, action, csrf, user, wanted)
-        return self._welcome(asked, user)
+            return self._show_step(authorization, action, csrf, user, wanted)
+        return self._complete_sign_in(authorization, user)
 
-    def _ask(self, asked: Authorization, action: str, csrf: str, user: Any, wanted: str, error: str = "") -> Reply:
+    def _show_step(
+        self, authorization: Authorization, action: str, csrf: str, user: Any, wanted: str, error: str = ""
+    ) -> Reply:
         """Show the form of the next step."""
         step = self._state.steps.keep(Step(sub=user.id, wanted=wanted))
         page = pages.code_page if wanted == TOTP else pages.new_password_page
-        return page(action, csrf, asked.redirect_uri, step, error=error)
+        return page(action, csrf, authorization.redirect_uri, step, error=error)
 
-    def _second(self, asked: Authorization, action: str, csrf: str, form: Mapping[str, str]) -> Reply:
+    def _handle_step(self, authorization: Authorization, action: str, csrf: str, form: Mapping[str, str]) -> Reply:
         """Handle the form for a new password or an authenticator code.
 
         A step accepts one attempt; a failure starts a new step.
         """
         step = self._state.steps.take(form["step"])
-        pool = asked.client.pool
+        pool = authorization.client.pool
         user = None if step is None else user_by_sub(pool, step.sub)
         if step is None or user is None:
-            return pages.sign_in_page(action, csrf, asked.redirect_uri, error=STALE)
+            return pages.sign_in_page(action, csrf, authorization.redirect_uri, error=STALE)
         wanted: str | None = step.wanted
         try:
             if wanted == NEW_PASSWORD:
@@ -108,35 +115,39 @@ class Login:
                 set_password(self._clients, pool, user, new, again)
                 wanted = second_factor(pool, user)
                 if wanted is not None:
-                    return self._ask(asked, action, csrf, user, wanted)
+                    return self._show_step(authorization, action, csrf, user, wanted)
             elif not check_code(form.get("code", "").strip(), self._state.clock):
                 # Ask for the password again: a code has only a million values,
                 # and each guess must cost a password check.
                 return pages.sign_in_page(
-                    action, csrf, asked.redirect_uri, error="Invalid code.", username=user.username
+                    action, csrf, authorization.redirect_uri, error="Invalid code.", username=user.username
                 )
         except NotSignedIn as refused:
-            return self._ask(asked, action, csrf, user, step.wanted, str(refused))
-        return self._welcome(asked, user)
+            return self._show_step(authorization, action, csrf, user, step.wanted, str(refused))
+        return self._complete_sign_in(authorization, user)
 
-    def _welcome(self, asked: Authorization, user: Any) -> Reply:
+    def _complete_sign_in(self, authorization: Authorization, user: Any) -> Reply:
         """Redirect to the client with a code, and remember the session."""
-        session = Session(pool_id=asked.client.pool.id, sub=user.id, auth_time=int(self._state.clock()))
+        session = Session(pool_id=authorization.client.pool.id, sub=user.id, auth_time=int(self._state.clock()))
         name = self._state.sessions.keep(session)
         cookie = set_cookie(SESSION_COOKIE, name, seconds=SESSION_SECONDS, path="/")
-        return asked.redirect({"code": self._code(asked, session)}, (cookie, _csrf_cookie("", seconds=0)))
+        return authorization.redirect(
+            {"code": self._code(authorization, session)}, (cookie, _csrf_cookie("", seconds=0))
+        )
 
-    def _code(self, asked: Authorization, session: Session) -> str:
+    def _code(self, authorization: Authorization, session: Session) -> str:
         grant = Grant(
             pool_id=session.pool_id,
-            client_id=asked.client.id,
+            client_id=authorization.client.id,
             sub=session.sub,
-            scopes=asked.scopes,
+            scopes=authorization.scopes,
             auth_time=session.auth_time,
-            nonce=asked.nonce,
+            nonce=authorization.nonce,
             origin=new_origin(),
         )
-        return self._state.codes.keep(Code(grant=grant, redirect_uri=asked.redirect_uri, challenge=asked.challenge))
+        return self._state.codes.keep(
+            Code(grant=grant, redirect_uri=authorization.redirect_uri, challenge=authorization.challenge)
+        )
 
     def _session(self, request: Request) -> Session | None:
         """Return the session of this browser, if it is valid and the user may still sign in."""
@@ -147,9 +158,7 @@ class Login:
         return session if pool is not None and user_by_sub(pool, session.sub) is not None else None
 
     def logout(self, request: Request) -> Reply:
-        """Answer `GET /logout`:
-        end the session, then redirect to a sign-out URL of the client or to its sign-in page.
-        """
+        """Answer `GET /logout`: end the session, and redirect to the client's sign-out URL or to the sign-in page."""
         parameters = query_of(request)
         client = known_client(parameters)
         goodbye = set_cookie(SESSION_COOKIE, "", seconds=0, path="/")

@@ -1,4 +1,9 @@
-"""Find users of a pool by a sign-in name or by their identity, in constant time."""
+"""Find users of a pool by a sign-in name or by their identity, in constant time.
+
+A user can sign in with the user name, or with an attribute such as a verified e-mail address. Each of these, and the
+user's `sub`, is an *entry* of the index. moto changes its users without notice, so the index adds new users at each
+lookup, and drops an entry that no longer fits its user.
+"""
 
 import threading
 from collections.abc import Hashable, Iterator, Mapping

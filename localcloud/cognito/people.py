@@ -46,11 +46,11 @@ def check_password(client: Client, name: str, password: str, clock: Clock) -> tu
         NotSignedIn: the password is wrong, or the account cannot be used now.
     """
     user = find_user(client.pool, name)
-    known = "" if user is None or user.password is None else str(user.password)
-    right = hmac.compare_digest(known.encode(), password.encode()) and known != ""
+    stored_password = "" if user is None or user.password is None else str(user.password)
+    is_correct = hmac.compare_digest(stored_password.encode(), password.encode()) and stored_password != ""
     if user is None and not client.hides_people:
         raise NotSignedIn(UNKNOWN)
-    if user is None or not right:
+    if user is None or not is_correct:
         raise NotSignedIn(WRONG)
     status = str(user.status.value)
     if not user.enabled:

@@ -63,9 +63,7 @@ class Client:
 
     @property
     def grants(self) -> frozenset[str]:
-        """Return the supported OAuth grants (`code`, `client_credentials`);
-        empty if the client may not use the sign-in page.
-        """
+        """Return the supported OAuth grants (`code`, `client_credentials`); none if the client may not use OAuth."""
         allowed = self.record.extended_config.get("AllowedOAuthFlowsUserPoolClient", False)
         return frozenset(self._listed("AllowedOAuthFlows")) if allowed else frozenset()
 

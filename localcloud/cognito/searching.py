@@ -17,11 +17,11 @@ def list_by_email(pool: Any, body: Mapping[str, Any]) -> Reply | None:
 
     Unverified addresses match, too.
     """
-    asked = FILTER.fullmatch(str(body.get("Filter") or ""))
-    if asked is None or pool.extended_config.get("UsernameConfiguration", {}).get("CaseSensitive", True):
+    condition = FILTER.fullmatch(str(body.get("Filter") or ""))
+    if condition is None or pool.extended_config.get("UsernameConfiguration", {}).get("CaseSensitive", True):
         return None
-    wanted = re.sub(r"\\(.)", r"\1", asked["value"]).casefold()
-    matches = str.startswith if asked["prefix"] else str.__eq__
+    wanted = re.sub(r"\\(.)", r"\1", condition["value"]).casefold()
+    matches = str.startswith if condition["prefix"] else str.__eq__
     users = [
         user
         for user in list(pool.users.values())

@@ -73,6 +73,7 @@ def access_claims(client: Client, user: Any, grant: Grant, event: str, now: int)
 
 def id_claims(client: Client, user: Any, grant: Grant, event: str, now: int, access: str) -> dict[str, Any]:
     """Return the claims of an ID token: the attributes that the client may read."""
+    # OpenID Connect defines `at_hash` as the left half of the access token's hash.
     half = hashlib.sha256(access.encode()).digest()[:16]
     return {
         **attributes_of(client, user),
@@ -95,15 +96,15 @@ def id_claims(client: Client, user: Any, grant: Grant, event: str, now: int, acc
 
 def machine_tokens(client: Client, scopes: tuple[str, ...], now: float) -> dict[str, Any]:
     """Return the token endpoint's response to a client that acts for itself."""
-    at = int(now)
+    issued_at = int(now)
     claims = {
         "sub": client.id,
         "token_use": "access",
         "scope": " ".join(scopes),
-        "auth_time": at,
+        "auth_time": issued_at,
         "iss": issuer_of(client.pool),
-        "exp": at + client.life_of("AccessToken"),
-        "iat": at,
+        "exp": issued_at + client.life_of("AccessToken"),
+        "iat": issued_at,
         "version": VERSION,
         "jti": str(uuid.uuid4()),
         "client_id": client.id,
@@ -121,9 +122,9 @@ def read_access_token(token: str, pool: Any, now: float) -> Mapping[str, Any] | 
         claims = jwt.decode(token, key_set(pool), algorithms=[ALGORITHM]).claims
     except (JoseError, ValueError):
         return None
-    in_time = isinstance(claims.get("exp"), int) and claims["exp"] > now
-    ours = claims.get("iss") == issuer_of(pool) and claims.get("token_use") == "access"
-    return claims if in_time and ours else None
+    is_unexpired = isinstance(claims.get("exp"), int) and claims["exp"] > now
+    is_pools_access_token = claims.get("iss") == issuer_of(pool) and claims.get("token_use") == "access"
+    return claims if is_unexpired and is_pools_access_token else None
 
 
 def attributes_of(client: Client, user: Any) -> dict[str, Any]:

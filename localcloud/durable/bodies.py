@@ -31,8 +31,9 @@ def check_body(path: Path, expected_size: int, bucket: str, key: str) -> None:
 
 
 def refuse_lost_store(path: Path) -> None:
-    """Raise `StoreUnreadable` if a missing or empty store has bodies beside it,
-    which a start would delete as leftovers.
+    """Raise `StoreUnreadable` if there are bodies next to a missing or empty store.
+
+    A start with an empty store would delete them all as leftovers.
     """
     objects = path.with_name(OBJECTS)
     if any(objects.glob("??/*")):

@@ -1,5 +1,8 @@
-"""Detect whether a record has changed, without serialising it: compare its fields with a copy,
-which takes microseconds.
+"""Detect whether one of moto's records has changed, without serialising it.
+
+`state_of` returns two lists. `now` has the live `__dict__` of the record and of each nested record, so it follows every
+change. `then` has copies of them. The record has changed if the lists differ, and comparing them takes only
+microseconds.
 """
 
 from collections.abc import Mapping, Set

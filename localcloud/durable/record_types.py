@@ -1,4 +1,8 @@
-"""The types that can occur in moto's records, and their serialised names."""
+"""The types that can occur in moto's records, and the names under which `records.py` serialises them.
+
+A *record* is an instance of one of moto's classes or ours, such as a function or a role. `type_of` imports only from
+`PACKAGES`, so a stored name cannot load code from anywhere else.
+"""
 
 import re
 import threading
@@ -50,7 +54,8 @@ def _of_pem(text: str) -> Any:
     return serialization.load_pem_private_key(text.encode(), None)
 
 
-#: Types of other packages by serialised name: how to recognise, write and read their values.
+#: Types of other packages by serialised name, each with three functions: recognise a value, write it, and read it.
+#: A lock or a condition has no content to store, and is read back as a new one.
 VALUES: Final[dict[str, tuple[Callable[[Any], bool], Callable[[Any], Any], Callable[[Any], Any]]]] = {
     "datetime": (lambda v: isinstance(v, datetime), datetime.isoformat, datetime.fromisoformat),
     "date": (lambda v: isinstance(v, date), date.isoformat, date.fromisoformat),

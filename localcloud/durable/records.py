@@ -1,7 +1,16 @@
-"""Serialise moto's records as JSON, and read them back.
+"""Serialise moto's records as JSON, and read them back. Pickle is not used, because reading a pickle runs code.
 
 A record is stored as the name of its type and its fields. Reading creates it without calling its constructor, and only
 accepts types that packages in `PACKAGES` define.
+
+Strings, numbers, booleans and None are stored as they are. Any other value becomes an object, whose keys show its kind:
+
+    {"n": 3, "record": ..., "fields": ...}   the first occurrence of a value, with its number;
+                                             likewise with "sequence", "mapping", "type" or "class"
+    {"again": 3}                             a further reference to value 3, which keeps sharing and cycles
+    {"known": name}                          an object that exists outside these values
+    {"enum": type, "value": ...}             a member of an enumeration
+    {"bytes": base64} or {"body": name}      a short byte string, or a long one that is stored separately
 """
 
 import base64
@@ -93,8 +102,8 @@ class Writer:
             return {"sequence": kind.__name__, "items": [self.write(item) for item in list(value)]}
         if isinstance(value, (dict, WeakValueDictionary)):
             return self._mapping(value)
-        for name, (is_one, write, _) in VALUES.items():
-            if is_one(value):
+        for name, (is_of_type, write, _) in VALUES.items():
+            if is_of_type(value):
                 return {"type": name, "value": write(value)}
         if isinstance(value, type) and value.__module__.startswith(PACKAGES):
             return {"class": name_of(value)}
@@ -128,11 +137,11 @@ class Reader:
 
         Nested records and mappings are updated in place, because some have factories that cannot be serialised.
         """
-        there = vars(record)
-        there.update({name: self.read(value, there.get(name)) for name, value in written.items()})
+        attributes = vars(record)
+        attributes.update({name: self.read(value, attributes.get(name)) for name, value in written.items()})
 
-    def read(self, written: Any, there: Any = None) -> Any:
-        """Read a value. `there` is the value that it replaces.
+    def read(self, written: Any, existing: Any = None) -> Any:
+        """Read a value. `existing` is the value that it replaces.
 
         Raises:
             StoreUnreadable: its type is unknown, or it is malformed.
@@ -140,7 +149,7 @@ class Reader:
         if not isinstance(written, dict):
             return written
         if "n" in written:
-            return self._new(written["n"], written, there)
+            return self._new(written["n"], written, existing)
         if "again" in written:
             return self.made[written["again"]]
         if "known" in written:
@@ -149,7 +158,7 @@ class Reader:
             return type_of(written["enum"], Enum)(written["value"])
         return self._body(written["body"]) if "body" in written else base64.b64decode(written["bytes"])
 
-    def _new(self, number: int, written: Mapping[str, Any], there: Any) -> Any:
+    def _new(self, number: int, written: Mapping[str, Any], existing: Any) -> Any:
         if "sequence" in written:
             return self._sequence(number, written)
         if "type" in written:
@@ -157,7 +166,7 @@ class Reader:
         elif "class" in written:
             value = type_of(written["class"])
         else:
-            value = _container(written, there)
+            value = _container(written, existing)
         self.made[number] = value  # before its parts, which may refer to it
         if "fields" in written:
             self.fill(value, written["fields"])
@@ -168,28 +177,28 @@ class Reader:
     def _sequence(self, number: int, written: Mapping[str, Any]) -> Any:
         kind = SEQUENCES[written["sequence"]]
         add = getattr(kind, "append", None) or getattr(kind, "add", None)
-        if add is None:  # a set cannot contain itself
+        if add is None:  # a tuple or a frozenset, which can only be created after its items
             self.made[number] = kind(self.read(item) for item in written["items"])
         else:
-            made = self.made[number] = kind()
+            sequence = self.made[number] = kind()
             for item in written["items"]:
-                add(made, self.read(item))
+                add(sequence, self.read(item))
         return self.made[number]
 
 
-def _container(written: Mapping[str, Any], there: Any) -> Any:
+def _container(written: Mapping[str, Any], existing: Any) -> Any:
     """Return the existing record or mapping, emptied, if it has the stored type; else create one."""
     if "record" in written:
-        made = there if type(there) is type_of(written["record"]) else new_record(written["record"])
-    elif type(there).__name__ == written["mapping"]:
-        made = there
+        container = existing if type(existing) is type_of(written["record"]) else new_record(written["record"])
+    elif type(existing).__name__ == written["mapping"]:
+        container = existing
     else:
-        made = MAPPINGS[written["mapping"]]()
+        container = MAPPINGS[written["mapping"]]()
         if "makes" in written:
-            made.default_factory = FACTORIES[written["makes"]]
+            container.default_factory = FACTORIES[written["makes"]]
     if "items" in written:
-        made.clear()
-    return made
+        container.clear()
+    return container
 
 
 def _empty(value: Any) -> Any:

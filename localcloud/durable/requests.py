@@ -1,4 +1,9 @@
-"""Save the requests that configured something, such as a bucket or a table, and repeat them after a restart."""
+"""Save the requests that configured something, such as a bucket or a table, and repeat them after a restart.
+
+Repeating the requests lets moto rebuild its own records, so their format need not be stored. A request is saved in a
+*slot* of its resource, such as a bucket's policy or its CORS rules. A later request in the same slot replaces it, so
+the number of rows does not grow with each change.
+"""
 
 import base64
 import json
@@ -84,6 +89,7 @@ class KeptRequests:
                 raise StoreUnreadable(f"{self._kind} {kept.owner} of the store cannot be restored: {message}")
 
     def _environ(self, kept: dict[str, Any]) -> Environ:
+        """Return a saved request as a WSGI environment. Its signature is empty, and only names the service."""
         credential = f"Credential={KEY}/20260101/{REGION}/{self._service}/aws4_request"
         signed = {"authorization": f"AWS4-HMAC-SHA256 {credential}, SignedHeaders=host, Signature="}
         url = f"{ENDPOINT}{quote(kept['path'], encoding='latin-1')}?{kept['query']}"

@@ -20,15 +20,12 @@ class Restored:
     failures: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        """Return a summary such as `8 stacks, 1 object, 12 items, 3 executions (1 continues)`;
-        empty if nothing was restored.
-        """
+        """Return a summary such as `8 stacks, 1 object, 3 executions (1 continues)`; empty if nothing was restored."""
         counted = [
             (name, getattr(self, name)) for name in ("stacks", "objects", "items", "users", "jobs", "executions")
         ]
         summary = ", ".join(f"{count:,} {name[:-1] if count == 1 else name}" for name, count in counted if count)
-        return (
-            f"{summary} ({self.running} {'continues' if self.running == 1 else 'continue'})"
-            if self.running
-            else summary
-        )
+        if not self.running:
+            return summary
+        verb = "continues" if self.running == 1 else "continue"
+        return f"{summary} ({self.running} {verb})"

@@ -1,6 +1,9 @@
 """Tie a store to its objects, so that a start never deletes the bodies of a later or another store as leftovers.
 
-Each start gets a random id. It is written to the store, beside the previous one, and then to a file among the objects.
+A start deletes every body that no row names. If only store.sqlite were restored from a backup, that would destroy the
+newer objects. So each start gets a random id, which is written first to the store and then to a file among the objects.
+A store that does not know the id in that file is refused. The store also keeps the previous id, in case the process is
+killed between the two writes.
 """
 
 import json

@@ -1,4 +1,9 @@
-"""Durable rows in SQLite with a write-ahead log. One transaction serves all waiting callers of `settle`."""
+"""The durable rows of a cloud, in SQLite with a write-ahead log.
+
+`put`, `delete` and `drop` only queue a change, so a service can call them while it holds its own lock. Before it
+answers the request, it calls `settle`, which waits for the disk. This is a group commit: the first thread that settles
+writes the queued changes of all threads in one transaction, so concurrent requests share one sync.
+"""
 
 import sqlite3
 import threading
@@ -77,11 +82,13 @@ class Store:
         folder.mkdir(parents=True, exist_ok=True)
         self._database = self._open()
         self.files.sync_folder(folder)
+        #: Guards the queue `_waiting`. It is not held during a write, so that other threads can go on queueing.
         self._lock = threading.RLock()
+        #: Held by the one thread that is writing a transaction.
         self._writing = threading.Lock()
         self._waiting: list[tuple[str, tuple[Any, ...]]] = []
         #: Numbers of the last change, and of the last change that is on disk.
-        self._made = self._settled = 0
+        self._last_queued = self._last_settled = 0
 
     def _open(self) -> sqlite3.Connection:
         if not self._path.exists():
@@ -92,8 +99,8 @@ class Store:
             database.execute("pragma journal_mode = wal")
             database.execute("pragma synchronous = full")
             if version < VERSION:
-                made = SCHEMA if version == 0 else ""
-                database.executescript(f"begin; {made} pragma user_version = {VERSION}; commit;")
+                schema = SCHEMA if version == 0 else ""
+                database.executescript(f"begin; {schema} pragma user_version = {VERSION}; commit;")
         except sqlite3.DatabaseError as error:
             database.close()
             raise StoreUnreadable(
@@ -128,7 +135,7 @@ class Store:
     def _change(self, statement: str, values: tuple[Any, ...]) -> None:
         with self._lock:
             self._waiting.append((statement, values))
-            self._made += 1
+            self._last_queued += 1
 
     def settle(self) -> None:
         """Return once all earlier changes are on disk.
@@ -136,23 +143,24 @@ class Store:
         Raises:
             StoreFailed: the changes could not be written.
         """
-        wanted = self._made
-        if self._settled >= wanted:
+        wanted = self._last_queued
+        if self._last_settled >= wanted:
             return
         with self._writing:
-            if self._settled >= wanted:  # another thread has written our changes, too
+            if self._last_settled >= wanted:  # another thread has written our changes, too
                 return
             with self._lock:
                 changes = self._waiting
-                last = self._made
+                last = self._last_queued
                 self._waiting = []
             try:
                 self._write(changes)
             except BaseException as error:
+                # The changes return to the front of the queue, so that the next call writes them in their order.
                 with self._lock:
                     self._waiting = changes + self._waiting
                 raise StoreFailed(f"{self._path} could not be written: {error}") from error
-            self._settled = last
+            self._last_settled = last
 
     def _write(self, changes: Iterable[tuple[str, tuple[Any, ...]]]) -> None:
         self._database.execute("begin immediate")

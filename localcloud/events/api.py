@@ -41,7 +41,7 @@ class EventsApi:
         self._moto = moto
         self._events = events
         self._schedules = schedules
-        self._ours: dict[str, Callable[[Mapping[str, Any]], dict[str, Any]]] = {
+        self._own_operations: dict[str, Callable[[Mapping[str, Any]], dict[str, Any]]] = {
             "PutEvents": self._put_events,
             "TestEventPattern": _test_pattern,
         }
@@ -52,33 +52,33 @@ class EventsApi:
 
     def answer(self, request: Request) -> Reply:
         operation = request.header("x-amz-target").removeprefix(TARGET)
-        asked = json_of(request)
+        parameters = json_of(request)
         try:
-            if about := next((NOT_HERE[word] for word in NOT_HERE if word in operation), None):
-                raise Refused(INVALID, f"{operation} is not supported: the embedded cloud has no {about}")
-            if operation in self._ours:
-                return json_reply(self._ours[operation](asked))
+            if feature := next((NOT_HERE[word] for word in NOT_HERE if word in operation), None):
+                raise Refused(INVALID, f"{operation} is not supported: the embedded cloud has no {feature}")
+            if operation in self._own_operations:
+                return json_reply(self._own_operations[operation](parameters))
             if operation in self._checks:
-                self._checks[operation](asked)
+                self._checks[operation](parameters)
         except Refused as refused:
             return refused.reply()
         reply = call(self._moto, request.environ)
         if reply.succeeded:
-            self._keep(operation, asked, reply)
+            self._keep(operation, parameters, reply)
         return reply
 
-    def _keep(self, operation: str, asked: Mapping[str, Any], reply: Reply) -> None:
+    def _keep(self, operation: str, parameters: Mapping[str, Any], reply: Reply) -> None:
         """Save when a schedule was created, because its intervals begin then."""
         if operation == "PutRule":
             arn = json.loads(b"".join(reply.body))["RuleArn"]
-            self._schedules.keep(arn, asked.get("ScheduleExpression") or "")
+            self._schedules.keep(arn, parameters.get("ScheduleExpression") or "")
         elif operation == "DeleteRule":
-            bus = find_bus(asked.get("EventBusName") or DEFAULT_BUS)
+            bus = find_bus(parameters.get("EventBusName") or DEFAULT_BUS)
             if bus is not None and bus.name == DEFAULT_BUS:  # other buses have no schedules
-                self._schedules.drop(arn_of("events", f"rule/{asked['Name']}"))
+                self._schedules.drop(arn_of("events", f"rule/{parameters['Name']}"))
 
-    def _put_events(self, asked: Mapping[str, Any]) -> dict[str, Any]:
-        entries = _objects(asked, "Entries")
+    def _put_events(self, parameters: Mapping[str, Any]) -> dict[str, Any]:
+        entries = _objects(parameters, "Entries")
         if not 1 <= len(entries) <= limits.EVENTS_AT_ONCE:
             raise Refused(INVALID, f"Entries has {len(entries)} events: expected 1 to {limits.EVENTS_AT_ONCE}")
         if sum(map(_size, entries)) > limits.EVENTS_BYTES:
@@ -116,39 +116,39 @@ class EventsApi:
         return {"EventId": event_id}
 
 
-def _check_rule(asked: Mapping[str, Any]) -> None:
+def _check_rule(parameters: Mapping[str, Any]) -> None:
     """Validate a rule. Raises `Refused`."""
-    state = asked.get("State") or STATES[0]
+    state = parameters.get("State") or STATES[0]
     if state not in STATES:
         raise Refused(INVALID, f"State is {state}: the embedded cloud only supports {' and '.join(STATES)}")
-    if asked.get("EventPattern"):
-        _pattern(asked["EventPattern"])
-    if asked.get("ScheduleExpression"):
+    if parameters.get("EventPattern"):
+        _pattern(parameters["EventPattern"])
+    if parameters.get("ScheduleExpression"):
         try:
-            read_schedule(asked["ScheduleExpression"])
+            read_schedule(parameters["ScheduleExpression"])
         except ScheduleInvalid as error:
             raise Refused(INVALID, f"Parameter ScheduleExpression is not valid. Reason: {error}") from error
 
 
-def _check_targets(asked: Mapping[str, Any]) -> None:
+def _check_targets(parameters: Mapping[str, Any]) -> None:
     """Validate the targets of a rule. Raises `Refused`."""
-    for target in _objects(asked, "Targets"):
+    for target in _objects(parameters, "Targets"):
         if problem := target_problem(target):
             raise Refused(INVALID, problem)
 
 
-def _test_pattern(asked: Mapping[str, Any]) -> dict[str, Any]:
-    pattern = _pattern(asked.get("EventPattern") or "")
+def _test_pattern(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    pattern = _pattern(parameters.get("EventPattern") or "")
     try:
-        event = json.loads(asked.get("Event") or "")
+        event = json.loads(parameters.get("Event") or "")
     except ValueError as error:
         raise Refused(INVALID, "Parameter Event is not valid.") from error
     return {"Result": pattern.matches(event)}
 
 
-def _objects(asked: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
+def _objects(parameters: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
     """Return a list of objects from a request. Raises `Refused`."""
-    listed = asked.get(name) or []
+    listed = parameters.get(name) or []
     if not isinstance(listed, list) or not all(isinstance(entry, Mapping) for entry in listed):
         raise Refused("SerializationException", f"{name} is not a list of objects")
     return listed

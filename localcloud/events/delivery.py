@@ -26,8 +26,9 @@ ITSELF: Final = Caller(Principal(service=EVENTS), Permissions())
 
 
 class Deliveries:
-    """Starts targets with EventBridge's permissions: state machines through the target's role,
-    functions through their own policy.
+    """Starts the targets of rules with EventBridge's permissions.
+
+    A state machine is started with the target's role. A function has to admit EventBridge in its own policy.
     """
 
     def __init__(self, client: Callable[[str], Any], executor: Invoker, authoriser: Authoriser) -> None:
@@ -55,6 +56,6 @@ class Deliveries:
             )
 
     def _invoke(self, function: str, payload: str, rule_arn: str) -> None:
-        about = {"aws:sourcearn": rule_arn, "aws:sourceaccount": ACCOUNT}
-        self._authoriser.require(ITSELF, replace(invocation_need(function), context=about))
+        context = {"aws:sourcearn": rule_arn, "aws:sourceaccount": ACCOUNT}
+        self._authoriser.require(ITSELF, replace(invocation_need(function), context=context))
         self._executor.invoke(function, payload.encode(), invocation_type="Event", client_context=None)

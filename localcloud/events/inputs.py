@@ -79,6 +79,7 @@ def _filled(template: str, variables: Mapping[str, Any]) -> str:
     is_quoted = False
     for match in PLACEHOLDER.finditer(template):
         before = template[end : match.start()]
+        # An odd number of unescaped quotation marks before the placeholder opens or closes a string.
         is_quoted ^= len(re.findall(r'(?<!\\)"', before)) % 2 == 1
         value = variables.get(match[1])
         value = "" if value is None else value

@@ -46,7 +46,9 @@ class Values:
 
     def matches(self, value: Any) -> bool:
         values = list(_single_values(value))
-        return any(test(candidate) for test in self.tests for candidate in values) if values else self.if_absent
+        if not values:
+            return self.if_absent
+        return any(test(candidate) for test in self.tests for candidate in values)
 
 
 @dataclass(frozen=True)

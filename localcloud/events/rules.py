@@ -38,7 +38,9 @@ def find_bus(name: str) -> Any:
 def enabled_rules(bus: str) -> Iterator[Rule]:
     """List the enabled rules of an event bus."""
     event_bus = find_bus(bus)
-    for rule in [] if event_bus is None else list(event_bus.rules.values()):
+    if event_bus is None:
+        return
+    for rule in list(event_bus.rules.values()):
         if rule.state == ENABLED:
             pattern = rule.event_pattern.dump()
             schedule = rule.scheduled_expression

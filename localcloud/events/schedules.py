@@ -117,15 +117,25 @@ def _numbers(text: str, least: int, most: int, field: str, names: tuple[str, ...
             last = most
         else:
             first = _number(written["first"], least, most, field, names)
-            until = written["last"]
-            last = _number(until, least, most, field, names) if until else most if written["step"] else first
+            if written["last"]:
+                last = _number(written["last"], least, most, field, names)
+            elif written["step"]:  # `5/10` runs from 5 to the end of the field's range
+                last = most
+            else:
+                last = first
         span = (last - first) % (most - least + 1)
         numbers |= {least + (first - least + offset) % (most - least + 1) for offset in range(0, span + 1, step)}
     return frozenset(numbers)
 
 
 def _number(text: str, least: int, most: int, field: str, names: tuple[str, ...]) -> int:
-    number = names.index(text.upper()) + 1 if text.upper() in names else int(text) if text.isdecimal() else -1
+    """Return the number that a text gives, as digits or as one of `names`, which count from 1."""
+    if text.upper() in names:
+        number = names.index(text.upper()) + 1
+    elif text.isdecimal():
+        number = int(text)
+    else:
+        number = -1  # outside every range, so it is refused below
     if not least <= number <= most:
         raise ScheduleInvalid(f"{field} has {text!r}: expected {least} to {most}")
     return number
@@ -143,8 +153,9 @@ def _of_month(text: str) -> Callable[[date], bool]:
 
 
 def _of_week(text: str) -> Callable[[date], bool]:
-    """Parse days of the week: numbers from Sunday, names, `L` (Saturday), `6L` (the last Friday),
-    `3#2` (the second Tuesday).
+    """Parse the field for the day of the week.
+
+    It has numbers from Sunday, names, `L` (Saturday), `6L` (the last Friday), or `3#2` (the second Tuesday).
     """
     if last := re.fullmatch(rf"({DAY_OF_WEEK})L", text, re.IGNORECASE):
         wanted = _number(last[1], 1, 7, "day of week", DAYS)

@@ -79,6 +79,7 @@ class EventQueue:
         with self._changed:
             if self._closed:
                 return
+            # The sequence number keeps the order of events that are due at the same time, which cannot be compared.
             heapq.heappush(self._due, (due, next(self._sequence), event))
             if len(self._threads) < self._workers:
                 thread = threading.Thread(target=self._run, name="function-events", daemon=True)
@@ -124,6 +125,7 @@ class EventQueue:
         return due, replace(event, failures=event.failures + 1)
 
     def _refused(self, event: Event, error: InvocationError) -> tuple[float, Event] | None:
+        """Return when to retry an event that Lambda has refused, and its updated state; None to drop it."""
         transient = error.status in {409, 429} or error.status >= 500
         backoff = min(LAST_BACKOFF_SECONDS, FIRST_BACKOFF_SECONDS * 2.0 ** min(event.refusals, 16))
         due = self._clock() + backoff

@@ -1,10 +1,14 @@
 """The main program of function processes, like /var/runtime/bootstrap.py in Lambda.
 
-It imports no other module of this project.
+It imitates Lambda's restrictions, such as read-only code and a limited /tmp, so that code which would fail on AWS fails
+here, too. Then it runs AWS's runtime client. It is copied into the functions' own Python environment, so it imports no
+other module of this project.
 
-Arguments: the inherited descriptor of a pipe whose other end stays open as long as the parent process lives;
-the folder that corresponds to /opt in Lambda;
-and, for a fork server, the descriptor of the socket that receives its orders (see `localcloud.functions.forking`).
+Its arguments are:
+
+1. the inherited descriptor of a pipe whose other end stays open as long as the parent process lives;
+2. the folder that corresponds to /opt in Lambda;
+3. only for a fork server (`localcloud.functions.forking`), the descriptor of the socket for its orders.
 """
 
 import contextlib
@@ -46,6 +50,8 @@ def die_with_parent(pipe: int) -> None:
     """
     if pipe < 0:
         return
+    # With O_ASYNC, the kernel signals the pipe's owner when the pipe becomes readable, which its closing causes.
+    # The signal is set to SIGKILL, and a negative owner is a process group.
     fcntl.fcntl(pipe, F_SETSIG, signal.SIGKILL)
     fcntl.fcntl(pipe, fcntl.F_SETOWN, -os.getpgrp())
     fcntl.fcntl(pipe, fcntl.F_SETFL, fcntl.fcntl(pipe, fcntl.F_GETFL) | os.O_ASYNC)
@@ -56,8 +62,7 @@ def die_with_parent(pipe: int) -> None:
 
 
 def find_layers(opt: str) -> None:
-    """Set up Lambda's import order: the function's code, its layers, PYTHONPATH, the standard library,
-    the runtime's packages.
+    """Set up Lambda's import order: code, layers, PYTHONPATH, the standard library, and the runtime's packages.
 
     `opt` is the folder that corresponds to /opt in Lambda. As there, a function's own PYTHONPATH replaces the layers.
     """
@@ -70,11 +75,10 @@ def find_layers(opt: str) -> None:
 
 
 def keep_packages_read_only(opt: str) -> None:
-    """Let Python create and write no files in the function's folder and its layers, which are read-only in Lambda,
-    also for root.
+    """Make Python refuse to write in the function's folder and its layers, which are read-only in Lambda.
 
-    So a module that was deployed without bytecode is compiled in every new interpreter, as there.
-    The runtime's packages keep theirs.
+    An audit hook does this, because file permissions would not stop root. As on AWS, a module that was deployed without
+    bytecode is therefore compiled in every new interpreter. The runtime's packages keep their bytecode.
     """
 
     def refuse(event: str, arguments: tuple[Any, ...]) -> None:
@@ -87,9 +91,7 @@ def keep_packages_read_only(opt: str) -> None:
 
 
 def limit_process() -> None:
-    """Allow only Lambda's number of open files, no home folder, and no semaphores between processes:
-    Lambda has no /dev/shm.
-    """
+    """Apply Lambda's limits: 1,024 open files, no home folder, and no semaphores, because it has no /dev/shm."""
     most = min(OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     find_user = pwd.getpwuid
@@ -103,9 +105,7 @@ def limit_process() -> None:
 
 
 def report_own_storage(folder: str, megabytes: int) -> None:
-    """Let `shutil.disk_usage` and `os.statvfs` report the function's temporary storage for its folder,
-    and not this machine's disk.
-    """
+    """Make `os.statvfs` and `shutil.disk_usage` report the function's /tmp for `folder`, not this machine's disk."""
     of_machine = os.statvfs
 
     def statvfs(path: str | int) -> os.statvfs_result:
@@ -153,6 +153,7 @@ def preload() -> list[str]:
     Return the top-level names of all modules that were looked for, found or not.
     """
     sought = set(sys.modules)
+    # An import hook that records each name and finds nothing, so that the usual import follows.
     recorder = types.SimpleNamespace(find_spec=lambda name, *_: sought.add(name))
     sys.meta_path.insert(0, recorder)
     gc.disable()  # a collection would leave gaps in shared pages, and each fork would copy the pages to fill them
@@ -167,7 +168,11 @@ def preload() -> list[str]:
 
 
 def serve_forks(orders: socket.socket) -> str:
-    """Fork, and wait for forks, as ordered. Returns in the forks only: the folder of the function's layers."""
+    """Run as a fork server. This function returns only in a fork, with the folder of that function's layers.
+
+    An order is a JSON object. With `sought` it asks for the names that `preload` has looked for, and with `wait` for
+    the exit status of a fork. Any other order starts a fork, and comes with the descriptors of its two pipes.
+    """
     sought = preload()
     while True:
         message, descriptors, _, _ = socket.recv_fds(orders, ORDER_BYTES, 2)
@@ -195,7 +200,7 @@ def serve_forks(orders: socket.socket) -> str:
 
 
 def become(variables: dict[str, str], opt: str, pipe: int, output: int) -> None:
-    """Continue as a separate process with the variables and the output of a function."""
+    """Turn a new fork into a function's process, with its own process group, output, folder and variables."""
     os.setpgid(0, 0)
     die_with_parent(pipe)
     os.dup2(output, 1)
@@ -205,15 +210,14 @@ def become(variables: dict[str, str], opt: str, pipe: int, output: int) -> None:
     os.environ.clear()
     os.environ.update(variables)
     if brings_its_own(os.listdir()):  # noqa: PTH208 (pathlib costs every cold start)
+        # The preloaded modules would be the wrong ones for this function, so it gets a new interpreter.
         os.set_inheritable(pipe, True)
         program = sys.orig_argv[: -len(sys.argv) + 1]
         os.execv(program[0], [*program, str(pipe), opt])  # noqa: S606 (no shell is wanted)
 
 
 def brings_its_own(names: list[str]) -> bool:
-    """Return whether top-level names of a zip file shadow a module that is already imported,
-    or include libraries for the loader.
-    """
+    """Return whether a package's top-level `names` shadow an imported module, or include shared libraries."""
     imported = {name.partition(".")[0] for name in sys.modules}
     return any(name == "lib" or ".so" in name or name.partition(".")[0] in imported for name in names)
 
@@ -226,10 +230,13 @@ def main() -> None:
     without_layers = list(sys.path)
     keep_packages_read_only(opt)
     find_layers(opt)
-    if orders and (own := serve_forks(socket.socket(fileno=int(orders[0])))) != opt:
-        sys.path[:] = without_layers
-        keep_packages_read_only(own)
-        find_layers(own)
+    if orders:
+        function_opt = serve_forks(socket.socket(fileno=int(orders[0])))
+        # Only forks get here. A function's layers may differ from those with which the server has started.
+        if function_opt != opt:
+            sys.path[:] = without_layers
+            keep_packages_read_only(function_opt)
+            find_layers(function_opt)
     report_own_storage(os.environ["TMPDIR"], int(os.environ.pop(STORAGE_MB)))
     limit_process()
     serve_function()

@@ -24,7 +24,7 @@ from localcloud.functions.interface import InvocationError, LayerContent, hex_di
 CHUNK: Final = 1024 * 1024
 LINK_TARGET_BYTES: Final = 4096
 KEPT_SECONDS: Final = 30 * 86_400
-#: Maximum time that unpacking takes, in seconds.
+#: A temporary folder that is older than this is left from an interrupted unpacking, and is removed.
 HALF_DONE_SECONDS: Final = 3_600
 READABLE: Final = 0o444
 
@@ -79,6 +79,7 @@ class ContentStore:
             shutil.rmtree(folder, ignore_errors=True)
 
     def _once(self, folder: Path, fill: Callable[[Path], None]) -> Path:
+        """Return `folder`, after creating it with `fill` if it is missing, and mark it as used for `_sweep`."""
         with self._guard:
             lock = self._locks.setdefault(folder, threading.Lock())
         with lock:
@@ -129,12 +130,12 @@ def overlay(source: Path, target: Path) -> None:
     """
     try:
         for name, folders, files in os.walk(source):
-            here = Path(name)
-            there = target / here.relative_to(source)
-            there.mkdir(parents=True, exist_ok=True)
-            for file in (*files, *(folder for folder in folders if (here / folder).is_symlink())):
-                (there / file).unlink(missing_ok=True)
-                os.link(here / file, there / file, follow_symlinks=False)
+            source_folder = Path(name)
+            target_folder = target / source_folder.relative_to(source)
+            target_folder.mkdir(parents=True, exist_ok=True)
+            for file in (*files, *(folder for folder in folders if (source_folder / folder).is_symlink())):
+                (target_folder / file).unlink(missing_ok=True)
+                os.link(source_folder / file, target_folder / file, follow_symlinks=False)
     except (FileExistsError, IsADirectoryError, NotADirectoryError, PermissionError) as error:
         raise _invalid(f"two layers do not fit on each other: {error}") from error
 

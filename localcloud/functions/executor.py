@@ -1,4 +1,8 @@
-"""Implement Lambda's Invoke."""
+"""Implement Lambda's Invoke: check the request, get a process for the function, and run the event in it.
+
+Two separate limits apply. `Concurrency` is AWS's quota: an invocation beyond it is throttled, as on AWS. `Slots`
+protects this machine: an invocation beyond the number of processor cores only waits.
+"""
 
 import logging
 import os
@@ -44,12 +48,7 @@ PAYLOAD_LIMITS: Final = {
 
 
 class Executor:
-    """Runs deployed functions in separate processes, at most `running_at_once` at a time.
-
-    `scratch` is an exclusive folder for temporary files. Packages are unpacked into `packages`, which executors
-    can share, or into `scratch`. `endpoint_url` is the cloud's URL for functions; a callable is evaluated whenever a
-    process starts. Invocations beyond `running_at_once` wait, and those beyond `concurrency` are throttled.
-    """
+    """Runs deployed functions in separate processes."""
 
     def __init__(
         self,
@@ -64,6 +63,19 @@ class Executor:
         preloaded: Sequence[str] = PRELOADED,
         concurrency: Concurrency | None = None,
     ) -> None:
+        """Create the executor. Processes start with the first invocations.
+
+        Args:
+            services: Provides the functions' configurations and credentials, and takes their logs and metrics.
+            scratch: A folder for temporary files, which no other executor uses.
+            endpoint_url: The cloud's URL for functions. A callable is evaluated whenever a process starts.
+            region: The region in the functions' environment.
+            packages: The folder into which packages are unpacked, which executors can share. Default: `scratch`.
+            running_at_once: The number of invocations beyond which further ones wait.
+            event_retry_seconds: The pauses before the retries of a failed asynchronous invocation.
+            preloaded: The modules that fork servers import for their forks.
+            concurrency: The account's quota, beyond which invocations are throttled.
+        """
         self._services = services
         self._scratch = scratch.absolute()
         self._endpoint_url = endpoint_url if callable(endpoint_url) else lambda: endpoint_url
@@ -166,9 +178,11 @@ class Executor:
     def _prepare(self, configuration: FunctionConfiguration) -> None:
         try:
             with self._slots.one():
-                process, init = self._process(configuration)
-                fails = init is not None and init.failed is not None
-                (self._pool.discard if fails else self._pool.give_back)(process)
+                process, init = self._acquire_process(configuration)
+                if init is not None and init.failed is not None:
+                    self._pool.discard(process)
+                else:
+                    self._pool.give_back(process)
         except (Closed, PoolClosed):
             return
         except Exception as error:  # of the package, the role or the machine: the invocation reports it
@@ -180,7 +194,7 @@ class Executor:
         configuration.require_active()
         try:
             with self._concurrency.one(configuration), self._slots.one():
-                process, init = self._process(configuration)
+                process, init = self._acquire_process(configuration)
                 lives = False
                 began = time.monotonic()
                 try:
@@ -188,23 +202,25 @@ class Executor:
                         process, request_id=request_id, payload=payload, client_context=client_context, init=init
                     )
                 finally:
-                    (self._pool.give_back if lives else self._pool.discard)(process)
+                    if lives:
+                        self._pool.give_back(process)
+                    else:
+                        self._pool.discard(process)
         except Throttled:
             self._services.measured(configuration.name, {"Throttles": 1})
             raise
         except (Closed, PoolClosed) as error:
             raise _closed() from error
+        # A process that the shutdown has killed is not reported as an error of the function.
         if result.function_error and not lives and self._closing.is_set():
             raise _closed()
-        took = 1_000 * (time.monotonic() - began)
+        milliseconds = 1_000 * (time.monotonic() - began)
         failed = float(result.function_error is not None)
-        self._services.measured(configuration.name, {"Invocations": 1, "Errors": failed, "Duration": took})
+        self._services.measured(configuration.name, {"Invocations": 1, "Errors": failed, "Duration": milliseconds})
         return result
 
-    def _process(self, configuration: FunctionConfiguration) -> tuple[FunctionProcess, Initialised | None]:
-        """Return a process that is ready for an event (warm:
-        None), or a new one and the result of its initialisation.
-        """
+    def _acquire_process(self, configuration: FunctionConfiguration) -> tuple[FunctionProcess, Initialised | None]:
+        """Return a warm process and None, or else a new process and the result of its initialisation."""
         while (warm := self._pool.take(configuration)) is not None:
             if warm.initialise(time.monotonic() + WARM_SECONDS) is None:
                 return warm, None

@@ -52,17 +52,17 @@ class ForkServer:
         self._fitting = {opt: True}
         self.needs = 0  # processes not yet waited for, including those about to start
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        with theirs, pipes() as made:
+        with theirs, pipes() as descriptors:
             self._process = subprocess.Popen(
-                [*command, str(made.theirs), opt, str(theirs.fileno())],
+                [*command, str(descriptors.theirs), opt, str(theirs.fileno())],
                 cwd=opt,
                 env=variables,
                 stdin=subprocess.DEVNULL,
-                pass_fds=(made.theirs, theirs.fileno()),
+                pass_fds=(descriptors.theirs, theirs.fileno()),
                 start_new_session=True,
             )
-        self._lifeline = made.lifeline
-        os.close(made.output)  # it shares the cloud's output
+        self._lifeline = descriptors.lifeline
+        os.close(descriptors.output)  # it shares the cloud's output
 
     def needed(self, more: int) -> None:
         """Change the number of processes that need this server."""
@@ -88,9 +88,9 @@ class ForkServer:
         Raises:
             OSError: this server has ended.
         """
-        with pipes() as made:
-            pid = self._ask({"opt": str(opt), "variables": dict(variables)}, made.theirs, made.printing)
-        return Forked(pid, made.lifeline, made.output, self)
+        with pipes() as descriptors:
+            pid = self._ask({"opt": str(opt), "variables": dict(variables)}, descriptors.theirs, descriptors.printing)
+        return Forked(pid, descriptors.lifeline, descriptors.output, self)
 
     def wait(self, pid: int) -> int:
         """Return the exit status of a process. If this server was killed, the process counts as killed, too."""
@@ -116,9 +116,7 @@ class ForkServer:
 
 
 class ForkServers:
-    """Fork servers: one for each combination of preloaded files and of variables that take effect when
-    Python starts.
-    """
+    """The fork servers: one for each combination of preloaded files and of variables that Python reads at its start."""
 
     def __init__(self, preloaded: Sequence[str] = PRELOADED) -> None:
         """`preloaded` are modules that each server imports for its forks."""
@@ -133,34 +131,35 @@ class ForkServers:
         Raises:
             PoolClosed: the servers are closed.
         """
-        first = at_start(variables, opt)
-        kind = (runtime, frozenset(first.items()))
+        startup_variables = at_start(variables, opt)
+        kind = (runtime, frozenset(startup_variables.items()))
         command = (runtime.python, runtime.bootstrap)
         with self._lock:
             known = [(folder, server) for (other, folder), server in self._servers.items() if other == kind]
-        home = next((folder for folder, server in known if server.fits(opt)), opt)
-        key = kind, home
+        # A running server is reused if its layers have the same files for the preloaded modules.
+        server_opt = next((folder for folder, server in known if server.fits(opt)), opt)
+        key = kind, server_opt
 
         def make() -> ForkServer:
-            return ForkServer(command, home, {**first, bootstrap.PRELOADED: self._preloaded})
+            return ForkServer(command, server_opt, {**startup_variables, bootstrap.PRELOADED: self._preloaded})
 
         server = self._server(key, make)
         try:
             return server.fork(opt, variables)
         except OSError:  # it was killed, or closed because it was idle
-            self._leave_out(lambda worker: worker is server)
+            self._close_servers(lambda worker: worker is server)
             return self._server(key, make).fork(opt, variables)
 
     def close(self) -> None:
         """End all servers."""
         with self._lock:
             self._closed = True
-        self._leave_out(lambda _: True)
+        self._close_servers(lambda _: True)
 
     def _server(self, key: tuple[Hashable, Path], make: Callable[[], ForkServer]) -> ForkServer:
         """Return the server for this key, and mark it as needed."""
         if key not in self._servers:
-            self._leave_out(lambda server: not server.needs)  # usually one with the layers of an earlier deployment
+            self._close_servers(lambda server: not server.needs)  # usually one with the layers of an earlier deployment
         with self._lock:
             if self._closed:
                 raise PoolClosed
@@ -169,7 +168,7 @@ class ForkServers:
             self._servers[key].needed(1)
             return self._servers[key]
 
-    def _leave_out(self, leaves: Callable[[ForkServer], bool]) -> None:
+    def _close_servers(self, leaves: Callable[[ForkServer], bool]) -> None:
         with self._lock:
             leaving = {key: server for key, server in self._servers.items() if leaves(server)}
             for key in leaving:
@@ -179,8 +178,10 @@ class ForkServers:
 
 
 def at_start(variables: Mapping[str, str], opt: Path) -> dict[str, str]:
-    """Return the variables that a fork server needs, without the function's folder and without folders that
-    its layers lack.
+    """Return the variables with which a fork server has to start, because they have no effect later.
+
+    The library path loses the function's own folder, and the folders that its layers lack, so that different functions
+    can share a server.
     """
     chosen = {name: value for name, value in variables.items() if name.startswith(AT_START)}
     task = variables["LAMBDA_TASK_ROOT"]
@@ -190,10 +191,10 @@ def at_start(variables: Mapping[str, str], opt: Path) -> dict[str, str]:
 
 
 def files_for(modules: Collection[str], opt: Path) -> dict[str, int | str]:
-    """Identify the files that the layers in `opt` have for these top-level modules:
-    those of one layer are hard links to the same inodes.
+    """Return path -> identity of the files that the layers in `opt` have for these top-level modules.
 
-    Symbolic links and `.pth` files can refer to other layers, so they are identified by their full paths.
+    The identity is the inode, because all functions with the same layer have hard links to the same files. Symbolic
+    links and `.pth` files can refer to other layers, so they are identified by their full paths.
     """
     folders = [*opt.glob("python"), *opt.glob("python/lib/python*/site-packages")]
     entries = [entry for folder in folders if folder.is_dir() for entry in os.scandir(folder)]

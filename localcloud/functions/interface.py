@@ -14,9 +14,7 @@ LATEST: Final = "$LATEST"
 
 @dataclass(frozen=True, kw_only=True)
 class LayerContent:
-    """A layer: the SHA-256 of its zip file (hexadecimal, or base64 as in Lambda's API),
-    and a function that reads the file.
-    """
+    """A layer: the SHA-256 of its zip file, in hexadecimal or base64, and a function that reads the file."""
 
     sha256: str
     read: Callable[[], bytes]

@@ -58,10 +58,12 @@ def perform(
     `init` is None for a warm process.
     """
     configuration = process.configuration
-    init_seconds, outcome = (init.seconds, init.failed) if init else (None, None)
+    init_seconds = init.seconds if init else None
+    outcome = init.failed if init else None
     process.log.write(start_line(request_id, configuration.version))
     began = time.monotonic()
     if outcome is None:
+        # What the initialisation took beyond Lambda's ten seconds counts against the time-out: see `initialise`.
         late = max(0.0, (init_seconds or 0.0) - limits.LAMBDA_INIT_SECONDS)
         outcome = process.run(
             Order(

@@ -9,7 +9,7 @@ from localcloud.functions.interface import FunctionConfiguration
 
 #: Maximum idle time of a process in seconds.
 IDLE_SECONDS: Final = 300.0
-#: Maximum age of a process in seconds: its role's credentials are valid for an hour from its start.
+#: Maximum age of a process in seconds. An older one gets no further event.
 AGE_SECONDS: Final = 45 * 60.0
 #: Maximum number of idle processes. Beyond it, the least recently used one ends.
 IDLE_ALTOGETHER: Final = 24
@@ -58,15 +58,14 @@ class Pool(Generic[Process]):
         self._closed = False
 
     def take(self, configuration: FunctionConfiguration) -> Process | None:
-        """Return the function's most recently used idle process and mark it as busy,
-        or None if a new one has to be started.
+        """Return the function's most recently used idle process, marked as busy; None if a new one is needed.
 
         Idle processes of another revision of the function are ended.
         """
         idle: Process | None = None
         with self._lock:
             self._revisions[configuration.arn] = configuration.revision
-            leaving = self._leave_out(lambda _, process: not self._is_fit(process))
+            leaving = self._remove_idle(lambda _, process: not self._is_reusable(process))
             for entry in reversed(self._idle):
                 if entry[1].configuration.arn == configuration.arn:
                     self._idle.remove(entry)
@@ -93,11 +92,11 @@ class Pool(Generic[Process]):
         """Return a process after its response. It is reused, unless its function has changed."""
         with self._lock:
             self._busy.discard(process)
-            keep = not self._closed and self._is_fit(process)
+            keep = not self._closed and self._is_reusable(process)
             if keep:
                 self._idle.append((self._clock(), process))
             leaving = [] if keep else [process]
-            leaving += self._beyond_the_limits(process.configuration.arn)
+            leaving += self._remove_excess_idle(process.configuration.arn)
         _close(leaving)
 
     def discard(self, process: Process) -> None:
@@ -110,7 +109,7 @@ class Pool(Generic[Process]):
         """End processes that were idle for too long or are too old."""
         with self._lock:
             oldest = self._clock() - IDLE_SECONDS
-            leaving = self._leave_out(lambda since, process: since <= oldest or not self._is_fit(process))
+            leaving = self._remove_idle(lambda since, process: since <= oldest or not self._is_reusable(process))
         _close(leaving)
 
     def busy(self) -> list[Process]:
@@ -123,22 +122,23 @@ class Pool(Generic[Process]):
         with self._lock:
             self._closed = True
             busy = list(self._busy)
-            leaving = self._leave_out(lambda *_: True)
+            leaving = self._remove_idle(lambda *_: True)
         for process in busy:
             process.kill()
         _close(leaving)
 
-    def _is_fit(self, process: Process) -> bool:
+    def _is_reusable(self, process: Process) -> bool:
         current = self._revisions.get(process.configuration.arn) == process.configuration.revision
         return current and self._clock() - process.started < AGE_SECONDS and not process.has_exited
 
-    def _leave_out(self, leaves: Callable[[float, Process], bool]) -> list[Process]:
+    def _remove_idle(self, leaves: Callable[[float, Process], bool]) -> list[Process]:
         """Remove the idle processes for which `leaves(idle since, process)` is true."""
         leaving = [process for since, process in self._idle if leaves(since, process)]
         self._idle = [entry for entry in self._idle if entry[1] not in leaving]
         return leaving
 
-    def _beyond_the_limits(self, arn: str) -> list[Process]:
+    def _remove_excess_idle(self, arn: str) -> list[Process]:
+        """Remove and return the oldest idle processes beyond the limit for this function, or for all functions."""
         same = [process for _, process in self._idle if process.configuration.arn == arn]
         leaving = same[: max(0, len(same) - self._idle_per_function)]
         if not leaving and len(self._idle) > IDLE_ALTOGETHER:

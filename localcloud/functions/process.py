@@ -186,8 +186,9 @@ class FunctionProcess:
         return Outcome(Ending.STORAGE) if self._is_storage_full() else Outcome(ending, call.body)
 
     def _is_storage_full(self) -> bool:
-        """Measure the temporary files, and schedule the next measurement:
-        with many files, they take a tenth of the time at most.
+        """Return whether the temporary files exceed the function's storage, and schedule the next measurement.
+
+        Measuring many files is slow, so the pause is at least ten times as long as this measurement took.
         """
         began = time.thread_time()
         used = measure_storage(self._scratch, self._process.pid)
@@ -213,8 +214,8 @@ class FunctionProcess:
             ready = {fd for fd, _ in self._poll.poll(max(1.0, min(TICK_SECONDS, deadline - now) * 1000))}
             if self.log.fileno() in ready and not self.log.drain():
                 self._poll.unregister(self.log)
-            heard = [self._api.connections[fd] for fd in ready & self._api.connections.keys()]
-            for connection in heard:
+            readable_connections = [self._api.connections[fd] for fd in ready & self._api.connections.keys()]
+            for connection in readable_connections:
                 try:
                     call = connection.receive()
                 except EOFError:
@@ -224,9 +225,9 @@ class FunctionProcess:
                 else:
                     if call is not None:
                         return call
-            if self._api.fileno() in ready and (connection_made := self._api.accept()):
-                self._poll.register(connection_made, select.POLLIN)
-            elif self._exit in ready and not heard:  # read its last output first
+            if self._api.fileno() in ready and (new_connection := self._api.accept()):
+                self._poll.register(new_connection, select.POLLIN)
+            elif self._exit in ready and not readable_connections:  # read its last output first
                 return self._exited()
 
     def _exited(self) -> Outcome:
@@ -246,6 +247,6 @@ class FunctionProcess:
 
 def log_stream_name(configuration: FunctionConfiguration) -> str:
     """Return the log stream's name as Lambda does. In a shared log group, it includes the function's name."""
-    own = configuration.log_group == f"/aws/lambda/{configuration.name}"
-    name = "" if own else configuration.name
+    has_own_group = configuration.log_group == f"/aws/lambda/{configuration.name}"
+    name = "" if has_own_group else configuration.name
     return f"{time.strftime('%Y/%m/%d', time.gmtime())}/{name}[{configuration.version}]{uuid.uuid4().hex}"

@@ -93,8 +93,9 @@ class Connection:
         return self._call()
 
     def reply(self, status: int, body: bytes = b"", headers: Mapping[str, str] | None = None) -> None:
-        """Send a response in one call:
-        separate calls for head and body would cause a delayed acknowledgement (40 ms).
+        """Send a response.
+
+        Head and body go out in one call, because two calls would cause a delayed acknowledgement of 40 ms.
         """
         head = {"Content-Type": "application/json", "Content-Length": str(len(body)), **(headers or {})}
         lines = [f"HTTP/1.1 {status} {REASONS[status]}", *(f"{name}: {value}" for name, value in head.items())]
@@ -119,6 +120,7 @@ class Connection:
                 self.socket.setblocking(False)
 
     def _call(self) -> Call | None:
+        """Take a complete request out of the buffer, or return None. A body beyond the limit is skipped."""
         if self._head is None:
             end = self._buffer.find(b"\r\n\r\n")
             if end < 0:

@@ -64,6 +64,7 @@ class Slots:
                 return
             turn = threading.Event()
             self._waiting.append(turn)
+        # `_release` normally sets `turn`. Meanwhile, the first in the queue watches whether the running ones are idle.
         before = None
         while not turn.wait(PATIENCE_SECONDS):
             if not self._is_next(turn):

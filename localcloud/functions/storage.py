@@ -17,9 +17,9 @@ def measure_storage(folder: Path, pid: int) -> int:
     sizes = {}
     for path in (*_list_files(folder), *_list_open_files(folder, pid)):
         with suppress(OSError):  # the function has deleted or closed it meanwhile
-            found = path.lstat() if path.is_relative_to(folder) else path.stat()
-            if stat.S_ISREG(found.st_mode):
-                sizes[found.st_ino] = min(found.st_size, found.st_blocks * 512)  # holes take no room
+            status = path.lstat() if path.is_relative_to(folder) else path.stat()
+            if stat.S_ISREG(status.st_mode):
+                sizes[status.st_ino] = min(status.st_size, status.st_blocks * 512)  # holes take no room
     return sum(sizes.values())
 
 

@@ -1,5 +1,7 @@
-"""The control plane of API Gateway: moto's, with the operations for HTTP APIs that moto lacks (deployments,
-stage updates, ...).
+"""The control plane of API Gateway: moto's, with the operations for HTTP APIs that moto lacks.
+
+These are deployments, updates of stages, and resetting the authorizers' cache. This module also refuses requests that
+moto would accept and AWS does not, and saves changes to authorizers that are made outside their stack.
 """
 
 import json
@@ -53,7 +55,7 @@ class HttpApiControl:
         self._moto = moto
         self._store = store
         self._changes = KeptRequests(store, AUTHORIZER, "apigateway")
-        self._ours: dict[tuple[str, str], Callable[[Any, str, dict[str, Any]], Reply]] = {
+        self._own_operations: dict[tuple[str, str], Callable[[Any, str, dict[str, Any]], Reply]] = {
             ("GET", "authorizers"): _list_authorizers,
             ("GET", "deployments"): _read_deployments,
             ("POST", "deployments"): _create_deployment,
@@ -67,26 +69,29 @@ class HttpApiControl:
             return _reset_authorizers(reset["api"], reset["stage"])
         match = PATH.fullmatch(request.path)
         api = None if match is None else find_api(match["api"])
-        kind, part = (match["kind"] or "", match["id"] or "") if match else ("", "")
+        kind = ""
+        part = ""
+        if match:
+            kind = match["kind"] or ""
+            part = match["id"] or ""
         if api is None and kind == "deployments":
             return Refused("NotFoundException", "Invalid API identifier specified", 404).reply(JSON)
         if api is None:
             return call(self._moto, request.environ)
         if part and kind in PARTS and part not in getattr(api, PARTS[kind][0], {}):
-            return Refused("NotFoundException", f"Invalid {PARTS[kind][1]} identifier specified {part}", 404).reply(
-                JSON
-            )
-        asked = json.loads(body) if body else {}
-        ours = self._ours.get((request.method, kind))
-        if ours is not None and not (kind == "authorizers" and part):
-            return ours(api, part, asked)
-        if refused := _refusal(api, kind, request.method, part, asked):
+            message = f"Invalid {PARTS[kind][1]} identifier specified {part}"
+            return Refused("NotFoundException", message, 404).reply(JSON)
+        parameters = json.loads(body) if body else {}
+        own_operation = self._own_operations.get((request.method, kind))
+        if own_operation is not None and not (kind == "authorizers" and part):
+            return own_operation(api, part, parameters)
+        if refused := _refusal(api, kind, request.method, part, parameters):
             return refused
         reply = call(self._moto, request.environ)
         if reply.succeeded and kind == "routes" and request.method == "PATCH":
-            return _complete_route(api.routes[part], asked)
+            return _complete_route(api.routes[part], parameters)
         if reply.succeeded and kind == "stages" and request.method == "POST":
-            return _complete_stage(api, asked)
+            return _complete_stage(api, parameters)
         if reply.succeeded and kind == "authorizers" and request.method in {"PATCH", "DELETE"}:
             self._keep_authorizer(request, body, f"{match['api']}/{part}" if match else part)
         return reply
@@ -109,17 +114,17 @@ class HttpApiControl:
                 self._changes.drop(kept.owner)
 
 
-def _refusal(api: Any, kind: str, method: str, part: str, asked: dict[str, Any]) -> Reply | None:
+def _refusal(api: Any, kind: str, method: str, part: str, parameters: dict[str, Any]) -> Reply | None:
     """Return the error for a request that API Gateway rejects and moto accepts."""
-    if kind == "stages" and method == "POST" and asked.get("stageName") in api.stages:
+    if kind == "stages" and method == "POST" and parameters.get("stageName") in api.stages:
         return Refused("ConflictException", "Stage already exists", 409).reply(JSON)
     if kind == "authorizers" and method in {"POST", "PATCH"}:
         before = api.authorizers[part].to_json() if part else {}
-        problem = authorizer_problem({**before, **asked})
+        problem = authorizer_problem({**before, **parameters})
         return None if problem is None else Refused("BadRequestException", problem).reply(JSON)
-    if kind != "routes" or "routeKey" not in asked:
+    if kind != "routes" or "routeKey" not in parameters:
         return None
-    key = asked["routeKey"]
+    key = parameters["routeKey"]
     try:
         route_key(key)
     except ValueError as error:
@@ -140,19 +145,19 @@ def _read_deployments(api: Any, deployment_id: str, _: dict[str, Any]) -> Reply:
     return _json({"items": [_described(resource) for resource in known.values()]})
 
 
-def _create_deployment(api: Any, _: str, asked: dict[str, Any]) -> Reply:
-    name = asked.get("stageName")
+def _create_deployment(api: Any, _: str, parameters: dict[str, Any]) -> Reply:
+    name = parameters.get("stageName")
     if name is not None and name not in api.stages:
         return Refused("NotFoundException", f"Invalid stage identifier specified {name}", 404).reply(JSON)
-    made = Deployment(
+    deployment = Deployment(
         deployment_id="".join(secrets.choice(ID_CHARACTERS) for _ in range(6)),
         definition=define(api),
-        description=asked.get("description", ""),
+        description=parameters.get("description", ""),
     )
-    deployments(api)[made.deployment_id] = made
+    deployments(api)[deployment.deployment_id] = deployment
     if name is not None:
-        api.stages[name].localcloud_deployment_id = made.deployment_id
-    return _json(_described(made), 201)
+        api.stages[name].localcloud_deployment_id = deployment.deployment_id
+    return _json(_described(deployment), 201)
 
 
 def _delete_deployment(api: Any, deployment_id: str, _: dict[str, Any]) -> Reply:
@@ -165,15 +170,15 @@ def _delete_deployment(api: Any, deployment_id: str, _: dict[str, Any]) -> Reply
     return Reply(204)
 
 
-def _update_stage(api: Any, name: str, asked: dict[str, Any]) -> Reply:
+def _update_stage(api: Any, name: str, parameters: dict[str, Any]) -> Reply:
     stage = api.stages[name]
-    if refused := _unknown_deployment(api, asked):
+    if refused := _unknown_deployment(api, parameters):
         return refused
     for setting, attribute in STAGE_SETTINGS.items():
-        if setting in asked:
-            setattr(stage, attribute, asked[setting])
-    if "deploymentId" in asked:
-        stage.localcloud_deployment_id = asked["deploymentId"]
+        if setting in parameters:
+            setattr(stage, attribute, parameters[setting])
+    if "deploymentId" in parameters:
+        stage.localcloud_deployment_id = parameters["deploymentId"]
     stage.updated = type(stage.updated).now()
     return _json(_described_stage(stage))
 
@@ -187,26 +192,26 @@ def _reset_authorizers(api_id: str, name: str) -> Reply:
     return Reply(204)
 
 
-def _complete_stage(api: Any, asked: dict[str, Any]) -> Reply:
-    stage = api.stages[asked["stageName"]]
-    if refused := _unknown_deployment(api, asked):
+def _complete_stage(api: Any, parameters: dict[str, Any]) -> Reply:
+    stage = api.stages[parameters["stageName"]]
+    if refused := _unknown_deployment(api, parameters):
         del api.stages[stage.name]
         return refused
-    stage.localcloud_deployment_id = asked.get("deploymentId")
+    stage.localcloud_deployment_id = parameters.get("deploymentId")
     return _json(_described_stage(stage), 201)
 
 
-def _unknown_deployment(api: Any, asked: dict[str, Any]) -> Reply | None:
-    wanted = asked.get("deploymentId")
+def _unknown_deployment(api: Any, parameters: dict[str, Any]) -> Reply | None:
+    wanted = parameters.get("deploymentId")
     if wanted is None or wanted in deployments(api):
         return None
     return Refused("NotFoundException", f"Invalid deployment identifier specified {wanted}", 404).reply(JSON)
 
 
-def _complete_route(route: Any, asked: dict[str, Any]) -> Reply:
+def _complete_route(route: Any, parameters: dict[str, Any]) -> Reply:
     for setting, attribute in ROUTE_SETTINGS.items():
-        if setting in asked:
-            setattr(route, attribute, asked[setting])
+        if setting in parameters:
+            setattr(route, attribute, parameters[setting])
     return _json(route.to_json())
 
 

@@ -152,6 +152,7 @@ class Stage:
 
     def throttle_of(self, key: str) -> Throttle:
         """Return a route's limits. Missing values are the stage's."""
-        own = self.throttles.get(key, Throttle())
-        rest = self.default_throttle
-        return Throttle(rest.rate if own.rate is None else own.rate, rest.burst if own.burst is None else own.burst)
+        of_route = self.throttles.get(key, Throttle())
+        rate = self.default_throttle.rate if of_route.rate is None else of_route.rate
+        burst = self.default_throttle.burst if of_route.burst is None else of_route.burst
+        return Throttle(rate, burst)

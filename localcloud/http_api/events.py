@@ -139,8 +139,8 @@ def make_authorizer_event(
     event = make_event(call, b"", route_key=route_key, parameters=parameters, variables=variables, authorised=None)
     del event["isBase64Encoded"]
     event["headers"]["content-length"] = call.headers.get("content-length") or "0"
-    asked = {"version": event.pop("version"), "type": "REQUEST", "routeArn": route_arn}
-    return {**asked, "identitySource": list(sources) or None, **event}
+    first_fields = {"version": event.pop("version"), "type": "REQUEST", "routeArn": route_arn}
+    return {**first_fields, "identitySource": list(sources) or None, **event}
 
 
 def arrives_as_text(content_type: str) -> bool:

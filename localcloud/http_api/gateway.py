@@ -1,4 +1,9 @@
-"""Serve HTTP APIs: answer unsigned requests through the functions of their routes, as API Gateway does."""
+"""Serve HTTP APIs: answer unsigned requests through the functions of their routes, as API Gateway does.
+
+A request is matched to a route, counted against its rate limit, authorised, and passed to the route's function. Each of
+these steps may end it with the gateway's own response, by raising `_Ended`. CORS headers and the access log are added
+in either case.
+"""
 
 import json
 import logging
@@ -94,7 +99,7 @@ class HttpApis:
         self._stages = stages
         self._policy = policy
         self._throttles = throttles or Throttles()
-        self._places = BoundedSemaphore(WAITING)
+        self._request_slots = BoundedSemaphore(WAITING)
         self._threads = ThreadPoolExecutor(INVOCATIONS, thread_name_prefix="http-api")
         self._authorizers = LambdaAuthorizers(self._run, policy, require_role)
 
@@ -164,12 +169,12 @@ class HttpApis:
         route = match.route
         if not self._throttles.allows(call.api_id, stage.name, route.key.text, stage.throttle_of(route.key.text)):
             raise _Ended(429)
-        if not self._places.acquire(blocking=False):
+        if not self._request_slots.acquire(blocking=False):
             raise _Ended(503, f"{WAITING} requests are under way")
         try:
             return self._served(call, request, stage, path, match, progress)
         finally:
-            self._places.release()
+            self._request_slots.release()
 
     def _served(
         self, call: Call, request: Request, stage: Stage, path: str, match: Match, progress: _Progress

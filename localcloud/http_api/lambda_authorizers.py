@@ -42,8 +42,10 @@ RequireRole = Callable[[str, str], None]
 
 @dataclass(frozen=True, kw_only=True)
 class Asked:
-    """A request after routing. `path` is percent-encoded and without the stage;
-    `about` has the context for policies.
+    """A request after routing.
+
+    `path` is percent-encoded and without the stage. `about` has the condition keys for a policy that an authorizer
+    returns.
     """
 
     call: Call

@@ -19,6 +19,6 @@ def source_arn(api_id: str, stage: str, method: str, path: str) -> str:
 def may_invoke(policy: Policy | None, function: str, source: str) -> bool:
     """Return whether a function's policy allows API Gateway to invoke it for `source`."""
     need = invocation_need(function)
-    about = {"aws:sourcearn": source, "aws:sourceaccount": ACCOUNT}
-    question = Question(need.action, need.resource, about, policy)
+    context = {"aws:sourcearn": source, "aws:sourceaccount": ACCOUNT}
+    question = Question(need.action, need.resource, context, policy)
     return decide(question, Principal(service=PRINCIPAL), Permissions()).allowed

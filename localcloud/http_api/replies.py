@@ -96,7 +96,12 @@ def _headers(returned: Any) -> dict[str, str]:
     for name, value in returned.items():
         if isinstance(value, list | dict):
             raise Malformed(f"header {name} is a {type(value).__name__}: expected text")
-        text = str(value).lower() if isinstance(value, bool) else "" if value is None else str(value)
+        if value is None:
+            text = ""
+        elif isinstance(value, bool):
+            text = str(value).lower()
+        else:
+            text = str(value)
         if not HEADER_NAME.fullmatch(name) or not _one_line(text):
             raise Malformed(f"header {name!r} cannot be sent")
         if name.lower() in REMAPPED:

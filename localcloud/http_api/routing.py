@@ -32,6 +32,10 @@ def select(definition: Definition, method: str, path: str) -> Match | None:
 def _matches(
     routes: Iterable[Route], method: str, parts: list[str]
 ) -> Iterable[tuple[tuple[tuple[int, ...], bool], Match]]:
+    """Yield each route that matches, after the key by which it is ranked: the smallest key wins.
+
+    The key has the ranks of the route's segments, and whether its method is ANY.
+    """
     for route in routes:
         key = route.key
         if key.method not in {method, ANY}:

@@ -161,6 +161,7 @@ def _texts(value: Any) -> list[str]:
 
 
 def _text(value: Any) -> str:
+    """Return a claim's value as API Gateway passes it on: `true`, `[a b]`, `map[k:v]` or `<nil>`."""
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, Mapping):

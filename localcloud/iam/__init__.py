@@ -1,8 +1,10 @@
-"""IAM: identifies the sender of a request, derives the actions that it needs,
-and checks them against the deployed policies.
+"""IAM: identify the sender of a request, derive the actions that it needs, and check them against the policies.
 
-`evaluator` makes decisions, independently of the cloud. `requests` derives the actions of a request.
-`authoriser` runs in the front.
+`authoriser` does this for every request that reaches the front, in three steps:
+
+1. `credentials` and `signatures` find the `Caller`: a principal with its policies.
+2. `requests` and the modules `..._needs` derive the `Need`s: an action on a resource, with its condition keys.
+3. `evaluator` decides on each need. It is pure, and knows nothing of the cloud.
 """
 
 from localcloud.iam.evaluator import Decision, decide

@@ -1,4 +1,9 @@
-"""The identity behind a call to a service: that of an incoming request, or one that the cloud itself acts for."""
+"""The identity behind a call to a service: that of an incoming request, or one that the cloud itself acts for.
+
+A service sometimes calls another one on behalf of a role, for example when CloudFormation creates a bucket. It wraps
+the call in `acting_as`. `Loopback` attaches that identity to its requests, so IAM checks them as on AWS. Without an
+identity, the cloud acts as the administrator.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

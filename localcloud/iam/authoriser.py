@@ -62,7 +62,7 @@ class Authoriser:
         self._sessions = sessions
         self._requests = requests
         self._observe = observe
-        self._taken: dict[tuple[str, str, str], Role] = {}
+        self._trusting_roles: dict[tuple[str, str, str], Role] = {}
 
     # --- requests
 
@@ -95,11 +95,13 @@ class Authoriser:
         """Discard cached roles and policies after a request to IAM."""
         if service == "iam":
             self._identities.forget()
-            self._taken = {}
+            self._trusting_roles = {}
 
     def caller_of(self, request: Request) -> Caller:
-        """Return the caller. Raises `credentials.Rejected` if the credentials are unknown or expired,
-        or the signature is wrong.
+        """Return the caller of a request: an internal or forwarded identity, a session, a user, or the administrator.
+
+        Raises:
+            credentials.Rejected: the credentials are unknown or expired, or the signature is wrong.
         """
         internal: Caller | None = request.environ.get(CALLER)
         if internal is not None:
@@ -135,7 +137,7 @@ class Authoriser:
 
     def decide(self, caller: Caller, need: Need, request: Request | None = None) -> Decision:
         """Decide whether a caller may do something. `request` is the external request, if there is one."""
-        context = {**_about(caller), **_about_resource(need), **credentials.about(request), **need.context}
+        context = {**_caller_context(caller), **_resource_context(need), **credentials.about(request), **need.context}
         is_foreign = caller.principal.account not in {"", ACCOUNT}
         if is_foreign and "kms:calleraccount" in context:
             context["kms:calleraccount"] = caller.principal.account
@@ -151,10 +153,12 @@ class Authoriser:
         decision = decide(question, caller.principal, caller.permissions)
         if self._observe is not None:
             names = tuple(statement.name for statement in decision.statements)
-            who = caller.principal
-            arn = who.arn or who.service
+            principal = caller.principal
+            arn = principal.arn or principal.service
             inputs = (question, caller.permissions)
-            self._observe(Observed(arn, who.role_arn, need.action, need.resource, decision.allowed, names, inputs))
+            self._observe(
+                Observed(arn, principal.role_arn, need.action, need.resource, decision.allowed, names, inputs)
+            )
         return decision
 
     def require(self, caller: Caller, need: Need) -> None:
@@ -173,7 +177,7 @@ class Authoriser:
         Raises:
             NotAuthorised: the role does not exist or does not trust the service.
         """
-        role = self._take(role_arn, service, source_arn)
+        role = self._get_trusting_role(role_arn, service, source_arn)
         return Caller(session_principal(role, name), role.permissions)
 
     def session_for_service(self, role_arn: str, service: str, name: str, seconds: float) -> Session:
@@ -182,27 +186,28 @@ class Authoriser:
         Raises:
             NotAuthorised: the role does not exist or does not trust the service.
         """
-        return self._sessions.create(session_principal(self._take(role_arn, service), name), seconds)
+        return self._sessions.create(session_principal(self._get_trusting_role(role_arn, service), name), seconds)
 
-    def _take(self, role_arn: str, service: str, source_arn: str = "") -> Role:
+    def _get_trusting_role(self, role_arn: str, service: str, source_arn: str = "") -> Role:
         """Return the role if it trusts the service.
 
         The result is cached until IAM changes. Raises as `role_of_service`.
         """
-        taken = self._taken
+        # `answered` replaces the dictionary when IAM changes, so a result from before that goes into the old one.
+        cache = self._trusting_roles
         key = (role_arn, service, source_arn)
-        if key not in taken:
+        if key not in cache:
             context = {"aws:sourceaccount": ACCOUNT, **({"aws:sourcearn": source_arn} if source_arn else {})}
             self.require(Caller(Principal(service=service), Permissions()), Need("sts:AssumeRole", role_arn, context))
             role = self._identities.role(role_arn)
             assert role is not None, "its trust was just read"  # noqa: S101
-            taken[key] = role
-        return taken[key]
+            cache[key] = role
+        return cache[key]
 
 
 @dataclass(frozen=True)
 class KnownRequest:
-    """See `acting.Authorised`."""
+    """A request with its caller, through which a service checks further permissions (`acting.Authorised`)."""
 
     authoriser: Authoriser
     caller: Caller
@@ -215,14 +220,12 @@ class KnownRequest:
 
 def denial(caller: Caller, need: Need, decision: Decision) -> str:
     """Format a denial as AWS does."""
-    who = caller.principal
-    if who.is_anonymous:
+    principal = caller.principal
+    if principal.is_anonymous:
         return "Access Denied"
     resource = f'"{need.resource}"' if need.action.startswith("s3:") else need.resource
-    return (
-        f"User: {who.arn or who.service} is not authorized to perform: {need.action} on resource: {resource} "
-        f"{decision.reason}"
-    )
+    user = principal.arn or principal.service
+    return f"User: {user} is not authorized to perform: {need.action} on resource: {resource} {decision.reason}"
 
 
 def _denial_without_policies(caller: Caller, need: Need) -> str:
@@ -249,7 +252,7 @@ def session_principal(role: Role, name: str, tags: Mapping[str, str] | None = No
     )
 
 
-def _about_resource(need: Need) -> dict[str, str]:
+def _resource_context(need: Need) -> dict[str, str]:
     """Return the condition keys that describe where the resource is.
 
     Only functions are looked for in other accounts here.
@@ -258,24 +261,28 @@ def _about_resource(need: Need) -> dict[str, str]:
     return {"aws:requestedregion": place.region, "aws:resourceaccount": place.account}
 
 
-def _about(caller: Caller) -> dict[str, str | tuple[str, ...]]:
+def _caller_context(caller: Caller) -> dict[str, str | tuple[str, ...]]:
     """Return the condition keys that describe the caller."""
-    who = caller.principal
+    principal = caller.principal
     context: dict[str, str | tuple[str, ...]] = {
         "aws:securetransport": "true",  # loopback traffic cannot be intercepted
         "s3:tlsversion": "1.3",
         "s3:resourceaccount": ACCOUNT,
-        "aws:principalisawsservice": str(bool(who.service)).lower(),
+        "aws:principalisawsservice": str(bool(principal.service)).lower(),
         "aws:viaawsservice": str(bool(caller.via)).lower(),
     }
-    if who.arn:
-        context |= {"aws:principalarn": who.lasting_arn, "aws:principalaccount": who.account, "aws:userid": who.user_id}
-        context["aws:principaltype"] = "AssumedRole" if who.role_arn else "User"
-        context |= {f"aws:principaltag/{key.lower()}": value for key, value in who.tags.items()}
-    if who.service:
-        context["aws:principalservicename"] = who.service
+    if principal.arn:
+        context |= {
+            "aws:principalarn": principal.lasting_arn,
+            "aws:principalaccount": principal.account,
+            "aws:userid": principal.user_id,
+        }
+        context["aws:principaltype"] = "AssumedRole" if principal.role_arn else "User"
+        context |= {f"aws:principaltag/{key.lower()}": value for key, value in principal.tags.items()}
+    if principal.service:
+        context["aws:principalservicename"] = principal.service
     if caller.via:
         context["aws:calledvia"] = (caller.via,)
-    if who.arn and not who.role_arn:
-        context["aws:username"] = who.arn.rpartition("/")[2]
+    if principal.arn and not principal.role_arn:
+        context["aws:username"] = principal.arn.rpartition("/")[2]
     return context

@@ -1,4 +1,7 @@
-"""Connect the parts of IAM with each other and with the cloud."""
+"""Assemble the parts of IAM for a cloud, and record its decisions in a file.
+
+From the recorded decisions, tests learn which statements of a policy were really needed.
+"""
 
 import hashlib
 import json
@@ -38,8 +41,10 @@ def hash_key(table: str, index: str | None) -> str | None:
     from localcloud.moto_internals import dynamodb_backends
 
     record: Any = dynamodb_backends[ACCOUNT][REGION].tables.get(table.rpartition("/")[2])
-    if record is None or index is None:
-        return None if record is None else str(record.hash_key_attr)
+    if record is None:
+        return None
+    if index is None:
+        return str(record.hash_key_attr)
     for secondary_index in (*record.indexes, *record.global_indexes):
         if secondary_index.name == index:
             return next((str(key["AttributeName"]) for key in secondary_index.schema if key["KeyType"] == "HASH"), None)
@@ -93,8 +98,9 @@ def _describe_inputs(question: Question, permissions: Permissions) -> dict[str, 
 
 
 def read_lines(path: Path, having: str) -> list[dict[str, Any]]:
-    """Read the complete lines of an `ObservationFile` that have a field:
-    "action" for decisions, "operation" for DynamoDB.
+    """Read the complete lines of an `ObservationFile` that have the field `having`.
+
+    That is "action" for decisions, and "operation" for requests to DynamoDB.
     """
     with path.open() as file:
         lines = (json.loads(text) for text in file if text.endswith("\n"))
@@ -105,7 +111,12 @@ def read_observations(path: Path) -> list[Observed]:
     """Read the decisions that an `ObservationFile` has written."""
     return [
         Observed(
-            one["principal"], one["role_arn"], one["action"], one["resource"], one["allowed"], tuple(one["statements"])
+            line["principal"],
+            line["role_arn"],
+            line["action"],
+            line["resource"],
+            line["allowed"],
+            tuple(line["statements"]),
         )
-        for one in read_lines(path, "action")
+        for line in read_lines(path, "action")
     ]

@@ -98,12 +98,14 @@ class Condition:
         negated = self.operator in NEGATED
         test = TESTS[NEGATED.get(self.operator, self.operator)]
         wanted = self._wanted(context)
+        # For each of the request's values: whether it matches any of the policy's, or none for a negated operator.
         met = (any(_meets(test, candidate, pattern) for pattern in wanted) != negated for candidate in values)
         if self.quantifier == FOR_ALL or (negated and not self.quantifier):
             return all(met)
         return any(met)
 
     def _holds_without_value(self) -> bool:
+        """Return IAM's result for an absent key: true for `ForAllValues`, `IfExists` and plain negated operators."""
         if self.quantifier:
             return self.quantifier == FOR_ALL or self.if_exists
         return self.if_exists or self.operator in NEGATED

@@ -1,7 +1,8 @@
-"""The time that a new or changed role takes to have an effect, for the functions of custom resources.
+"""Imitate the delay before a new or changed role takes effect, for the functions of custom resources.
 
-On AWS it passes while the deployment continues. Here it begins with the function's first request,
-so that every deployment meets it, however slow the machine is.
+IAM is eventually consistent, so on AWS a function may be refused just after its role was created. There the delay
+passes while the deployment continues. Here it begins with the function's first request, so that every deployment meets
+it, however slow the machine is.
 """
 
 import time

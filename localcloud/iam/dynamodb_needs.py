@@ -39,20 +39,23 @@ TOLD: Final = ("Select", "ReturnValues", "ReturnConsumedCapacity")
 HashKey = Callable[[str, str | None], str | None]
 
 
-def dynamodb_needs(operation: str, asked: Mapping[str, Any], hash_key: HashKey) -> list[Need]:
+def dynamodb_needs(operation: str, parameters: Mapping[str, Any], hash_key: HashKey) -> list[Need]:
     """Return the permissions that a request needs. `hash_key(table, index)` returns the name of a partition key."""
     if operation in BATCHES:
-        return [_batch(operation, table, given, hash_key) for table, given in asked.get("RequestItems", {}).items()]
+        return [
+            _batch(operation, table, table_request, hash_key)
+            for table, table_request in parameters.get("RequestItems", {}).items()
+        ]
     if operation in TRANSACTIONS:
         return [
-            _need(TRANSACTED.get(kind, kind), given, hash_key, {"dynamodb:enclosingoperation": operation})
-            for item in asked.get("TransactItems", [])
-            for kind, given in item.items()
+            _need(TRANSACTED.get(kind, kind), table_request, hash_key, {"dynamodb:enclosingoperation": operation})
+            for item in parameters.get("TransactItems", [])
+            for kind, table_request in item.items()
         ]
-    if "TableName" not in asked:
-        arn = asked.get("ResourceArn") or asked.get("TableArn") or "*"
+    if "TableName" not in parameters:
+        arn = parameters.get("ResourceArn") or parameters.get("TableArn") or "*"
         return [Need(f"dynamodb:{operation}", arn)]
-    return [_need(operation, asked, hash_key, {})]
+    return [_need(operation, parameters, hash_key, {})]
 
 
 def table_arn(named: str) -> str:

@@ -66,14 +66,19 @@ def decide(question: Question, who: Principal, permissions: Permissions) -> Deci
     granted = _by_resource(question, who)
     for kind, statements in (*matching, (RESOURCE, granted.statements)):
         if denials := tuple(statement for statement in statements if statement.is_denial):
-            return Decision(False, denials, f"with an explicit deny in a{'n' if kind == IDENTITY else ''} {kind}")
+            article = "an" if kind == IDENTITY else "a"
+            return Decision(False, denials, f"with an explicit deny in {article} {kind}")
     return _allowed(question, matching, granted)
 
 
 def _allowed(
     question: Question, matching: Sequence[tuple[str, tuple[Statement, ...]]], granted: "_Granted"
 ) -> Decision:
-    """Decide whether the action is allowed, after checking for explicit denials."""
+    """Decide whether the action is allowed, given that no statement denies it.
+
+    `matching` has each of the principal's policies as its kind and its applicable statements, beginning with the
+    identity policy. `granted` has those of the resource's policy.
+    """
     if question.across_accounts:
         sides = (*matching, (RESOURCE, granted.statements))
         lacking = next((kind for kind, statements in sides if not statements), None)
@@ -84,8 +89,9 @@ def _allowed(
         return Decision(True, granted.directly)
     if question.needs_resource_policy and not granted.statements:
         return not_allowed_by(RESOURCE, question.action)
-    own, *bounds = matching
-    allowing = own[1] + granted.to_role
+    # The boundary and the session policies grant nothing themselves, but each of them has to allow the action, too.
+    (_, identity_statements), *bounds = matching
+    allowing = identity_statements + granted.to_role
     if not allowing:
         return not_allowed_by(IDENTITY, question.action)
     for kind, statements in bounds:

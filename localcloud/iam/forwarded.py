@@ -56,7 +56,10 @@ def _caller(text: str) -> Caller:
 
 
 def _written(policy: Policy) -> list[tuple[Any, ...]]:
-    return [(one.written, one.policy, one.index, one.with_variables) for one in policy.statements]
+    return [
+        (statement.written, statement.policy, statement.index, statement.with_variables)
+        for statement in policy.statements
+    ]
 
 
 def _policy(statements: list[list[Any]]) -> Policy:

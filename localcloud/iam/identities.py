@@ -61,6 +61,7 @@ class Identities:
 
     def role(self, arn: str) -> Role | None:
         """Return the role with an ARN, or None."""
+        # `forget` replaces the dictionary, so a role that is read during a change goes into the discarded one.
         roles = self._roles
         if arn not in roles:
             record = next((role for role in _backend().get_roles() if role.arn == arn), None)

@@ -7,32 +7,35 @@ from localcloud.iam.needs import Need, Values, arn_of
 from localcloud.place import ACCOUNT, REGION
 
 
-def kms_needs(operation: str, asked: Mapping[str, Any]) -> list[Need]:
+def kms_needs(operation: str, parameters: Mapping[str, Any]) -> list[Need]:
     """Return the permissions that a request needs."""
     if operation == "ReEncrypt":
-        source = asked.get("SourceEncryptionContext")
-        target = asked.get("DestinationEncryptionContext")
+        source = parameters.get("SourceEncryptionContext")
+        target = parameters.get("DestinationEncryptionContext")
         return [
-            Need("kms:ReEncryptFrom", _key(asked, "SourceKeyId"), _context(source)),
-            Need("kms:ReEncryptTo", _key(asked, "DestinationKeyId"), _context(target)),
+            Need("kms:ReEncryptFrom", _key(parameters, "SourceKeyId"), _context(source)),
+            Need("kms:ReEncryptTo", _key(parameters, "DestinationKeyId"), _context(target)),
         ]
-    if "TargetKeyId" in asked:  # an alias and its key both need permission
-        alias = Need(f"kms:{operation}", arn_of("kms", str(asked.get("AliasName", ""))))
-        return [alias, Need(f"kms:{operation}", _key(asked, "TargetKeyId"))]
-    return [Need(f"kms:{operation}", _key(asked, "KeyId"), _context(asked.get("EncryptionContext")))]
+    if "TargetKeyId" in parameters:  # an alias and its key both need permission
+        alias = Need(f"kms:{operation}", arn_of("kms", str(parameters.get("AliasName", ""))))
+        return [alias, Need(f"kms:{operation}", _key(parameters, "TargetKeyId"))]
+    return [Need(f"kms:{operation}", _key(parameters, "KeyId"), _context(parameters.get("EncryptionContext")))]
 
 
 def _context(encryption_context: Mapping[str, str] | None) -> Values:
-    own = {f"kms:encryptioncontext:{name.lower()}": value for name, value in (encryption_context or {}).items()}
-    return {"kms:calleraccount": ACCOUNT, **own}
+    condition_keys = {
+        f"kms:encryptioncontext:{name.lower()}": value for name, value in (encryption_context or {}).items()
+    }
+    return {"kms:calleraccount": ACCOUNT, **condition_keys}
 
 
-def _key(asked: Mapping[str, Any], parameter: str) -> str:
+def _key(parameters: Mapping[str, Any], parameter: str) -> str:
+    """Return the ARN of the key that `parameter` names, or else of the key of the request's ciphertext, or `*`."""
     from localcloud.kms.keys import find_key, key_of_ciphertext
 
-    named = asked.get(parameter) or (
-        "" if parameter == "DestinationKeyId" else key_of_ciphertext(asked.get("CiphertextBlob"))
-    )
+    named = parameters.get(parameter)
+    if not named and parameter != "DestinationKeyId":
+        named = key_of_ciphertext(parameters.get("CiphertextBlob"))
     if not named:
         return "*"
     key = find_key(str(named))
@@ -40,9 +43,7 @@ def _key(asked: Mapping[str, Any], parameter: str) -> str:
 
 
 def table_key_needs(needs: list[Need]) -> Iterator[Need]:
-    """Yield the permission to decrypt for each table with a customer-managed key whose items these
-    DynamoDB actions use.
-    """
+    """Yield `kms:Decrypt` for each table with a customer-managed key whose items the DynamoDB actions use."""
     from localcloud.kms import find_key, use_of
     from localcloud.moto_internals import dynamodb_backends
 

@@ -1,4 +1,8 @@
-"""Patterns in policies: wildcards, ARNs, and policy variables."""
+"""Patterns in policies: wildcards, ARNs, and policy variables.
+
+A variable's value may contain `*`, `?` or `:`, which must not act as wildcards or separators. So `filled` replaces them
+with private-use characters (`MASKS`), and they become literal characters again when the pattern is compiled.
+"""
 
 import re
 from collections.abc import Mapping

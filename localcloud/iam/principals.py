@@ -45,8 +45,9 @@ class PrincipalPattern:
     is_negated: bool
 
     def reach(self, who: Principal) -> str:
-        """Return how the statement names a principal: "direct" (by ARN, or `*`), "role", "account",
-        or empty if it does not.
+        """Return how the statement names a principal: "direct", "role", "account", or "" if it does not.
+
+        "direct" means by its own ARN, as a service, or by `*`. The evaluator treats the three differently.
         """
         reached = self._reach(who)
         if self.is_negated:

@@ -88,13 +88,11 @@ class Requests:
         }
 
     def needs(self, service: str, request: Request) -> list[Need]:
-        """Return all permissions that a request to a service (by its name in signatures) needs;
-        none if the service never denies requests.
-        """
+        """Return all permissions that a request needs, which may be none. `service` is its name in signatures."""
         reader = self._readers.get(service)
-        return self._of_operation(service, request) if reader is None else reader(request)
+        return self._needs_of_operation(service, request) if reader is None else reader(request)
 
-    def _of_operation(self, service: str, request: Request) -> list[Need]:
+    def _needs_of_operation(self, service: str, request: Request) -> list[Need]:
         operation = operation_of(service, request)
         prefix = PREFIXES.get(service, service)
         if operation is None:
@@ -106,35 +104,38 @@ class Requests:
             return sts_needs(operation.name, operation.parameters)
         if operation.name in without_signature(service):
             return []
-        main = self._main(prefix, operation)
-        return [*main, *_tagged(prefix, operation, main), *_passed(prefix, operation)]
+        main = self._main_needs(prefix, operation)
+        return [*main, *_tagging_needs(prefix, operation, main), *_pass_role_needs(prefix, operation)]
 
-    def _main(self, prefix: str, operation: Operation) -> list[Need]:
-        asked = operation.parameters
+    def _main_needs(self, prefix: str, operation: Operation) -> list[Need]:
+        parameters = operation.parameters
         name = operation.name
         action = RENAMED.get(f"{prefix}:{name}", f"{prefix}:{name}")
-        if prefix == "states" and "taskToken" in asked:
-            return [Need(action, self._machine_of_token(str(asked["taskToken"])) or "*")]
+        if prefix == "states" and "taskToken" in parameters:
+            return [Need(action, self._machine_of_token(str(parameters["taskToken"])) or "*")]
         if prefix == "logs":
-            return [Need(action, log_arn(asked))]
+            return [Need(action, log_arn(parameters))]
         if prefix == "sqs":
-            return [Need(action, _queue(asked))]
+            return [Need(action, _queue(parameters))]
         if prefix == "cloudfront":
-            return [Need(action, _distribution(name, asked))]
+            return [Need(action, _distribution(name, parameters))]
         if prefix == "kms":
-            return kms_needs(name, asked)
+            return kms_needs(name, parameters)
         if prefix == "iam":
-            return [Need(action, _iam_resource(name, asked), _iam_context(asked))]
-        if prefix == "ecr" and asked.get("repositoryNames"):
-            return [Need(action, arn_of("ecr", f"repository/{repository}")) for repository in asked["repositoryNames"]]
+            return [Need(action, _iam_resource(name, parameters), _iam_context(parameters))]
+        if prefix == "ecr" and parameters.get("repositoryNames"):
+            return [
+                Need(action, arn_of("ecr", f"repository/{repository}")) for repository in parameters["repositoryNames"]
+            ]
         if action == "events:PutEvents":
             buses = {
-                str(entry.get("EventBusName") or "default").rpartition("/")[2] for entry in _objects(asked, "Entries")
+                str(entry.get("EventBusName") or "default").rpartition("/")[2]
+                for entry in _objects(parameters, "Entries")
             }
             return [Need(action, arn_of("events", f"event-bus/{bus}")) for bus in sorted(buses)]
         if action == "cloudwatch:PutMetricData":
-            return [Need(action, "*", {"cloudwatch:namespace": str(asked.get("Namespace", ""))})]
-        return [Need(action, _named(prefix, asked))]
+            return [Need(action, "*", {"cloudwatch:namespace": str(parameters.get("Namespace", ""))})]
+        return [Need(action, _named_resource_arn(prefix, parameters))]
 
     def _lambda(self, request: Request) -> list[Need]:
         invoked = INVOKE.fullmatch(request.path)
@@ -143,19 +144,19 @@ class Requests:
         operation = operation_of("lambda", request)
         if operation is None:
             return [Need("lambda:UnknownOperation")]
-        asked = operation.parameters
+        parameters = operation.parameters
         if operation.name in {"CreateFunction", "UpdateFunctionConfiguration"}:
-            asked = json_of(request) | asked
-        name = str(asked.get("FunctionName") or "")
-        resource = function_arn(name, region_of(request)) if name else _layer(asked)
+            parameters = json_of(request) | parameters
+        name = str(parameters.get("FunctionName") or "")
+        resource = function_arn(name, region_of(request)) if name else _layer(parameters)
         action = RENAMED.get(f"lambda:{operation.name}", f"lambda:{operation.name}")
-        return [Need(action, resource), *_passed("lambda", Operation(operation.name, asked))]
+        return [Need(action, resource), *_pass_role_needs("lambda", Operation(operation.name, parameters))]
 
     def _sagemaker(self, request: Request) -> list[Need]:
         """Return the permissions for SageMaker and its runtime, which use the same name in signatures."""
         invoked = ENDPOINT.fullmatch(request.path)
         if invoked is None:
-            return self._of_operation("sagemaker", request)
+            return self._needs_of_operation("sagemaker", request)
         action = "InvokeEndpointAsync" if invoked[2] else "InvokeEndpoint"
         action += "WithResponseStream" if invoked[3] else ""
         return [Need(f"sagemaker:{action}", arn_of("sagemaker", f"endpoint/{invoked[1]}"))]
@@ -181,18 +182,18 @@ def function_arn(function: str, region: str = REGION) -> str:
     return f"arn:{PARTITION}:lambda:{place.region}:{place.account}:function:{name}"
 
 
-def log_arn(asked: Mapping[str, Any]) -> str:
+def log_arn(parameters: Mapping[str, Any]) -> str:
     """Return the ARN of a log stream, or of all streams in a group."""
-    if named := asked.get("resourceArn") or asked.get("logGroupIdentifier"):
+    if named := parameters.get("resourceArn") or parameters.get("logGroupIdentifier"):
         return str(named)
-    group = asked.get("logGroupName") or asked.get("logGroupNamePrefix") or ""
-    return arn_of("logs", f"log-group:{group}:log-stream:{asked.get('logStreamName', '')}")
+    group = parameters.get("logGroupName") or parameters.get("logGroupNamePrefix") or ""
+    return arn_of("logs", f"log-group:{group}:log-stream:{parameters.get('logStreamName', '')}")
 
 
-def _named(prefix: str, asked: Mapping[str, Any]) -> str:
+def _named_resource_arn(prefix: str, parameters: Mapping[str, Any]) -> str:
     """Return the ARN of the resource that a request names."""
     for parameter, before in RESOURCES.get(prefix, {}).items():
-        value = asked.get(parameter)
+        value = parameters.get(parameter)
         if not isinstance(value, str) or not value:
             continue
         if value.startswith("arn:"):
@@ -202,56 +203,60 @@ def _named(prefix: str, asked: Mapping[str, Any]) -> str:
     return "*"
 
 
-def _objects(asked: Mapping[str, Any], parameter: str) -> list[Mapping[str, Any]]:
+def _objects(parameters: Mapping[str, Any], parameter: str) -> list[Mapping[str, Any]]:
     """List the objects in a request's list. The service itself rejects other elements."""
-    listed = asked.get(parameter)
+    listed = parameters.get(parameter)
     return [entry for entry in listed if isinstance(entry, Mapping)] if isinstance(listed, list) else []
 
 
-def _queue(asked: Mapping[str, Any]) -> str:
-    named = str(asked.get("QueueUrl") or asked.get("QueueName") or "")
+def _queue(parameters: Mapping[str, Any]) -> str:
+    named = str(parameters.get("QueueUrl") or parameters.get("QueueName") or "")
     return arn_of("sqs", named.rstrip("/").rpartition("/")[2]) if named else "*"
 
 
-def _distribution(operation: str, asked: Mapping[str, Any]) -> str:
+def _distribution(operation: str, parameters: Mapping[str, Any]) -> str:
     """Return the ARN of the distribution that a request to CloudFront names. It has no region."""
-    named = asked.get("DistributionId") or ("Distribution" in operation and asked.get("Id"))
+    named = parameters.get("DistributionId") or ("Distribution" in operation and parameters.get("Id"))
     return f"arn:{PARTITION}:cloudfront::{ACCOUNT}:distribution/{named}" if named else "*"
 
 
-def _layer(asked: Mapping[str, Any]) -> str:
-    name = str(asked.get("LayerName") or "")
+def _layer(parameters: Mapping[str, Any]) -> str:
+    name = str(parameters.get("LayerName") or "")
     if not name:
         return "*"
-    version = asked.get("VersionNumber")
+    version = parameters.get("VersionNumber")
     layer = arn_of("lambda", f"layer:{name.rsplit('layer:', 1)[-1]}")
     return f"{layer}:{version}" if version else layer
 
 
-def _iam_resource(operation: str, asked: Mapping[str, Any]) -> str:
+def _iam_resource(operation: str, parameters: Mapping[str, Any]) -> str:
     for parameter, kind in IAM_NAMES.items():
-        if parameter in asked:
-            path = str(asked.get("Path", "/")) if operation.startswith("Create") else path_of(kind, asked[parameter])
-            return iam_arn(f"{kind}{path}{asked[parameter]}")
-    if "PolicyArn" in asked:
-        return str(asked["PolicyArn"])
-    if "PolicyName" in asked:
-        return iam_arn(f"policy{asked.get('Path', '/')}{asked['PolicyName']}")
+        if parameter in parameters:
+            path = (
+                str(parameters.get("Path", "/"))
+                if operation.startswith("Create")
+                else path_of(kind, parameters[parameter])
+            )
+            return iam_arn(f"{kind}{path}{parameters[parameter]}")
+    if "PolicyArn" in parameters:
+        return str(parameters["PolicyArn"])
+    if "PolicyName" in parameters:
+        return iam_arn(f"policy{parameters.get('Path', '/')}{parameters['PolicyName']}")
     return "*"
 
 
-def _iam_context(asked: Mapping[str, Any]) -> dict[str, str]:
-    parameters = {"iam:permissionsboundary": "PermissionsBoundary", "iam:policyarn": "PolicyArn"}
-    return {key: str(asked[parameter]) for key, parameter in parameters.items() if parameter in asked}
+def _iam_context(parameters: Mapping[str, Any]) -> dict[str, str]:
+    parameter_names = {"iam:permissionsboundary": "PermissionsBoundary", "iam:policyarn": "PolicyArn"}
+    return {key: str(parameters[parameter]) for key, parameter in parameter_names.items() if parameter in parameters}
 
 
-def _tagged(prefix: str, operation: Operation, main: list[Need]) -> list[Need]:
+def _tagging_needs(prefix: str, operation: Operation, main: list[Need]) -> list[Need]:
     """Return the permission `sagemaker:AddTags`, if a resource is created with tags."""
     is_tagged = prefix == "sagemaker" and operation.name.startswith("Create") and operation.parameters.get("Tags")
     return [Need("sagemaker:AddTags", need.resource) for need in main] if is_tagged else []
 
 
-def _passed(prefix: str, operation: Operation) -> list[Need]:
+def _pass_role_needs(prefix: str, operation: Operation) -> list[Need]:
     """Return the permission `iam:PassRole`, if a role is passed to a service."""
     parameter, service = PASSED_ROLES.get((prefix, operation.name), ("", ""))
     holders = [operation.parameters, *(_objects(operation.parameters, "Targets") if prefix == "events" else [])]

@@ -1,4 +1,7 @@
-"""Derive the actions of S3 requests. https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-with-s3-policy-actions.html"""
+"""Derive the IAM actions that a request to S3 needs, from its method, its sub-resource and its headers.
+
+https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-with-s3-policy-actions.html
+"""
 
 from typing import Final
 from urllib.parse import parse_qsl

@@ -70,6 +70,7 @@ def verify_signature(request: Request, secret: str, now: float) -> None:
     digest = hashlib.sha256(canonical.encode("latin-1", "replace")).hexdigest()
     text = "\n".join((ALGORITHM, signature.time, "/".join(scope), digest))
     key = f"AWS4{secret}".encode()
+    # The chain of HMACs over the scope derives the signing key, and the last one, over the text, is the signature.
     for part in (*scope, text):
         key = hmac.digest(key, part.encode(), "sha256")
     if not hmac.compare_digest(key.hex().encode(), signature.value.encode()):
@@ -99,9 +100,7 @@ def _read_signature(request: Request) -> Signature:
 
 
 def _check_rules_of_s3(request: Request, signature: Signature) -> None:
-    """Raise `Rejected` for unsigned `x-amz-` headers, for a URL's wrong region or lifetime,
-    and for a missing or wrong body hash.
-    """
+    """Raise `Rejected` for unsigned `x-amz-` headers, a URL's wrong region or lifetime, or a wrong body hash."""
     if request.headers("x-amz-").keys() - {*signature.headers, BODY_HASH}:
         raise Rejected(refusals.access_denied("There were headers present in the request which were not signed"))
     if signature.is_presigned:

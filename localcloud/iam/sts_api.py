@@ -86,8 +86,8 @@ class StsApi:
         name = form.get("RoleSessionName", "")
         if NAME.fullmatch(name) is None:
             raise _invalid(name, "roleSessionName", "Member must satisfy regular expression pattern: [\\w+=,.@-]{2,64}")
-        before = self._session_of(request)
-        tags, transitive = _tags(form, before)
+        calling_session = self._session_of(request)
+        tags, transitive = _tags(form, calling_session)
         session = self._sessions.create(
             session_principal(role, name, tags),
             _seconds(form, role, is_chained=bool(caller.principal.role_arn)),
@@ -127,14 +127,14 @@ class StsApi:
         if not arns and document is None:
             return ()
         try:
-            own = () if document is None else Policy.parse(document, "Session").statements
+            inline = () if document is None else Policy.parse(document, "Session").statements
         except PolicyMalformed as error:
             raise StsError("MalformedPolicyDocument", str(error)) from error
         managed = [statement for arn in arns for statement in self._identities.managed(arn).statements]
-        return (Policy([*own, *managed]),)
+        return (Policy([*inline, *managed]),)
 
 
-def _tags(form: Mapping[str, str], before: Session | None) -> tuple[dict[str, str], frozenset[str]]:
+def _tags(form: Mapping[str, str], calling_session: Session | None) -> tuple[dict[str, str], frozenset[str]]:
     """Return the new session's tags, and the transitive ones among them. Inherited tags are always transitive."""
     tags = tags_of(form)
     keys = [form[name] for name in form if re.fullmatch(r"Tags\.member\.\d+\.Key", name)]
@@ -148,7 +148,9 @@ def _tags(form: Mapping[str, str], before: Session | None) -> tuple[dict[str, st
     for key, value in tags.items():
         if TAG_KEY.fullmatch(key) is None or TAG_VALUE.fullmatch(value) is None or key.lower().startswith("aws:"):
             raise _invalid(f"{key}={value}", "tags", "Member must be a tag's key and value")
-    inherited = {} if before is None else {key: before.tags[key] for key in before.transitive}
+    inherited = (
+        {} if calling_session is None else {key: calling_session.tags[key] for key in calling_session.transitive}
+    )
     taken = {key.lower() for key in inherited}
     for key in tags:
         if key.lower() in taken:

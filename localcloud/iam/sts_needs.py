@@ -10,7 +10,7 @@ FREE: Final = frozenset({"GetCallerIdentity", "GetSessionToken", "GetAccessKeyIn
 ASSUMING: Final = "AssumeRole"
 
 
-def sts_needs(operation: str, asked: Mapping[str, Any]) -> list[Need]:
+def sts_needs(operation: str, form: Mapping[str, Any]) -> list[Need]:
     """Return the permissions for a request, given its form fields.
 
     AssumeRole with tags also needs permission to set them.
@@ -19,35 +19,35 @@ def sts_needs(operation: str, asked: Mapping[str, Any]) -> list[Need]:
         return []
     if operation != ASSUMING:
         return [Need(f"sts:{operation}")]
-    role = str(asked.get("RoleArn", ""))
-    tags = tags_of(asked)
-    context: dict[str, str | tuple[str, ...]] = {"sts:rolesessionname": str(asked.get("RoleSessionName", ""))}
-    if "ExternalId" in asked:
-        context["sts:externalid"] = str(asked["ExternalId"])
+    role = str(form.get("RoleArn", ""))
+    tags = tags_of(form)
+    context: dict[str, str | tuple[str, ...]] = {"sts:rolesessionname": str(form.get("RoleSessionName", ""))}
+    if "ExternalId" in form:
+        context["sts:externalid"] = str(form["ExternalId"])
     if tags:
         context["aws:tagkeys"] = tuple(tags)
         context |= {f"aws:requesttag/{key.lower()}": value for key, value in tags.items()}
-    if transitive := listed(asked, "TransitiveTagKeys"):
+    if transitive := listed(form, "TransitiveTagKeys"):
         context["sts:transitivetagkeys"] = tuple(transitive)
     needs = [Need("sts:AssumeRole", role, context)]
     return [*needs, Need("sts:TagSession", role, context)] if tags or transitive else needs
 
 
-def listed(asked: Mapping[str, Any], name: str) -> list[str]:
+def listed(form: Mapping[str, Any], name: str) -> list[str]:
     """Read a list of the query protocol: `Name.member.1`, ..."""
     values = []
     index = 1
-    while (value := asked.get(f"{name}.member.{index}")) is not None:
+    while (value := form.get(f"{name}.member.{index}")) is not None:
         values.append(str(value))
         index += 1
     return values
 
 
-def tags_of(asked: Mapping[str, Any]) -> dict[str, str]:
+def tags_of(form: Mapping[str, Any]) -> dict[str, str]:
     """Read session tags."""
     tags = {}
     index = 1
-    while (key := asked.get(f"Tags.member.{index}.Key")) is not None:
-        tags[str(key)] = str(asked.get(f"Tags.member.{index}.Value", ""))
+    while (key := form.get(f"Tags.member.{index}.Key")) is not None:
+        tags[str(key)] = str(form.get(f"Tags.member.{index}.Value", ""))
         index += 1
     return tags

@@ -34,15 +34,15 @@ class KmsApi:
         return call(self._moto, request.environ)
 
 
-def _check_policy(request: Request, asked: Mapping[str, Any]) -> None:
+def _check_policy(request: Request, parameters: Mapping[str, Any]) -> None:
     """Validate a new key policy, so that no part of it is ignored later.
 
     Raises:
         PolicyMalformed: the policy is invalid, or would lock out its author.
     """
-    policy = Policy.parse(asked["Policy"], "KeyPolicy")
+    policy = Policy.parse(parameters["Policy"], "KeyPolicy")
     known = authorised(request)
-    if known is None or asked.get("BypassPolicyLockoutSafetyCheck"):
+    if known is None or parameters.get("BypassPolicyLockoutSafetyCheck"):
         return
     question = Question("kms:PutKeyPolicy", "*", {"kms:calleraccount": ACCOUNT}, policy, needs_resource_policy=True)
     if not decide(question, known.caller.principal, known.caller.permissions).allowed:

@@ -21,36 +21,36 @@ HASHES: Final[dict[str, hashes.HashAlgorithm]] = {
 }
 
 
-def brings_digest(operation: str, asked: Mapping[str, Any]) -> bool:
+def brings_digest(operation: str, parameters: Mapping[str, Any]) -> bool:
     """Return whether a request contains a digest instead of a message."""
-    return operation in OPERATIONS and asked.get("MessageType") == "DIGEST"
+    return operation in OPERATIONS and parameters.get("MessageType") == "DIGEST"
 
 
-def answer_digest(operation: str, asked: Mapping[str, Any]) -> Reply:
+def answer_digest(operation: str, parameters: Mapping[str, Any]) -> Reply:
     """Sign a digest, or verify its signature, with an elliptic curve key. Other keys are not supported.
 
     Raises:
         Refused: with KMS's reason.
     """
-    key = find_key(str(asked["KeyId"]))
-    algorithm = str(asked["SigningAlgorithm"])
+    key = find_key(str(parameters["KeyId"]))
+    algorithm = str(parameters["SigningAlgorithm"])
     if key is None:
-        raise Refused("NotFoundException", f"Key '{asked['KeyId']}' does not exist")
+        raise Refused("NotFoundException", f"Key '{parameters['KeyId']}' does not exist")
     if algorithm not in HASHES or algorithm not in (key.signing_algorithms or ()):
         raise Refused("InvalidKeyUsageException", f"the embedded cloud signs no digest by {algorithm} with this key")
     if not key.enabled:
         raise Refused("DisabledException", f"{key.arn} is disabled.")
-    digest = base64.b64decode(asked["Message"])
+    digest = base64.b64decode(parameters["Message"])
     method = HASHES[algorithm]
     if len(digest) != method.digest_size:
         raise Refused("ValidationException", f"Digest is invalid length for algorithm {algorithm}.")
     private = key.private_key.private_key
-    about = {"KeyId": key.arn, "SigningAlgorithm": algorithm}
+    common_fields = {"KeyId": key.arn, "SigningAlgorithm": algorithm}
     if operation == "Sign":
         signature = private.sign(digest, ec.ECDSA(Prehashed(method)))
-        return json_reply({**about, "Signature": base64.b64encode(signature).decode()})
+        return json_reply({**common_fields, "Signature": base64.b64encode(signature).decode()})
     try:
-        private.public_key().verify(base64.b64decode(asked["Signature"]), digest, ec.ECDSA(Prehashed(method)))
+        private.public_key().verify(base64.b64decode(parameters["Signature"]), digest, ec.ECDSA(Prehashed(method)))
     except InvalidSignature as error:
         raise Refused("KMSInvalidSignatureException", "") from error
-    return json_reply({**about, "SignatureValid": True})
+    return json_reply({**common_fields, "SignatureValid": True})

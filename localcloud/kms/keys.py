@@ -48,9 +48,9 @@ def key_policy(name: str) -> Policy | None:
 
 
 def use_of(key: Any, action: str, service: str, **encryption_context: str) -> Need:
-    """Return the permission for a service (`s3`) to use a key on somebody's behalf.
+    """Return the permission for a service, such as `s3`, to use a key on a caller's behalf.
 
-    Names in `context` have `_` for `:`.
+    The names in `encryption_context` have `_` in place of `:`, as in `aws_s3_arn`.
     """
     context = {f"kms:encryptioncontext:{name.replace('_', ':')}": value for name, value in encryption_context.items()}
     return Need(action, key.arn, {**_through(service), **context})

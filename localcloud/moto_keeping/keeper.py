@@ -2,6 +2,10 @@
 
 During a deployment, only keys and user pools are written immediately.
 Other services are written in one transaction with the stack, so that the store is always consistent.
+
+The front calls `keep` after each request that may have changed a service. If another version of moto wrote the rows,
+its records may have other fields. Then only keys and user pools (`DATA`) are read, because they cannot be recreated,
+and the stacks create everything else again.
 """
 
 import logging
@@ -67,7 +71,7 @@ class MotoKeeper:
         with self._lock:
             if self._is_deploying and service not in DATA:
                 return
-            self._make(self._changes(frozenset({SERVICES.get(service, service)})))
+            self._apply(self._changes(frozenset({SERVICES.get(service, service)})))
             self._settle()
 
     def begin_deployment(self) -> None:
@@ -83,7 +87,7 @@ class MotoKeeper:
                 kept.look_at_all()
             changes = self._changes(None)
             with self._store.together():
-                self._make(changes)
+                self._apply(changes)
                 self._store.put(Row(WRITTEN_BY, "", "", WRITER))
                 yield
             self._is_deploying = False
@@ -94,7 +98,7 @@ class MotoKeeper:
         """Return the changes that bring the store up to date with these services (None: all)."""
         current = backends()
         for name, backend in current.items():
-            self._know(name, backend)
+            self._track(name, backend)
         changes = []
         for name in current:
             if service_of(name) in NOT_KEPT or not (services is None or service_of(name) in services):
@@ -107,12 +111,12 @@ class MotoKeeper:
                     self._missed.add(name)
         return changes
 
-    def _make(self, changes: Iterable[Change]) -> None:
+    def _apply(self, changes: Iterable[Change]) -> None:
         with self._store.together():
             for change in changes:
                 change()
 
-    def _know(self, name: str, backend: Any) -> KeptBackend:
+    def _track(self, name: str, backend: Any) -> KeptBackend:
         if name not in self._kept:
             self._kept[name] = KeptBackend(name, backend, self._store, self._names, self._bodies)
             self._names |= {id(backend): name} | {id(policy): policy.arn for policy in aws_policies(backend)}
@@ -142,7 +146,7 @@ class MotoKeeper:
         else:
             self._forget(others)
         self._read(data)
-        self._write_anew()
+        self._convert_first_format()
 
     def _read(self, rows: list[Row]) -> None:
         """Restore the back ends of these rows. Raises `StoreUnreadable`."""
@@ -152,9 +156,11 @@ class MotoKeeper:
         reading.read(rows)
         for name, text in reading.texts.items():
             parts = {
-                (owner, part): found for (owner, part), found in reading.parts.items() if owner.startswith(f"{name}/")
+                (owner, part): restored_part
+                for (owner, part), restored_part in reading.parts.items()
+                if owner.startswith(f"{name}/")
             }
-            self._know(name, backend_of(name)).take_in(text, parts)
+            self._track(name, backend_of(name)).take_in(text, parts)
         self._records += [record for record in reading.records if isinstance(record, CloudFormationModel)]
         self.restored |= {service_of(name) for name in reading.texts}
 
@@ -166,14 +172,14 @@ class MotoKeeper:
             if row.kind == BACKEND:
                 reset(row.owner)
 
-    def _write_anew(self) -> None:
+    def _convert_first_format(self) -> None:
         """Convert keys and user pools from the format of earlier versions."""
         for service in DATA:  # requests must not find fields that are not tracked yet
             backend_of(f"{service}/{REGION}")
         older = list(read_first_format(self._store))
         changes = self._changes(DATA)
         with self._store.together():
-            self._make(changes)
+            self._apply(changes)
             for row in older:
                 self._store.delete(*row[:3])
         self.restored |= DATA if older else frozenset()

@@ -1,4 +1,10 @@
-"""Track which rows of a back end differ from the store."""
+"""Track which rows of one of moto's back ends differ from the store.
+
+moto does not report its changes, so they are found by comparison. The back end itself is one row, which is serialised
+and compared after each change. Numerous records, such as users and keys, are *parts* with their own rows. Their
+dictionaries are replaced by `Followed`, which notes each name that a request looks up. Only those parts are compared
+with their saved state, so the cost of a request does not grow with their number.
+"""
 
 import json
 import threading
@@ -63,7 +69,7 @@ class KeptBackend:
         #: For each thread: parts used since its last call of `changes`, in order, by owner and name.
         self._used = threading.local()
         #: True if untracked parts may have changed.
-        self._is_behind = False
+        self._must_compare_all = False
         #: Rows in the store whose parts were deleted.
         self._gone: list[Row] = []
 
@@ -78,7 +84,7 @@ class KeptBackend:
 
     def look_at_all(self) -> None:
         """Compare all parts next time, even unused ones."""
-        self._is_behind = True
+        self._must_compare_all = True
 
     def changes(self) -> list[Change]:
         """Return the changes that save the work of this thread. Apply them in one transaction.
@@ -97,7 +103,7 @@ class KeptBackend:
         for (_, _, part), state in zip(changed, states, strict=True):
             part.state = state
         self._text = whole.text
-        self._is_behind = False
+        self._must_compare_all = False
         gone = self._gone
         self._gone = []
         for row in gone:
@@ -117,19 +123,19 @@ class KeptBackend:
 
     def _follow(self) -> None:
         """Track the fields with parts, after records that have such fields were added or removed."""
-        there = set()
+        current_owners = set()
         for path, holder, name in fields_with_parts(self._backend):
             owner = f"{self._name}/{path}"
             records = vars(holder)[name]
-            there.add(owner)
+            current_owners.add(owner)
             if owner in self._fields and self._fields[owner].records is records:
                 continue
             followed = vars(holder)[name] = Followed(records, partial(self._use, owner))
             self._fields.setdefault(owner, Field(followed)).records = followed
-            self._is_behind = True
-        for owner in self._fields.keys() - there:
+            self._must_compare_all = True
+        for owner in self._fields.keys() - current_owners:
             for name in list(self._fields[owner].parts):
-                self._lose(owner, name)
+                self._remove_part(owner, name)
             del self._fields[owner]
 
     def _use(self, owner: str, name: str) -> None:
@@ -144,12 +150,12 @@ class KeptBackend:
         used = getattr(self._used, "names", {})
         self._used.names = {}
         for owner, name in used:
-            self._find(owner, name)
-        if self._is_behind:
+            self._reconcile_part(owner, name)
+        if self._must_compare_all:
             used = {(owner, name): None for owner, of in self._fields.items() for name in [*of.parts, *of.records.data]}
             for owner, name in used:
-                self._find(owner, name)
-        self._is_behind = True  # until everything is written
+                self._reconcile_part(owner, name)
+        self._must_compare_all = True  # until everything is written
         used_parts = [
             (owner, name, self._fields[owner].parts.get(name)) for owner, name in used if owner in self._fields
         ]
@@ -159,14 +165,14 @@ class KeptBackend:
             if part is not None and part.state.now != part.state.then
         ]
 
-    def _find(self, owner: str, name: str) -> None:
+    def _reconcile_part(self, owner: str, name: str) -> None:
         """Record that a part was added, removed or replaced."""
         if owner not in self._fields:
             return
         part = self._fields[owner].parts.get(name)
         record = self._fields[owner].records.data.get(name)
         if part is not None and part.record is not record:
-            self._lose(owner, name)
+            self._remove_part(owner, name)
             part = None
         if part is None and record is not None:
             self._add(owner, name, Part(record, self._next_place))
@@ -176,9 +182,9 @@ class KeptBackend:
         self._known[id(part.record)] = [owner, name]
         self._next_place = max(self._next_place, part.place + 1)
 
-    def _lose(self, owner: str, name: str) -> None:
+    def _remove_part(self, owner: str, name: str) -> None:
         part = self._fields[owner].parts.pop(name)
         self._known.pop(id(part.record), None)
         self._gone.append(Row(PART, owner, name, ""))
         if type(part.record).__name__ in NAMED:
-            self._is_behind = True
+            self._must_compare_all = True

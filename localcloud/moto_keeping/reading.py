@@ -35,6 +35,7 @@ class Reading:
             StoreUnreadable: a row has unknown content, or refers to something missing.
         """
         written = [(row, json.loads(row.text)) for row in rows]
+        # All parts are created empty before any is filled, because they refer to each other.
         for row, fields in written:
             if row.kind == BACKEND:
                 self.texts[row.owner] = row.text
@@ -75,6 +76,6 @@ class Reading:
         }
         for (owner, name), part in sorted(self.parts.items(), key=lambda item: item[1].place):
             fields[owner][name] = part.record
-            here, there = MIRRORED.get(type(part.record).__name__, ("", ""))
-            for other in getattr(part.record, here, ()):
-                getattr(other, there).add(part.record)
+            field, opposite_field = MIRRORED.get(type(part.record).__name__, ("", ""))
+            for other in getattr(part.record, field, ()):
+                getattr(other, opposite_field).add(part.record)

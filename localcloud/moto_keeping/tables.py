@@ -72,9 +72,7 @@ def may_change(service: str, request: Request) -> bool:
 
 
 def fields_with_parts(backend: Any) -> Iterator[tuple[str, Any, str]]:
-    """Yield the path in the back end, the record with the field, and the field's name,
-    for each field that has parts.
-    """
+    """Yield each field that has parts: its path in the back end, the record that has it, and its name."""
     kind = type(backend).__name__
     for field in PARTS.get(kind, ()):
         yield field, backend, field

@@ -1,4 +1,9 @@
-"""Proxies for devices on the network: forward requests to the cloud, and translate its URLs in responses."""
+"""Proxies for devices on the network: forward requests to the cloud, and translate its URLs in responses.
+
+A *door* is an HTTPS server on the network in front of one of the cloud's two ports: the web site, or the endpoint of
+AWS's APIs. The cloud's own URLs name 127.0.0.1, which a phone cannot reach. So a door replaces them by the doors' URLs
+in responses, and the reverse in requests.
+"""
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -69,8 +74,8 @@ class Door:
         self._host = parts.netloc
         self._allowed = allowed
         self._cloud = HTTPConnectionPool(parts.hostname or "", parts.port, maxsize=32)
-        self._outwards = {**outside, **{quote(one, ""): quote(other, "") for one, other in outside.items()}}
-        self._inwards = {other: one for one, other in self._outwards.items()}
+        self._outwards = {**outside, **{quote(inner, ""): quote(outer, "") for inner, outer in outside.items()}}
+        self._inwards = {outer: inner for inner, outer in self._outwards.items()}
 
     def __call__(self, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
         return self._answer(Request(environ)).send(start_response)
@@ -124,7 +129,7 @@ class Door:
 def _with_origins(text: str, names: Mapping[str, str]) -> str:
     """Replace each origin in a text according to `names`."""
     origins = "|".join(map(re.escape, names))
-    return re.sub(rf"(?:{origins})(?!\d)", lambda found: names[found[0]], text)
+    return re.sub(rf"(?:{origins})(?!\d)", lambda match: names[match[0]], text)
 
 
 @contextmanager

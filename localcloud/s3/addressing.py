@@ -86,6 +86,5 @@ def _bucket_operation(method: str, query: dict[str, str]) -> str:
 def _upload_operation(request: Request, method: str) -> str:
     if method == "PUT":
         return "UploadPartCopy" if request.header("x-amz-copy-source") else "UploadPart"
-    return {"POST": "CompleteMultipartUpload", "DELETE": "AbortMultipartUpload", "GET": "ListParts"}.get(
-        method, "Other"
-    )
+    operations = {"POST": "CompleteMultipartUpload", "DELETE": "AbortMultipartUpload", "GET": "ListParts"}
+    return operations.get(method, "Other")

@@ -1,4 +1,9 @@
-"""S3's API: answers requests for objects itself, and passes others to moto under the right lock."""
+"""S3's API: answers requests for objects itself, and passes others to moto under the right lock.
+
+In moto, two conditional writers can both win, and all bodies are in memory. So reads and writes of objects are
+implemented here. A write first receives its body into a file, without any lock. It then takes the key's lock, checks
+its conditions, adds the version, and saves it before the lock is released.
+"""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -66,7 +71,7 @@ class S3Api:
             reply = self._answer(request, address)
         except S3Error as error:
             request.skip_body()
-            reply = _hidden(request, address, error).reply(request)
+            reply = _hide_missing_key(request, address, error).reply(request)
         return reply if request.method == "OPTIONS" else cors.with_cors(request, address, reply)
 
     def _answer(self, request: Request, address: Address) -> Reply:
@@ -111,12 +116,9 @@ class S3Api:
         try:
             policy: BucketPolicy | None = getattr(objects.bucket_named(bucket), "resource_policy", None)
             question = Question("s3:GetObject", address.arn, context, None if policy is None else policy.policy)
-            needs = (
-                self.key_needs(bucket, key)
-                if decide(question, Principal(service=service), Permissions()).allowed
-                else None
-            )
-            if needs is None or not all(opens(need, Principal(service=service), context) for need in needs):
+            principal = Principal(service=service)
+            may_read = decide(question, principal, Permissions()).allowed
+            if not may_read or not all(opens(need, principal, context) for need in self.key_needs(bucket, key)):
                 raise S3Error(403, "AccessDenied", "Access Denied")
             return self._read(request, address)
         except S3Error as error:
@@ -284,13 +286,13 @@ class S3Api:
             request.environ.pop("HTTP_CONTENT_ENCODING", None)
 
 
-def _hidden(request: Request, address: Address, error: S3Error) -> S3Error:
+def _hide_missing_key(request: Request, address: Address, error: S3Error) -> S3Error:
     """Return the error. If the caller may not list the bucket, replace a missing key by AccessDenied, as S3 does."""
     source = request.header("x-amz-copy-source")
-    asked = copy_source(source)[0] if source else address
+    read_address = copy_source(source)[0] if source else address
     try:
         if error.code == "NoSuchKey":
-            require(request, existence_need(asked.bucket, asked.key))
+            require(request, existence_need(read_address.bucket, read_address.key))
     except S3Error as denied:
         return denied
     return error

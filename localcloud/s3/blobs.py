@@ -1,6 +1,10 @@
 """Object bodies: files named by their SHA-256. They are opened only for reading, and never kept in memory.
 
 A body is deleted when no version, no part of an upload and no row of the store refers to it.
+
+`receive` writes a body to a temporary file. `own` or `own_lastingly` then moves it to its name and counts a reference;
+only the latter syncs it to disk, which parts of uploads do not need. `hold` counts a further reference to a stored
+body. Each reference is a `DiskBuffer`, and closing it releases the reference.
 """
 
 import hashlib
@@ -104,7 +108,7 @@ class BlobStore:
         self._incoming = folder / INCOMING
         self._incoming.mkdir(parents=True, exist_ok=True)
         self._lock = threading.RLock()  # reentrant, because garbage collection may release a version in any thread
-        self._owners: Counter[str] = Counter()
+        self._references: Counter[str] = Counter()
 
     def receive(self, pieces: Iterable[bytes]) -> Blob:
         """Store a body. The caller keeps it with `own`; otherwise it is discarded without affecting equal bodies."""
@@ -152,29 +156,29 @@ class BlobStore:
     def _owned(self, blob: Blob, *, replaces: bool) -> DiskBuffer:
         path = self.path_of(blob.sha256)
         with self._lock:
-            if replaces or self._owners[blob.sha256] == 0:
+            if replaces or self._references[blob.sha256] == 0:
                 if not path.parent.exists():
                     path.parent.mkdir()
                     self._files.sync_folder(self._folder)
                 self._files.replace(blob.path, path)
             elif blob.path != path:
                 blob.path.unlink(missing_ok=True)
-            self._owners[blob.sha256] += 1
+            self._references[blob.sha256] += 1
         return DiskBuffer(Blob(path, blob.sha256, blob.size, blob.md5), self)
 
     def hold(self, blob: Blob) -> DiskBuffer:
         """Add a reference to a stored body, for a row or for the version that the row describes."""
         with self._lock:
-            self._owners[blob.sha256] += 1
+            self._references[blob.sha256] += 1
         return DiskBuffer(blob, self)
 
     def hold_lastingly(self, sha256: str) -> DiskBuffer | None:
         """Add a reference that survives restarts to an existing body, or return None if there is none."""
         path = self.path_of(sha256)
         with self._lock:
-            if self._owners[sha256] == 0:
+            if self._references[sha256] == 0:
                 return None
-            self._owners[sha256] += 1
+            self._references[sha256] += 1
         # It may be a part of an upload, which is not synced.
         self._files.sync(path)
         self._files.sync_folder(path.parent)
@@ -183,9 +187,9 @@ class BlobStore:
     def release(self, blob: Blob) -> None:
         """Remove a reference to this body. Removing the last one deletes the file."""
         with self._lock:
-            self._owners[blob.sha256] -= 1
-            if self._owners[blob.sha256] <= 0:
-                del self._owners[blob.sha256]
+            self._references[blob.sha256] -= 1
+            if self._references[blob.sha256] <= 0:
+                del self._references[blob.sha256]
                 self._files.unlink(blob.path)
 
     def discard(self, blob: Blob) -> None:
@@ -197,9 +201,9 @@ class BlobStore:
         """Delete all files without references, which an interrupted process left behind."""
         with self._lock:
             for path in self._folder.glob("*/*"):
-                if path.parent == self._incoming or self._owners[path.name] == 0:
+                if path.parent == self._incoming or self._references[path.name] == 0:
                     self._files.unlink(path)
-            self._owners = +self._owners
+            self._references = +self._references  # the unary plus drops the counts of zero
 
     def path_of(self, sha256: str) -> Path:
         return locate_body(self._folder, sha256)

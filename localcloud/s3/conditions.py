@@ -23,7 +23,7 @@ def check_write(request: Request, current: Any) -> None:
     if wanted := request.header("if-match"):
         if current is None:
             raise no_such_key()
-        if not _names(wanted, current.etag):
+        if not _lists_etag(wanted, current.etag):
             raise precondition_failed()
 
 
@@ -36,17 +36,17 @@ def is_not_modified(request: Request, version: Any) -> bool:
     etag = version.etag
     modified = _utc(version.last_modified)
     if wanted := request.header("if-match"):
-        if not _names(wanted, etag):
+        if not _lists_etag(wanted, etag):
             raise precondition_failed()
     elif (until := _moment(request.header("if-unmodified-since"))) and modified > until:
         raise precondition_failed()
     if known := request.header("if-none-match"):
-        return _names(known, etag)
+        return _lists_etag(known, etag)
     since = _moment(request.header("if-modified-since"))
     return since is not None and modified <= since
 
 
-def _names(header: str, etag: str) -> bool:
+def _lists_etag(header: str, etag: str) -> bool:
     """Return whether a list of ETags, quoted or not, contains this one or is `*`."""
     listed = {part.strip().removeprefix("W/").strip('"') for part in header.split(",")}
     return "*" in listed or etag.strip('"') in listed

@@ -45,8 +45,8 @@ def take(request: Request, source: Address, version_id: str | None, store: BlobS
     encryption.require_key(request, encryption.of_version(version), encryption.READS, source.bucket, source.key)
     prefix = "x-amz-copy-source-"
     conditions = {name: request.header(prefix + name) for name in CONDITIONS}
-    asked = {f"HTTP_{name.upper().replace('-', '_')}": value for name, value in conditions.items() if value}
-    if is_not_modified(Request({"REQUEST_METHOD": "GET", **asked}), version):
+    condition_headers = {f"HTTP_{name.upper().replace('-', '_')}": value for name, value in conditions.items() if value}
+    if is_not_modified(Request({"REQUEST_METHOD": "GET", **condition_headers}), version):
         raise precondition_failed()
     start, length = _range(request.header("x-amz-copy-source-range"), version.size)
     return Taken(version, store.receive(version.buffer.blob.read(start, length)))
@@ -55,10 +55,10 @@ def take(request: Request, source: Address, version_id: str | None, store: BlobS
 def _range(header: str, size: int) -> tuple[int, int]:
     if not header:
         return 0, size
-    asked = RANGE.fullmatch(header)
-    if asked is None or not int(asked[1]) <= int(asked[2]) < size:
+    match = RANGE.fullmatch(header)
+    if match is None or not int(match[1]) <= int(match[2]) < size:
         raise invalid_argument(f"Range specified is not valid for source object of size: {size}")
-    return int(asked[1]), int(asked[2]) - int(asked[1]) + 1
+    return int(match[1]), int(match[2]) - int(match[1]) + 1
 
 
 def copy_object(request: Request, address: Address, taken: Taken, store: BlobStore) -> Reply:
@@ -67,18 +67,20 @@ def copy_object(request: Request, address: Address, taken: Taken, store: BlobSto
     check_write(request, objects.current_object(bucket, address.key))
     source = taken.version
     replaces = request.header("x-amz-metadata-directive").upper() == "REPLACE"
-    about = _described(request, source, replaces=replaces)
+    description = _described(request, source, replaces=replaces)
     is_same = source.bucket_name == address.bucket and source.name == address.key
-    changes = replaces or about.storage_class != source.storage_class or request.header("x-amz-server-side-encryption")
+    changes = (
+        replaces or description.storage_class != source.storage_class or request.header("x-amz-server-side-encryption")
+    )
     if is_same and not changes and source is objects.current_object(bucket, address.key):
         raise invalid_request(
             "This copy request is illegal because it is trying to copy an object to itself without changing the "
             "object's metadata, storage class, website redirect location or encryption attributes."
         )
-    encrypted = about.encrypted or encryption.of_bucket(bucket)
+    encrypted = description.encrypted or encryption.of_bucket(bucket)
     encryption.require_key(request, encrypted, encryption.WRITES, address.bucket, address.key)
     checksum = _checksum(request, source, taken.blob)
-    version = writes.new_version(bucket, address.key, Received(taken.blob, checksum), about, store)
+    version = writes.new_version(bucket, address.key, Received(taken.blob, checksum), description, store)
     objects.notify(bucket, version, objects.Event.OBJECT_CREATED_COPY_EVENT)
     headers = writes.version_header(version) | objects.encryption_of(version)
     if source.version_id != objects.NULL:
@@ -93,12 +95,12 @@ def copy_part(request: Request, address: Address, taken: Taken, store: BlobStore
 
 
 def _described(request: Request, source: Any, *, replaces: bool) -> objects.Described:
-    about = writes.described(request)
+    description = writes.described(request)
     if not replaces:
-        about = replace(about, metadata=_metadata(source.metadata))
+        description = replace(description, metadata=_metadata(source.metadata))
     if request.header("x-amz-tagging-directive").upper() != "REPLACE":
-        about = replace(about, tags=objects.tags_of(source))
-    return about
+        description = replace(description, tags=objects.tags_of(source))
+    return description
 
 
 def _metadata(metadata: Mapping[str, Any]) -> dict[str, str]:
@@ -108,8 +110,8 @@ def _metadata(metadata: Mapping[str, Any]) -> dict[str, str]:
 
 def _checksum(request: Request, source: Any, blob: Blob) -> Checksum | None:
     """Compute the copy's checksum, with the requested algorithm or else the source's."""
-    asked = request.header("x-amz-checksum-algorithm")
-    algorithm = checksums.algorithm_named(asked) if asked else source.checksum_algorithm
+    requested_algorithm = request.header("x-amz-checksum-algorithm")
+    algorithm = checksums.algorithm_named(requested_algorithm) if requested_algorithm else source.checksum_algorithm
     if not algorithm:
         return None
     hashed = checksums.ALGORITHMS[algorithm]()

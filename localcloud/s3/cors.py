@@ -34,16 +34,16 @@ class Rule:
 
     def answer(self, origin: str, headers: Iterable[str]) -> dict[str, str]:
         """Return the headers that allow a page of `origin` to read the response."""
-        everybody = "*" in self.origins
+        allows_any_origin = "*" in self.origins
         allowed = {
-            "Access-Control-Allow-Origin": "*" if everybody else origin,
+            "Access-Control-Allow-Origin": "*" if allows_any_origin else origin,
             "Access-Control-Allow-Methods": ", ".join(self.methods),
             "Vary": VARY,
         }
-        if not everybody:
+        if not allows_any_origin:
             allowed["Access-Control-Allow-Credentials"] = "true"
-        if asked := ", ".join(headers):
-            allowed["Access-Control-Allow-Headers"] = asked
+        if requested_headers := ", ".join(headers):
+            allowed["Access-Control-Allow-Headers"] = requested_headers
         if self.exposed:
             allowed["Access-Control-Expose-Headers"] = ", ".join(self.exposed)
         if self.seconds is not None:
@@ -88,8 +88,8 @@ def with_cors(request: Request, address: Address, reply: Reply) -> Reply:
 
 
 def _asked_headers(request: Request) -> list[str]:
-    asked = request.header("access-control-request-headers")
-    return [part.strip().lower() for part in asked.split(",") if part.strip()]
+    requested = request.header("access-control-request-headers")
+    return [part.strip().lower() for part in requested.split(",") if part.strip()]
 
 
 def _rules(address: Address) -> list[Rule]:

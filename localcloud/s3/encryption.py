@@ -80,8 +80,8 @@ def needs(encryption: Encryption, action: str, bucket: str, key: str) -> Iterato
         raise S3Error(400, "KMS.KMSInvalidStateException", f"{kms_key.arn} is pending deletion.")
     if not kms_key.enabled:
         raise S3Error(400, "KMS.DisabledException", f"{kms_key.arn} is disabled.")
-    about = bucket_arn(bucket) if encryption.by_bucket else bucket_arn(bucket, key)
-    yield use_of(kms_key, action, "s3", aws_s3_arn=about)
+    context_arn = bucket_arn(bucket) if encryption.by_bucket else bucket_arn(bucket, key)
+    yield use_of(kms_key, action, "s3", aws_s3_arn=context_arn)
 
 
 def require_key(request: Request, encryption: Encryption, action: str, bucket: str, key: str) -> None:

@@ -1,4 +1,8 @@
-"""Save buckets and versions of objects as rows of the store, and restore them."""
+"""Save buckets and versions of objects as rows of the store, and restore them.
+
+A bucket is saved as the requests that created and configured it, which are repeated at the next start. Each key is one
+row with the list of its versions, which refer to their bodies by SHA-256.
+"""
 
 import json
 from collections.abc import Callable, Mapping
@@ -57,6 +61,7 @@ class ObjectKeeper:
         else:
             self._store.delete(OBJECT, bucket, key)
         self._store.settle()
+        # The old row's bodies are released only now: after a crash before this point, that row would still need them.
         for buffer in before:
             buffer.close()
 

@@ -140,6 +140,7 @@ def new_version_id(bucket: Any) -> str:
 
 def add(bucket: Any, version: Any) -> None:
     """Add a version or a delete marker as the current one."""
+    # Without versioning, the version id is "null", and such a version replaces the previous one with that id.
     kept = [
         other for other in versions_of(bucket, version.name) if version.version_id != NULL or other.version_id != NULL
     ]

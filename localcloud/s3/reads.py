@@ -41,7 +41,8 @@ def read_object(request: Request, address: Address) -> Reply:
         return Reply(304, {name: headers[name] for name in UNCHANGED if name in headers})
     headers = _overridden(headers, request.query)
     selected = _selected(request, version, headers)
-    status, (start, length) = (200, (0, version.size)) if selected is None else (206, selected)
+    status = 200 if selected is None else 206
+    start, length = (0, version.size) if selected is None else selected
     if selected is not None:
         headers["Content-Range"] = f"bytes {start}-{start + length - 1}/{version.size}"
         if length != version.size:
@@ -82,8 +83,10 @@ def find_version(address: Address, version_id: str | None) -> Any:
     if selected is None:
         raise no_such_version()
     if isinstance(selected, FakeDeleteMarker):
-        about = {"x-amz-delete-marker": "true", "x-amz-version-id": selected.version_id, "Allow": "DELETE"}
-        raise S3Error(405, "MethodNotAllowed", "The specified method is not allowed against this resource.", about)
+        error_headers = {"x-amz-delete-marker": "true", "x-amz-version-id": selected.version_id, "Allow": "DELETE"}
+        raise S3Error(
+            405, "MethodNotAllowed", "The specified method is not allowed against this resource.", error_headers
+        )
     return selected
 
 
@@ -104,13 +107,13 @@ def _selected(request: Request, version: Any, headers: dict[str, str]) -> tuple[
     if number := request.query.get("partNumber"):
         return _part(number, version, headers)
     size: int = version.size
-    asked = request.byte_range(size)
-    if asked is None:
+    byte_range = request.byte_range(size)
+    if byte_range is None:
         return None
-    start, end = asked
+    start, end = byte_range
     if start >= size:
-        about = {"Content-Range": f"bytes */{size}"}
-        raise S3Error(416, "InvalidRange", "The requested range is not satisfiable", about)
+        error_headers = {"Content-Range": f"bytes */{size}"}
+        raise S3Error(416, "InvalidRange", "The requested range is not satisfiable", error_headers)
     return start, end - start + 1
 
 

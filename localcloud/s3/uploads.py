@@ -115,7 +115,6 @@ def _chosen_parts(upload: Any, body: bytes) -> list[Any]:
                 400,
                 "InvalidPart",
                 "One or more of the specified parts could not be found. The part may not have "
-                # fmt: skip.
                 "been uploaded, or the specified entity tag may not match the part's entity tag.",
             )
         if chosen and chosen[-1].size < S3_UPLOAD_PART_MIN_SIZE:
@@ -140,13 +139,15 @@ def _joined(bucket: Any, upload: Any, parts: list[Any], store: BlobStore) -> obj
 
     def pieces() -> Iterator[bytes]:
         for part in parts:
-            own = checksums.ALGORITHMS[algorithm]() if algorithm and kind == objects.COMPOSITE else None
+            # A composite checksum is the checksum of the parts' checksums. Any other covers the content itself.
+            of_part = checksums.ALGORITHMS[algorithm]() if algorithm and kind == objects.COMPOSITE else None
+            checksum = of_part or whole
             for piece in part.buffer.blob.read():
-                for checksum in (own,) if own else (whole,) if whole else ():
+                if checksum:
                     checksum.update(piece)
                 yield piece
-            if own and of_parts:
-                of_parts.update(own.digest())
+            if of_part and of_parts:
+                of_parts.update(of_part.digest())
 
     blob = store.receive(pieces())
     md5s = hashlib.md5(b"".join(part.buffer.blob.md5 for part in parts), usedforsecurity=False)

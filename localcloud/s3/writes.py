@@ -56,9 +56,9 @@ def described(request: Request) -> objects.Described:
         if name.lower() not in NOT_METADATA and not name.lower().startswith(("x-amz-checksum-", "x-amz-content-"))
     }
     encodings = [part.strip() for part in metadata.pop("content-encoding", "").split(",")]
-    if kept := ",".join(
-        encoding for encoding in encodings if encoding and encoding != "aws-chunked"
-    ):  # it describes the transfer, not the object
+    # `aws-chunked` describes the transfer, not the object.
+    kept = ",".join(encoding for encoding in encodings if encoding and encoding != "aws-chunked")
+    if kept:
         metadata["content-encoding"] = kept
     return objects.Described(
         metadata=metadata,
@@ -124,11 +124,13 @@ def objects_to_delete(request: Request, body: bytes) -> list[tuple[str, str | No
 
 
 def is_quiet(body: bytes) -> bool:
+    """Return whether a DeleteObjects request asks for a response that lists only the errors."""
     root = ET.fromstring(body)  # noqa: S314 (expat of Python >= 3.11 expands no external entities)
     return any(local_name(element) == "Quiet" and (element.text or "").strip() == "true" for element in root)
 
 
 def elements(body: bytes, name: str) -> Iterator[dict[str, str]]:
+    """Yield each child `name` of an XML body's root, as a mapping of its own children's names to their texts."""
     try:
         root = ET.fromstring(body)  # noqa: S314
     except ET.ParseError as error:
@@ -139,6 +141,7 @@ def elements(body: bytes, name: str) -> Iterator[dict[str, str]]:
 
 
 def local_name(element: "ET.Element[Any]") -> str:
+    """Return an element's name without its namespace."""
     return str(element.tag).rsplit("}", 1)[-1]
 
 

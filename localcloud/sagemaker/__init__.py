@@ -1,5 +1,7 @@
-"""SageMaker endpoints and training jobs: moto stores their configuration,
-and programs of container images run as processes.
+"""SageMaker's endpoints and training jobs, without Docker.
+
+moto stores their configuration. No image is built: the program that the image's Dockerfile names runs as a process on
+this machine.
 """
 
 from localcloud.sagemaker.api import SageMakerApi

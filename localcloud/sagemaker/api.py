@@ -109,9 +109,9 @@ class SageMakerApi:
         with self._lock:
             return operation(request, json.loads(body or b"{}"))
 
-    def _tag(self, request: Request, asked: Mapping[str, Any]) -> Reply:
+    def _tag(self, request: Request, parameters: Mapping[str, Any]) -> Reply:
         """Let moto handle tags, and save those of training jobs."""
-        job = JOB_ARN.fullmatch(str(asked.get("ResourceArn")))
+        job = JOB_ARN.fullmatch(str(parameters.get("ResourceArn")))
         if job is not None:
             self._training.call("DescribeTrainingJob", {"TrainingJobName": job["name"]})
         reply = call(self._moto, request.environ)
@@ -119,34 +119,34 @@ class SageMakerApi:
             self._training.tagged(job["name"])
         return reply
 
-    def _create(self, request: Request, asked: Mapping[str, Any]) -> Reply:
-        name = asked["EndpointName"]
+    def _create(self, request: Request, parameters: Mapping[str, Any]) -> Reply:
+        name = parameters["EndpointName"]
         if name in self._failed:
             self._failed.remove(name)
             del records.endpoints()[name]
         if records.find_endpoint(name) is not None:
             raise invalid(f'Cannot create already existing endpoint "{records.endpoint_arn(name)}".')
-        config, variant = self._config(asked["EndpointConfigName"])
+        config, variant = self._config(parameters["EndpointConfigName"])
         reply = call(self._moto, request.environ)
         if reply.succeeded:
             records.enter(records.find_endpoint(name), "Creating")
-            self._endpoints.bring(name, asked["EndpointConfigName"], config, variant)
+            self._endpoints.bring(name, parameters["EndpointConfigName"], config, variant)
         return reply
 
-    def _update(self, _: Request, asked: Mapping[str, Any]) -> Reply:
-        name = asked["EndpointName"]
+    def _update(self, _: Request, parameters: Mapping[str, Any]) -> Reply:
+        name = parameters["EndpointName"]
         record = self._at_rest(name)
         if record.endpoint_status != "InService":
             raise invalid(f'Cannot update endpoint "{record.arn}" in status {record.endpoint_status}.')
-        config, wanted = self._config(asked["EndpointConfigName"])
+        config, wanted = self._config(parameters["EndpointConfigName"])
         if wanted.is_serverless and not self._endpoints.variant(name).is_serverless:
             raise invalid("Cannot update an instance-based endpoint to a serverless one.")
         records.enter(record, "Updating")
-        self._endpoints.bring(name, asked["EndpointConfigName"], config, wanted)
+        self._endpoints.bring(name, parameters["EndpointConfigName"], config, wanted)
         return json_reply({"EndpointArn": record.arn})
 
-    def _delete(self, request: Request, asked: Mapping[str, Any]) -> Reply:
-        name = asked["EndpointName"]
+    def _delete(self, request: Request, parameters: Mapping[str, Any]) -> Reply:
+        name = parameters["EndpointName"]
         if records.find_endpoint(name) is not None:
             self._at_rest(name)
         reply = call(self._moto, request.environ)
@@ -167,8 +167,8 @@ class SageMakerApi:
         """Return a configuration that can be run, and its variant."""
         config = records.find_config(name)
         if config is None:
-            about = f"arn:{PARTITION}:sagemaker:{REGION}:{ACCOUNT}:endpoint-config/{name.lower()}"
-            raise invalid(f'Could not find endpoint configuration "{about}".')
+            arn = f"arn:{PARTITION}:sagemaker:{REGION}:{ACCOUNT}:endpoint-config/{name.lower()}"
+            raise invalid(f'Could not find endpoint configuration "{arn}".')
         try:
             return config, read_variant(config, records.find_model)
         except ValueError as error:

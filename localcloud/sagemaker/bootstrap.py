@@ -16,6 +16,7 @@ def main() -> None:
     pipe, *program = sys.argv[1:]
     here = os.path.dirname(os.path.abspath(__file__))  # noqa: PTH100, PTH120 (pathlib costs every start)
     functions = os.path.join(os.path.dirname(here), "functions", "bootstrap.py")  # noqa: PTH118, PTH120
+    # That file is run by its path, because this project is not imported here.
     runpy.run_path(functions, run_name="bootstrap")["die_with_parent"](int(pipe))
     sys.path[0] = os.getcwd()  # noqa: PTH109
     if program[0] == "-m":

@@ -1,4 +1,9 @@
-"""Run endpoints: start them, update them without downtime, stop them."""
+"""Run endpoints: start them, update them without downtime, stop them.
+
+Each endpoint in service has a `Fleet` of containers. An update starts a second fleet in a thread, switches to it once
+all its containers answer `/ping`, and then drains the old one. Clients follow the progress in moto's record of the
+endpoint, as they would on AWS.
+"""
 
 import logging
 import shutil
@@ -115,13 +120,13 @@ class Endpoints:
         Raises:
             EndpointNotFound, Throttled, TimedOut, Broken: there is no response.
         """
-        with ExitStack() as place:
+        with ExitStack() as reservation:
             with self._lock:
                 if name not in self._standing:
                     raise EndpointNotFound(name)
                 fleet = self._standing[name].fleet
                 # Reserve under the lock, so that a later replacement of the fleet waits for this request.
-                place.enter_context(fleet.reserved())
+                reservation.enter_context(fleet.reserved())
             return fleet.ask(headers, body)
 
     def pids(self, name: str) -> list[int]:
@@ -146,20 +151,20 @@ class Endpoints:
 
     def _bring(self, name: str, config_name: str, config: Mapping[str, Any], variant: Variant) -> None:
         record = records.find_endpoint(name)
-        before = record.endpoint_status
+        previous_status = record.endpoint_status
         try:
             fleet = self._start(name, variant)
         except CannotServe as error:
-            self._fail(record, before, str(error))
+            self._fail(record, previous_status, str(error))
             return
         except Exception as error:  # otherwise, callers would wait for the endpoint forever
             logger.exception("endpoint %s cannot be brought up", name)
-            self._fail(record, before, f"{type(error).__name__}: {error}")
+            self._fail(record, previous_status, f"{type(error).__name__}: {error}")
             return
         reason = fleet.await_in_service()
         if reason is not None:
-            about = f"The container for production variant {variant.name} did not pass the ping health check"
-            self._fail(record, before, f"{about}: {reason}")
+            message = f"The container for production variant {variant.name} did not pass the ping health check"
+            self._fail(record, previous_status, f"{message}: {reason}")
             fleet.stop(CLOSE_SECONDS)
             return
         with self._lock:
@@ -170,10 +175,10 @@ class Endpoints:
         if old is not None:
             old.fleet.drain()
 
-    def _fail(self, record: Any, before: str, reason: str) -> None:
+    def _fail(self, record: Any, previous_status: str, reason: str) -> None:
         """Mark a first start as Failed. A failed update leaves the endpoint in service, and records the reason."""
         logger.warning("endpoint %s: %s", record.endpoint_name, reason)
-        records.enter(record, "InService" if before == "Updating" else "Failed", reason)
+        records.enter(record, "InService" if previous_status == "Updating" else "Failed", reason)
 
     def _start(self, name: str, variant: Variant) -> Fleet:
         """Start the containers of a variant.

@@ -1,5 +1,7 @@
-"""The containers of one endpoint configuration: restarts them, distributes requests,
-and drains them when they are replaced.
+"""The containers of one endpoint configuration: keep them running, distribute requests, and drain them.
+
+A `Fleet` has one `Replica` for each instance, or a single one for a serverless endpoint. A replica's thread starts a
+container, and replaces it whenever it ends. Requests go to the ready containers in turn.
 """
 
 import logging
@@ -56,7 +58,7 @@ class Replica:
         #: Reason why the first container failed to start.
         self.failure: str | None = None
         self._stopped = threading.Event()
-        self._thread = threading.Thread(target=self._keep, name="replica", daemon=True)
+        self._thread = threading.Thread(target=self._supervise, name="replica", daemon=True)
         self._thread.start()
 
     def stop(self, seconds: float) -> None:
@@ -69,41 +71,43 @@ class Replica:
         if self.container is not None and self.container is not container:  # it was being started at that moment
             self.container.close(seconds)
 
-    def _keep(self) -> None:
+    def _supervise(self) -> None:
         try:
             if self._come_up():
                 self._stay_up()
         except Exception as error:  # an abandoned slot must not look as if it had started
             logger.exception("a container cannot be started")
-            self._tell(failure=f"{type(error).__name__}: {error}")
+            self._set_state(failure=f"{type(error).__name__}: {error}")
 
     def _come_up(self) -> bool:
+        """Start the first container, with a second attempt if necessary. Return whether it is ready."""
         reason: str | None = None
         for _ in range(FIRST_STARTS):
-            reason = self._try()
+            reason = self._start_and_wait()
             if reason is None or self._stopped.is_set():
                 break
         if reason is not None:
-            self._tell(failure=reason)
+            self._set_state(failure=reason)
         return reason is None
 
-    def _try(self) -> str | None:
+    def _start_and_wait(self) -> str | None:
         """Start a container and wait until it is ready. Return a reason if it fails, else None."""
         container = self.container = self._start()
         reason = await_ready(container, START_SECONDS, lambda: not self._stopped.is_set())
         if reason is None:
-            self._tell(is_ready=True)
+            self._set_state(is_ready=True)
         elif not self._stopped.is_set():
             container.close(0)
         return reason
 
     def _stay_up(self) -> None:
+        """Replace the container whenever it ends, with longer pauses if it keeps ending soon, until `stop`."""
         failures = 0
         while True:
             began = time.monotonic()
             if self.container is not None and self.is_ready:
                 status = self.container.wait()
-                self._tell(is_ready=False)
+                self._set_state(is_ready=False)
                 if self._stopped.is_set():
                     return
                 logger.warning("a container ended (exit status %s): another is started", status)
@@ -111,12 +115,12 @@ class Replica:
             pause = BACK_OFF_SECONDS[min(failures, len(BACK_OFF_SECONDS)) - 1] if failures else 0.0
             if self._stopped.wait(pause):
                 return
-            if (reason := self._try()) is not None and not self._stopped.is_set():
+            if (reason := self._start_and_wait()) is not None and not self._stopped.is_set():
                 logger.warning("a container does not start: %s", reason)
             if self._stopped.is_set():
                 return
 
-    def _tell(self, *, is_ready: bool = False, failure: str | None = None) -> None:
+    def _set_state(self, *, is_ready: bool = False, failure: str | None = None) -> None:
         with self._changed:
             self.is_ready = is_ready
             self.failure = failure
@@ -132,7 +136,7 @@ class Fleet:
         self._turns = count()
         self._most = most
         self._after = after
-        self._under_way = 0
+        self._active_requests = 0
         self._stopping = threading.Lock()
         self.is_stopped = False
         self._replicas = [Replica(start, self._changed) for _ in range(size)]
@@ -159,14 +163,14 @@ class Fleet:
             Throttled: the maximum number of requests is reached.
         """
         with self._changed:
-            if self._most is not None and self._under_way >= self._most:
+            if self._most is not None and self._active_requests >= self._most:
                 raise Throttled
-            self._under_way += 1
+            self._active_requests += 1
         try:
             yield
         finally:
             with self._changed:
-                self._under_way -= 1
+                self._active_requests -= 1
                 self._changed.notify_all()
 
     def ask(self, headers: dict[str, str], body: bytes) -> Answer:
@@ -189,9 +193,9 @@ class Fleet:
                 if breaks > 1:
                     raise
                 if container.ends_within(ENDING_SECONDS):
-                    self._pass_by(container)
+                    self._mark_not_ready(container)
 
-    def _pass_by(self, container: Container) -> None:
+    def _mark_not_ready(self, container: Container) -> None:
         """Exclude a container that has ended, before its slot notices."""
         with self._changed:
             for replica in self._replicas:
@@ -215,7 +219,7 @@ class Fleet:
     def drain(self) -> None:
         """Wait for the current requests, then stop."""
         with self._changed:
-            self._changed.wait_for(lambda: self._under_way == 0, limits.SAGEMAKER_MODEL_SECONDS)
+            self._changed.wait_for(lambda: self._active_requests == 0, limits.SAGEMAKER_MODEL_SECONDS)
         self.stop()
 
     def stop(self, seconds: float = GRACE_SECONDS) -> None:

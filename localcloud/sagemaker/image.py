@@ -1,4 +1,8 @@
-"""Find the program of a container image, and run it as a process of this machine."""
+"""Find the program of a container image in its Dockerfile, so that it can run as a process of this machine.
+
+No image is built. The ENTRYPOINT has to be a Python program, which then runs with this machine's Python and packages,
+in the image's build context.
+"""
 
 import os
 from collections.abc import Mapping
@@ -24,9 +28,7 @@ class CannotRun(Exception):
 
 @dataclass(frozen=True)
 class ImageProgram:
-    """The program that `docker run IMAGE` would start: Python's arguments, the build context,
-    and the variables of ENV.
-    """
+    """The program that `docker run IMAGE` would start: Python's arguments, the build context, and its ENV."""
 
     arguments: tuple[str, ...]
     context: Path
@@ -35,10 +37,10 @@ class ImageProgram:
     sets_modes: bool = False
 
     def check_readable(self) -> None:
-        """Raise `CannotRun` if a user who is not the files' owner, such as that of a serverless container,
-        cannot read the program.
-        """
-        for path in () if self.sets_modes else self.context.rglob("*"):
+        """Raise `CannotRun` unless all users may read the program: a serverless container is not the files' owner."""
+        if self.sets_modes:
+            return
+        for path in self.context.rglob("*"):
             needed = 0o005 if path.is_dir() else 0o004
             if path.stat().st_mode & needed != needed:
                 raise CannotRun(
@@ -54,10 +56,14 @@ class ImageProgram:
         credentials: Credentials | None,
         endpoint_url: str,
     ) -> Program:
-        """Return the program for `docker run IMAGE word`, as SageMaker runs it,
-        and create the folders `ml` and `tmp` in `scratch`.
+        """Return the program for `docker run IMAGE word`, as SageMaker runs it, and create its folders.
 
-        Without credentials, the program cannot access the cloud.
+        Args:
+            word: The argument that SageMaker appends: `serve` or `train`.
+            scratch: The container's own folder, in which `ml` stands for /opt/ml, and `tmp` for /tmp.
+            variables: The environment of the model or the job.
+            credentials: Those of its role. Without them, the program cannot access the cloud.
+            endpoint_url: The cloud's URL.
         """
         for folder in ("ml", "tmp"):
             (scratch / folder).mkdir(exist_ok=True)
@@ -97,7 +103,7 @@ def find_program(uri: str, images: Images) -> ImageProgram:
         raise CannotRun(str(error)) from error
     if program not in PYTHONS:
         raise CannotRun(f"the image's program is {program}: expected {' or '.join(sorted(PYTHONS))}")
-    sets_modes = any(one.word == "RUN" and "chmod -R" in one.text for one in stage)
+    sets_modes = any(instruction.word == "RUN" and "chmod -R" in instruction.text for instruction in stage)
     return ImageProgram(tuple(arguments), image.context, environment(stage), sets_modes)
 
 

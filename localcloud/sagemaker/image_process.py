@@ -123,9 +123,7 @@ class ImageProcess:
             self.kill()
 
     def _read(self) -> None:
-        """Read the output until the process ends, then end its child processes:
-        a container does not outlive its first process.
-        """
+        """Read the output until the process ends, and then end its child processes, as a container would."""
         poll = select.poll()
         for stream in (self._log, self._ending):
             poll.register(stream, select.POLLIN)

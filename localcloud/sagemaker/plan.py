@@ -1,5 +1,7 @@
-"""Convert an endpoint configuration to a program with the image's command,
-the model data and the role's credentials.
+"""Convert an endpoint's configuration into the program that its containers run.
+
+`read_variant` checks that the configuration is supported. `make_program` finds the image's command, unpacks the model
+data, and gets the role's credentials.
 """
 
 import tarfile
@@ -35,7 +37,11 @@ class Services(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class Variant:
-    """The only production variant of a configuration, with its model. `most` and `memory_mb` are None for instances."""
+    """The only production variant of a configuration, with its model.
+
+    `size` is the number of containers. `most` is a serverless endpoint's maximum concurrency, and `memory_mb` its
+    memory; both are None for instances.
+    """
 
     name: str
     image: str

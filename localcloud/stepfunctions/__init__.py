@@ -1,6 +1,14 @@
 """The execution engine: an interpreter of the Amazon States Language (JSONPath) with a journal in SQLite.
 
-Supported features behave as on AWS. `check_definition` rejects unsupported ones, and names the state.
+Supported features behave as on AWS. `check_definition` rejects unsupported ones, and names the state. The modules
+`reading_...` compile a definition, `engine` runs executions as tasks of one event loop, and `flow` is the interpreter's
+main loop. These terms are used throughout:
+
+- A *flow* is a graph of states: the whole state machine, a branch of a Parallel, or the processor of a Map.
+- A `Run` is one execution, and a `Step` is one state of it that has been entered.
+- A `Lane` is one running flow's sequence of events in the history.
+- A `Place` is a lane's saved position. Its *notes* record the progress within the current state, so that an execution
+  continues where it was after the cloud is restarted.
 """
 
 from localcloud.stepfunctions.api import StepFunctionsApi

@@ -83,8 +83,8 @@ class Activities:
         """
         position = read_token(token, "activities", 1) or [""]
         rows = self._journal.activities("arn > ? order by arn limit ?", *position, limit + 1)
-        following = write_token("activities", [rows[limit - 1].arn]) if len(rows) > limit else None
-        return rows[:limit], following
+        next_token = write_token("activities", [rows[limit - 1].arn]) if len(rows) > limit else None
+        return rows[:limit], next_token
 
     def delete(self, arn: str) -> None:
         """Delete an activity, if it exists. Its waiting tasks continue to wait."""

@@ -132,8 +132,8 @@ class StepFunctionsApi:
     def _activities(self, request: Request) -> Reply:
         limit = page(request)
         token = request.get("nextToken")
-        rows, following = self._engine.activities(lambda known: known.list(limit, token))
-        return _page("activities", [activity(row) for row in rows], following)
+        rows, next_token = self._engine.activities(lambda known: known.list(limit, token))
+        return _page("activities", [activity(row) for row in rows], next_token)
 
     def _delete_activity(self, request: Request) -> Reply:
         arn = named(request, "activityArn", ACTIVITY)
@@ -169,16 +169,16 @@ class StepFunctionsApi:
         token = request.get("nextToken")
         chosen = request.get("redriveFilter")
         redriven = None if chosen is None else chosen == "REDRIVEN"
-        rows, following = self._engine.list(arn, status=status, redriven=redriven, limit=limit, token=token)
-        return _page("executions", [listed(row) for row in rows], following)
+        rows, next_token = self._engine.list(arn, status=status, redriven=redriven, limit=limit, token=token)
+        return _page("executions", [listed(row) for row in rows], next_token)
 
     def _history(self, request: Request) -> Reply:
         arn = named(request, "executionArn", "execution")
-        events, following = self._engine.history(
+        events, next_token = self._engine.history(
             arn, backwards=bool(request.get("reverseOrder")), limit=page(request), token=request.get("nextToken")
         )
         with_data = request.get("includeExecutionData") is not False
-        return _page("events", [event(listed_event, with_data=with_data) for listed_event in events], following)
+        return _page("events", [event(listed_event, with_data=with_data) for listed_event in events], next_token)
 
     def _machine_of(self, request: Request) -> Reply:
         arn = named(request, "executionArn", "execution")
@@ -202,8 +202,8 @@ class StepFunctionsApi:
         arn = named(request, "executionArn", "execution")
         limit = page(request)
         token = request.get("nextToken")
-        rows, following = self._engine.ask(lambda queries: queries.map_runs(arn, limit=limit, token=token))
-        return _page("mapRuns", [map_run_listed(row) for row in rows], following)
+        rows, next_token = self._engine.ask(lambda queries: queries.map_runs(arn, limit=limit, token=token))
+        return _page("mapRuns", [map_run_listed(row) for row in rows], next_token)
 
     def _map_run(self, request: Request) -> Reply:
         arn = named(request, "mapRunArn", "mapRun")
@@ -215,5 +215,5 @@ class StepFunctionsApi:
         return self._engine.ask(answer)
 
 
-def _page(name: str, rows: list[Reply], following: str | None) -> Reply:
-    return {name: rows} if following is None else {name: rows, "nextToken": following}
+def _page(name: str, rows: list[Reply], next_token: str | None) -> Reply:
+    return {name: rows} if next_token is None else {name: rows, "nextToken": next_token}

@@ -1,4 +1,9 @@
-"""An attempt of a task: its parameters, its events and its timeout."""
+"""The base class for one attempt of a Task state: its parameters, its events and its timeout.
+
+The cloud may be restarted in the middle of an attempt. So the attempt writes its progress to the lane's notes: the
+evaluated parameters, the task token, the deadline, and the events that it has added. After a restart it is created
+again from those notes, and repeats nothing that they record. `tasks` and `activity_task` have the subclasses.
+"""
 
 import asyncio
 from abc import ABC, abstractmethod
@@ -128,10 +133,11 @@ class Attempt(ABC):
             waiting.beat = self._around.clock()
         while not future.done():
             now = self._around.clock()
-            left = [] if deadline is None else [(deadline - now, TIMEOUT)]
+            # Each limit as the seconds that remain, and the error that it causes. The earlier one applies.
+            time_limits = [] if deadline is None else [(deadline - now, TIMEOUT)]
             if waiting is not None and self._heartbeat is not None:
-                left.append((waiting.beat + self._heartbeat - now, HEARTBEAT_TIMEOUT))
-            seconds, error = min(left, default=(None, ""))
+                time_limits.append((waiting.beat + self._heartbeat - now, HEARTBEAT_TIMEOUT))
+            seconds, error = min(time_limits, default=(None, ""))
             if seconds is not None and seconds <= 0:
                 raise TimedOut(error)
             await self._around.wait(future, seconds)

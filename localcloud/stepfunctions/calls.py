@@ -12,17 +12,17 @@ class Calls:
     def __init__(self, limit: int) -> None:
         self.limit = limit
         self._threads = ThreadPoolExecutor(limit, thread_name_prefix="stepfunctions-call")
-        self._places = asyncio.Semaphore(limit)
+        self._slots = asyncio.Semaphore(limit)
 
     async def start(self, call: Callable[[], Any]) -> "asyncio.Future[Any]":
         """Wait for a free slot, and run `call` in a thread. The call has started when this returns."""
-        await self._places.acquire()
+        await self._slots.acquire()
         future = asyncio.get_running_loop().run_in_executor(self._threads, call)
         future.add_done_callback(self._done)
         return future
 
     def _done(self, future: "asyncio.Future[Any]") -> None:
-        self._places.release()
+        self._slots.release()
         if not future.cancelled():
             future.exception()  # avoids a warning about an unretrieved exception in an abandoned call
 

@@ -1,4 +1,8 @@
-"""Compile the rules of a Choice state to conditions."""
+"""Compile the rules of a Choice state to conditions.
+
+A condition is a function of the state's data and the context object. An invalid rule is recorded as a problem of the
+definition, and compiles to `_never`, so that reading continues and all problems are reported together.
+"""
 
 import re
 from collections.abc import Callable
@@ -52,7 +56,7 @@ def compile_rule(fields: Fields) -> Condition:
         return _never
     operator = operators[0]
     if operator in {"And", "Or"}:
-        return _several(fields, operator)
+        return _compile_and_or(fields, operator)
     if operator == "Not":
         inner = _nested(fields.inner("Not"))
         return lambda data, context: not inner(data, context)
@@ -62,11 +66,12 @@ def compile_rule(fields: Fields) -> Condition:
 
 
 def _never(data: Any, context: Any) -> bool:  # noqa: ARG001 - a condition's signature
-    """Return a placeholder for an invalid rule."""
+    """Return False: this is the condition of an invalid rule."""
     return False
 
 
 def _never_after(fields: Fields, operator: str) -> Condition:
+    """Mark the operator's field as read, so that it is not also reported as unsupported, and return `_never`."""
     fields.raw(operator)
     return _never
 
@@ -77,7 +82,7 @@ def _nested(fields: Fields) -> Condition:
     return condition
 
 
-def _several(fields: Fields, operator: str) -> Condition:
+def _compile_and_or(fields: Fields, operator: str) -> Condition:
     inner = [_nested(element) for element in fields.elements(operator)]
     if not inner:
         fields.wrong(operator, "Expected a non-empty array")
@@ -100,8 +105,8 @@ def _test(fields: Fields, operator: str, variable: Path) -> Condition:
             return _never
 
         def paths_compare(data: Any, context: Any) -> bool:
-            left = read(_found(variable, data, context))
-            right = read(_found(other, data, context))
+            left = read(_value_at(variable, data, context))
+            right = read(_value_at(other, data, context))
             return left is not None and right is not None and compare(left, right)
 
         return paths_compare
@@ -111,7 +116,7 @@ def _test(fields: Fields, operator: str, variable: Path) -> Condition:
         return _never
 
     def compares(data: Any, context: Any) -> bool:
-        left = read(_found(variable, data, context))
+        left = read(_value_at(variable, data, context))
         return left is not None and compare(left, wanted)
 
     return compares
@@ -125,7 +130,7 @@ def _kind_test(fields: Fields, operator: str, variable: Path) -> Condition:
     if operator == "IsPresent":
         return lambda data, context: _present(variable, data, context) is wanted
     is_of_kind = _KINDS[operator]
-    return lambda data, context: is_of_kind(_found(variable, data, context)) is wanted
+    return lambda data, context: is_of_kind(_value_at(variable, data, context)) is wanted
 
 
 def _match_test(fields: Fields, variable: Path) -> Condition:
@@ -136,7 +141,7 @@ def _match_test(fields: Fields, variable: Path) -> Condition:
     expression = re.compile(_wildcards(pattern), re.DOTALL)
 
     def matches(data: Any, context: Any) -> bool:
-        value = _found(variable, data, context)
+        value = _value_at(variable, data, context)
         return isinstance(value, str) and expression.fullmatch(value) is not None
 
     return matches
@@ -162,7 +167,7 @@ def _present(path: Path, data: Any, context: Any) -> bool:
     return path.definite or bool(value)
 
 
-def _found(path: Path, data: Any, context: Any) -> Any:
+def _value_at(path: Path, data: Any, context: Any) -> Any:
     try:
         return path.find(data, context)
     except PathNotFound:

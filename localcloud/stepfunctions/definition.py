@@ -94,10 +94,10 @@ class Pass(Working):
 
 @dataclass(frozen=True)
 class Resource:
-    """The target of a task: a service action such as `arn:aws:states:::dynamodb:putItem`,
-    or the `arn` of a function or an activity.
+    """The target of a task: a service action (`arn:aws:states:::dynamodb:putItem`), a function or an activity.
 
-    `pattern` is "" (the response is the result), "sync", "sync:2" or "waitForTaskToken".
+    `arn` is set for a function or an activity. `pattern` is "" (the response is the result), "sync", "sync:2" or
+    "waitForTaskToken".
     """
 
     service: str

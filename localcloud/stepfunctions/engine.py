@@ -1,5 +1,8 @@
-"""The engine: runs executions of state machines in one event loop thread,
-and calls into the cloud in worker threads.
+"""The engine: the thread-safe interface through which the cloud starts, stops and queries executions.
+
+All executions run as tasks of one asyncio loop in its own thread, and only that thread touches their state and the
+journal, so they need no locks. Each public method passes its work to that thread, and waits for the result. Blocking
+calls into the cloud, such as a Lambda invocation, run in worker threads (`calls`).
 """
 
 import asyncio
@@ -47,11 +50,7 @@ def check_definition(definition: str) -> None:
 
 
 class Engine:
-    """Runs executions. All methods are thread-safe.
-
-    `clock` returns epoch seconds, `wait` waits for a future or a timeout,
-    and `calls` is the maximum number of concurrent calls into the cloud.
-    """
+    """Runs executions. All methods are thread-safe."""
 
     def __init__(
         self,
@@ -65,11 +64,19 @@ class Engine:
         resume: bool = True,
         changed: Callable[[ExecutionRow], None] = lambda _: None,
     ) -> None:
-        """Open or create the journal.
+        """Open or create the journal, and start the loop's thread.
 
-        Interrupted executions continue immediately, or, without `resume`, when `resume()` is called after
-        the services that they need are available. `changed` is called in the loop's thread for executions that start,
-        end or are redriven, except for items of map runs.
+        Args:
+            journal: The path of the SQLite file.
+            integrations: The services that states call.
+            clock: Returns the time in epoch seconds.
+            wait: Waits for a future or a timeout.
+            random: The source of the jitter of retries.
+            calls: The maximum number of concurrent calls into the cloud.
+            resume: Whether interrupted executions continue at once. Otherwise, call `resume()` when the services that
+                they need are available.
+            changed: Called in the loop's thread for each execution that starts, ends or is redriven, except for items
+                of map runs.
 
         Raises:
             JournalUnreadable: another version of this program wrote the journal.
@@ -230,10 +237,10 @@ class Engine:
         self, machine: StateMachine, program: Machine, name: str, document: Document, trace_header: str | None
     ) -> tuple[str, float]:
         arn = execution_arn(machine.arn, name)
-        known = self._journal.execution(arn)
-        if known is not None:
-            if known.status == "RUNNING" and known.input == document.text:
-                return known.arn, known.started
+        existing = self._journal.execution(arn)
+        if existing is not None:
+            if existing.status == "RUNNING" and existing.input == document.text:
+                return existing.arn, existing.started
             raise Refused("ExecutionAlreadyExists", f"Execution Already Exists: '{arn}'")
         row = ExecutionRow(
             key=self._journal.new_key(),
@@ -267,14 +274,14 @@ class Engine:
         return run.row.redriven or 0.0
 
     def _stop(self, arn: str, error: str | None, cause: str | None) -> float:
-        known = self._queries.execution(arn)
-        if known.stopped is not None:
-            return known.stopped
-        if known.map_run_arn is not None:
+        existing = self._queries.execution(arn)
+        if existing.stopped is not None:
+            return existing.stopped
+        if existing.map_run_arn is not None:
             raise invalid(f"'{arn}' belongs to a map run: stop the execution that started it")
         stopped = self._live.stop(arn, error, cause)
         if stopped is None:  # nothing has been resumed yet: see `resume`
-            stopped = run_of_row(self._around, known).end("ABORTED", error=error, cause=cause)
+            stopped = run_of_row(self._around, existing).end("ABORTED", error=error, cause=cause)
             self._journal.flush()
         return stopped
 

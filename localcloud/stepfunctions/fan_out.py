@@ -1,4 +1,8 @@
-"""Parallel and the inline Map: concurrent flows in one history."""
+"""The states Parallel and inline Map, which run several flows concurrently within one execution's history.
+
+Each branch or iteration has its own lane. After a restart, a lane whose flow has ended returns its saved output, and
+the others continue from their positions.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
@@ -21,10 +25,11 @@ async def side_by_side(count: int, most: int, play: Callable[[int], Awaitable[An
     If one raises, the others are cancelled and its exception is raised.
     """
     results: list[Any] = [None] * count
-    ahead: Iterator[int] = iter(range(count))
+    indexes: Iterator[int] = iter(range(count))
 
+    # The workers share one iterator, so each takes the next index when it is free.
     async def work() -> None:
-        for index in ahead:
+        for index in indexes:
             results[index] = await play(index)
 
     try:
@@ -43,7 +48,7 @@ async def _parallel(step: Step[definition.Parallel]) -> Outcome:
 
 async def _branches(step: Step[definition.Parallel]) -> Document:
     state = step.state
-    data = _given(step)
+    data = _branch_input(step)
     lanes = [step.lane.branch(str(index)) for index in range(len(state.branches))]
 
     async def play(index: int) -> Any:
@@ -66,7 +71,7 @@ async def _branches(step: Step[definition.Parallel]) -> Document:
     return output
 
 
-def _given(step: Step[definition.Parallel]) -> Document:
+def _branch_input(step: Step[definition.Parallel]) -> Document:
     """Return the branches' input. It is the same for branches that start after an interruption."""
     notes = step.lane.notes
     data = step.effective_input()
@@ -100,10 +105,10 @@ async def _iterations(step: Step[definition.Map]) -> Document:
         lane = lanes[index]
         details = {"name": state.name, "index": index}
         context = item_context(step, index, items[index])
-        if lane.position.state is None:
+        if lane.position.state is None:  # this iteration had ended before an interruption
             return lane.position.data.value
         document = lane.position.data
-        if not lane.position.state:
+        if not lane.position.state:  # it has not begun yet
             document = step.checked(Document(selected(state, data, items[index], context)))
             lane.add("MapIterationStarted", details)
         try:

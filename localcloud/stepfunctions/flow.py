@@ -1,4 +1,9 @@
-"""Run a flow: one state after the other, until one ends it."""
+"""The interpreter's main loop: run a flow's states one after the other, until one ends it.
+
+A *flow* is a whole state machine, a branch, or a map's processor. Each kind of state has a function that runs it, which
+`@plays` registers. The simple kinds are here. Task, Parallel and Map register themselves from their own modules, which
+in turn call `run_flow`.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -49,25 +54,26 @@ async def run_flow(run: Run, flow: Flow, lane: Lane, data: Document, context: di
         StateFailed: a state failed.
         HistoryFull: the maximum number of events is reached.
     """
+    # The position's state is None if the flow has ended, empty if it has not begun, and otherwise the interrupted one.
     position = lane.position
     if position.state is None:
         return position.data
-    following: str | None = position.state or flow.start_at
+    next_state: str | None = position.state or flow.start_at
     resumes = position.state != ""
-    while following is not None:
-        state = flow.states[following]
+    while next_state is not None:
+        state = flow.states[next_state]
         if resumes:
             data = position.data
             entered = lane.resume(state.kind)
         else:
             entered = lane.enter(state.kind, state.name, data)
         resumes = False
-        inside = {"EnteredTime": show_timestamp(lane.notes["entered_at"]), "Name": state.name}
+        state_context = {"EnteredTime": show_timestamp(lane.notes["entered_at"]), "Name": state.name}
         step: Step[State] = Step(
-            run=run, state=state, lane=lane, raw=data, context={**context, "State": inside}, entered=entered
+            run=run, state=state, lane=lane, raw=data, context={**context, "State": state_context}, entered=entered
         )
         with step.explained():
-            data, following = await _PLAYERS[type(state)](step)
+            data, next_state = await _PLAYERS[type(state)](step)
         if not isinstance(state, definition.Fail):
             lane.leave({"name": state.name, **output_details(data)})
     lane.finish(data)
@@ -77,7 +83,7 @@ async def run_flow(run: Run, flow: Flow, lane: Lane, data: Document, context: di
 @plays(definition.Pass)
 async def _pass(step: Step[definition.Pass]) -> Outcome:
     state = step.state
-    await asyncio.sleep(0)
+    await asyncio.sleep(0)  # lets other tasks run, even in a loop of states that never wait
     if state.result is not None:
         return step.output(state.result[0]), state.next
     data = step.effective_input()
@@ -92,10 +98,10 @@ async def _succeed(step: Step[definition.Succeed]) -> Outcome:
 @plays(definition.Fail)
 async def _fail(step: Step[definition.Fail]) -> Outcome:
     state = step.state
-    raise StateFailed(_words(step, "ErrorPath", state.error), _words(step, "CausePath", state.cause))
+    raise StateFailed(_evaluate_text(step, "ErrorPath", state.error), _evaluate_text(step, "CausePath", state.cause))
 
 
-def _words(step: Step[State], field: str, value: str | Expression | None) -> str | None:
+def _evaluate_text(step: Step[State], field: str, value: str | Expression | None) -> str | None:
     if value is None or isinstance(value, str):
         return value
     try:
@@ -111,12 +117,12 @@ def _words(step: Step[State], field: str, value: str | Expression | None) -> str
 @plays(definition.Choice)
 async def _choice(step: Step[definition.Choice]) -> Outcome:
     state = step.state
-    await asyncio.sleep(0)
+    await asyncio.sleep(0)  # as in `_pass`
     data = step.effective_input()
-    following = next((target for holds, target in state.rules if holds(data, step.context)), state.default)
-    if following is None:
+    next_state = next((target for holds, target in state.rules if holds(data, step.context)), state.default)
+    if next_state is None:
         raise EvaluationFailed(NO_CHOICE_MATCHED, "No choice rule matched, and the state has no Default.")
-    return step.output(data), following
+    return step.output(data), next_state
 
 
 @plays(definition.Wait)

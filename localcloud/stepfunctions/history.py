@@ -1,4 +1,9 @@
-"""The history of an execution: numbered events, each with a reference to its predecessor."""
+"""The history of an execution: numbered events, each with a reference to its predecessor.
+
+Concurrent branches share one history, but each event's predecessor is the previous event of its own branch. A `Lane`
+keeps that chain for one flow, together with the flow's position (`places.Place`). It saves the position with every
+event, so that the flow can continue after a restart.
+"""
 
 from functools import cache
 from typing import Any, Final
@@ -94,9 +99,8 @@ class History:
     def forget(self, path: str) -> None:
         """Remove the positions of the flows within this one, after they have ended."""
         within = f"{path}/"
-        self._places = self._places and {
-            known: place for known, place in self._places.items() if not known.startswith(within)
-        }
+        if self._places:
+            self._places = {known: place for known, place in self._places.items() if not known.startswith(within)}
         if not self.closed:
             self._journal.forget_places(self._execution, within)
 

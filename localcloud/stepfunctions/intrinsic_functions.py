@@ -77,10 +77,10 @@ def _array_contains(array: Any, value: Any) -> bool:
 def _array_range(first: Any, last: Any, step: Any) -> list[int]:
     start = _integer(first)
     end = _integer(last)
-    by = _integer(step)
-    if by == 0:
+    increment = _integer(step)
+    if increment == 0:
         raise ArgumentsWrong("the increment must not be zero")
-    numbers = range(start, end + (1 if by > 0 else -1), by)
+    numbers = range(start, end + (1 if increment > 0 else -1), increment)
     if len(numbers) > limits.INTRINSIC_RANGE_LENGTH:
         raise ArgumentsWrong(f"more than {limits.INTRINSIC_RANGE_LENGTH} elements")
     return list(numbers)
@@ -88,10 +88,10 @@ def _array_range(first: Any, last: Any, step: Any) -> list[int]:
 
 def _array_get_item(array: Any, index: Any) -> Any:
     items = _array(array)
-    at = _integer(index)
-    if not 0 <= at < len(items):
-        raise ArgumentsWrong(f"index {at} is outside an array of {len(items)}")
-    return items[at]
+    position = _integer(index)
+    if not 0 <= position < len(items):
+        raise ArgumentsWrong(f"index {position} is outside an array of {len(items)}")
+    return items[position]
 
 
 def _array_unique(array: Any) -> list[Any]:
@@ -168,9 +168,7 @@ def format_template(pieces: tuple[str, ...], values: tuple[Any, ...]) -> str:
 
 
 def shown(value: Any) -> str:
-    """Format a value for `States.Format`: as JSON, but strings without quotation marks,
-    and objects as `{key=value, ...}`.
-    """
+    """Format a value for `States.Format`: as JSON, but strings without quotes, and objects as `{key=value, ...}`."""
     if isinstance(value, str):
         return value
     if isinstance(value, dict):

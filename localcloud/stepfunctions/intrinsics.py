@@ -94,6 +94,8 @@ def compile_expression(text: str) -> Expression:
 
 
 class _Reader(PathParser):
+    """A recursive-descent parser for expressions, which extends the parser of paths by calls and literals."""
+
     def path_or_call(self) -> Expression:
         if self.peek("$"):
             return parse_path(self)

@@ -25,8 +25,8 @@ def batches(step: Step[Any], batcher: definition.ItemBatcher, data: Any, items: 
         StateFailed: a single item exceeds the maximum size of a batch.
         EvaluationFailed: a number or the common input is invalid.
     """
-    count = _most(step, "MaxItemsPerBatchPath", batcher.most_items, data) or len(items)
-    size = _most(step, "MaxInputBytesPerBatchPath", batcher.most_bytes, data, limits.STATE_PAYLOAD_BYTES)
+    count = _read_limit(step, "MaxItemsPerBatchPath", batcher.most_items, data) or len(items)
+    size = _read_limit(step, "MaxInputBytesPerBatchPath", batcher.most_bytes, data, limits.STATE_PAYLOAD_BYTES)
     size = size or limits.STATE_PAYLOAD_BYTES
     common = {} if batcher.common is None else {"BatchInput": batcher.common.fill(data, step.context)}
     empty = len(to_text({**common, "Items": []}).encode())
@@ -40,13 +40,13 @@ def batches(step: Step[Any], batcher: definition.ItemBatcher, data: Any, items: 
             )
         if not groups or len(groups[-1]) >= count or used + 1 + length > size:
             groups.append([])
-            used = empty - 1
+            used = empty - 1  # each item counts with a comma, which the first one does not have
         groups[-1].append(item)
         used += 1 + length
     return [Batch(Document({**common, "Items": group}), len(group)) for group in groups]
 
 
-def _most(step: Step[Any], field: str, value: Any, data: Any, limit: int = limits.STATE_SECONDS) -> int | None:
+def _read_limit(step: Step[Any], field: str, value: Any, data: Any, limit: int = limits.STATE_SECONDS) -> int | None:
     most = step.whole(field, value, data, limit)
     if most is not None and most < 1:
         raise EvaluationFailed(RUNTIME, f"The {field} field must refer to a positive integer, but it is {most}.")

@@ -54,10 +54,10 @@ async def _called(step: Step[Any], place: dict[str, str], call: Callable[[], Any
         ) from error
 
 
-def _listed(integrations: Integrations, place: dict[str, str], most: int, role: MachineRole) -> list[Any]:
+def _listed(integrations: Integrations, location: dict[str, str], most: int, role: MachineRole) -> list[Any]:
     """List objects with S3's metadata, sorted by key, until there are `most` (0: all)."""
     items: list[Any] = []
-    request = dict(place)
+    request = dict(location)
     while True:
         page = integrations.call("s3", "listObjectsV2", request, role=role)
         items += map(_object, page.get("Contents", []))
@@ -99,5 +99,8 @@ def _rows(reader: definition.ItemReader, text: str) -> list[Any]:
         for row in csv.reader(io.StringIO(text, newline=""), delimiter=DELIMITERS[reader.delimiter], strict=True)
         if row
     ]
-    headers = list(reader.headers) if reader.headers is not None else (rows.pop(0) if rows else [])
+    if reader.headers is not None:
+        headers = list(reader.headers)
+    else:
+        headers = rows.pop(0) if rows else []
     return [{name: row[index] if index < len(row) else "" for index, name in enumerate(headers)} for row in rows]

@@ -28,13 +28,13 @@ def job_call(step: Step[definition.Task], job: Job, parameters: Document) -> Tas
         return service_call(step, parameters)
     tags = [{"Key": name, "Value": value} for name, value in _tags(step, parameters).items()]
     call = service_call(step, Document({**parameters.value, "Tags": tags}))
-    again = "Started" in step.lane.notes.get("told", [])
+    is_resumed = "Started" in step.lane.notes.get("told", [])
 
     def perform() -> Any:
         try:
             return call.perform()
         except ServiceError as error:
-            if not again or error.code != job.taken:
+            if not is_resumed or error.code != job.taken:
                 raise
         described = integrations.call(job.service, job.describe, {job.name: parameters.value[job.name]}, role=role)
         return {job.arn: described[job.arn]}
@@ -44,9 +44,9 @@ def job_call(step: Step[definition.Task], job: Job, parameters: Document) -> Tas
 
 def _tags(step: Step[definition.Task], parameters: Document) -> dict[str, str]:
     """Return the requested tags, and those of Step Functions."""
-    asked = {tag["Key"]: tag["Value"] for tag in parameters.value.get("Tags") or ()}
+    requested = {tag["Key"]: tag["Value"] for tag in parameters.value.get("Tags") or ()}
     return {
-        **asked,
+        **requested,
         "AWS_STEP_FUNCTIONS_EXECUTION_ARN": step.run.row.arn,
         "MANAGED_BY_AWS": "STARTED_BY_STEP_FUNCTIONS",
     }

@@ -164,7 +164,7 @@ class Journal:
     def keep_place(self, place: Place) -> None:
         """Record that a flow has moved. The position is read when it is written, so it may still change."""
         self._moved.setdefault(place.execution, {})[place.path] = place
-        self._wait()
+        self._count_pending()
 
     def forget_places(self, execution: int, within: str = "") -> None:
         """Remove the positions of flows whose paths begin with `within`."""
@@ -177,9 +177,10 @@ class Journal:
     def _gather(self, rows: list[tuple[Any, ...]], row: tuple[Any, ...]) -> None:
         if not self._frozen:
             rows.append(row)
-            self._wait()
+            self._count_pending()
 
-    def _wait(self) -> None:
+    def _count_pending(self) -> None:
+        """Count a collected change, and ask for a flush: soon after the first, and at once after each full batch."""
         self._waiting += 1
         if self._waiting == 1 or self._waiting % _BATCH == 0:
             self.on_waiting(self._waiting > 1)

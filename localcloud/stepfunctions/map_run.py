@@ -1,4 +1,9 @@
-"""The Distributed Map: a map run, whose items are executions with their own histories."""
+"""The Distributed Map: a map run, whose items are executions with their own histories.
+
+The items and each child execution's result are in the journal. After a restart or a redrive, the same map run therefore
+continues: successful items keep their output, interrupted ones are resumed, and failed ones run again only if the map
+run was redriven after they had started.
+"""
 
 import asyncio
 from dataclasses import dataclass
@@ -47,9 +52,9 @@ class Tolerance:
         """
         if not (self.by_count or self.by_percentage):
             return failed > 0
-        return (self.by_count and failed > self.count) or (
-            self.by_percentage and failed * 100 > self.percentage * total
-        )
+        exceeds_count = self.by_count and failed > self.count
+        exceeds_percentage = self.by_percentage and failed * 100 > self.percentage * total
+        return exceeds_count or exceeds_percentage
 
 
 @plays(definition.DistributedMap)
@@ -110,11 +115,11 @@ class MapRun:
         # A map run within an item of another one belongs to the original state machine.
         machine = step.run.row.machine_arn.split("/", 1)[0]
         self._machine_arn = f"{machine}/{state.label}"
-        self._known: dict[int, ExecutionRow] = {}
+        self._earlier_children: dict[int, ExecutionRow] = {}
         self._redriven: float | None = None
         if "map_run" in step.lane.notes:
             self.arn: str = step.lane.notes["map_run"]
-            self._go_on()
+            self._resume()
         else:
             self.arn = f"{machine.replace(':stateMachine:', ':mapRun:')}/{state.label}:{new_id()}"
             self._begin(most)
@@ -141,7 +146,7 @@ class MapRun:
         step.lane.add("MapRunStarted", {"mapRunArn": self.arn})
         step.lane.note(map_run=self.arn)
 
-    def _go_on(self) -> None:
+    def _resume(self) -> None:
         """Find the completed items. If the map run had ended, failed items are run again."""
         around = self._step.run.around
         row = around.journal.map_runs("arn = ?", self.arn)[0]
@@ -151,7 +156,7 @@ class MapRun:
             around.journal.redrive_map_run(self.arn, self._redriven)
             self._step.lane.add("MapRunRedriven", {"mapRunArn": self.arn, "redriveCount": row.redrives + 1})
         children = around.journal.executions("map_run_arn = ? order by key", self.arn)
-        self._known = {child.item: child for child in children if child.item is not None}
+        self._earlier_children = {child.item: child for child in children if child.item is not None}
 
     def end(self, status: str, details: dict[str, Any] | None = None) -> None:
         """Record the end of the map run."""
@@ -220,24 +225,24 @@ class MapRun:
     async def _execution(self, index: int, items: list[Any]) -> Any:
         """Run the execution of an item or a batch, and return its output, or `_FAILED`."""
         around = self._step.run.around
-        known = self._known.pop(index, None)
-        if known is None:
+        earlier = self._earlier_children.pop(index, None)
+        if earlier is None:
             child = self._new(index, items)
             lane = child.begin()
-        elif known.status == "SUCCEEDED":
-            return from_text(known.output or "null")
-        elif known.status == "RUNNING":
-            child = around.left.pop(known.key)
+        elif earlier.status == "SUCCEEDED":
+            return from_text(earlier.output or "null")
+        elif earlier.status == "RUNNING":
+            child = around.left.pop(earlier.key)
             lane = child.lane()
-        elif self._redriven is not None and max(known.started, known.redriven or 0) < self._redriven:
-            child = redriven(around, known)
+        elif self._redriven is not None and max(earlier.started, earlier.redriven or 0) < self._redriven:
+            child = redriven(around, earlier)
             lane = child.lane()
         else:
-            return self._lost(known.items or 1)
+            return self._count_failure(earlier.items or 1)
         await execute(child, self._state.processor, lane)
-        return self._lost(child.row.items or 1) if child.output is None else child.output.value
+        return self._count_failure(child.row.items or 1) if child.output is None else child.output.value
 
-    def _lost(self, items: int) -> Any:
+    def _count_failure(self, items: int) -> Any:
         """Count failed items.
 
         Raises:

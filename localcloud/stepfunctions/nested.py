@@ -40,8 +40,7 @@ def nested_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
 
 
 async def nested_ended(step: Step[definition.Task], arn: str) -> Document:
-    """Return the result of the other execution after its end: with `.sync`, its output is a text,
-    with `.sync:2` it is JSON.
+    """Wait for the other execution, and return its description. Its output is text with `.sync`, JSON with `.sync:2`.
 
     Raises:
         StateFailed: the execution did not succeed; the cause describes it.
@@ -60,7 +59,7 @@ async def nested_ended(step: Step[definition.Task], arn: str) -> Document:
 
 def _described(row: ExecutionRow) -> dict[str, Any]:
     """Format an execution as DescribeExecution does, with the integration's names and times (epoch milliseconds)."""
-    shown: dict[str, Any] = {
+    description: dict[str, Any] = {
         "Cause": row.cause,
         "Error": row.error,
         "ExecutionArn": row.arn,
@@ -75,4 +74,4 @@ def _described(row: ExecutionRow) -> dict[str, Any]:
         "Status": row.status,
         "StopDate": None if row.stopped is None else round(row.stopped * 1000),
     }
-    return {name: value for name, value in shown.items() if value is not None}
+    return {name: value for name, value in description.items() if value is not None}

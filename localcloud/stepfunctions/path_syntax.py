@@ -1,4 +1,7 @@
-"""Parse JSONPaths."""
+"""Parse a JSONPath into segments, by recursive descent. `paths` applies the segments to data.
+
+For example, `$.items[?(@.size > 1)].name` gives `Name("items")`, a `Filter`, and `Name("name")`.
+"""
 
 import re
 from dataclasses import dataclass

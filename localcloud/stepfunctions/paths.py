@@ -1,5 +1,4 @@
-"""JSONPath as Step Functions implements it:
-compiled once, then applied to a state's data or to the context object (`$$`).
+"""JSONPath as Step Functions implements it: compiled once, then applied to a state's data or its context (`$$`).
 
 Existing libraries differ from Step Functions in important details: jsonpath-ng wraps a scalar in a list before it
 indexes it, so that `$.a[0]` of `{"a": 7}` is 7, and supports neither `=~` nor `in`.
@@ -102,13 +101,15 @@ def _each(nodes: Iterator[Any], segment: Segment, root: Any) -> Iterator[Any]:
                 yield from _children(node)
             case Indexes(indexes):
                 if isinstance(node, list):
-                    yield from (node[at] for at in indexes if -len(node) <= at < len(node))
+                    yield from (node[index] for index in indexes if -len(node) <= index < len(node))
             case Slice(start, end):
                 if isinstance(node, list):
                     yield from node[start:end]
             case Filter(condition):
-                candidates = node if isinstance(node, list) else [node] if isinstance(node, dict) else []
-                yield from (candidate for candidate in candidates if condition.holds(candidate, root))
+                if isinstance(node, list):
+                    yield from (element for element in node if condition.holds(element, root))
+                elif isinstance(node, dict) and condition.holds(node, root):
+                    yield node
             case Descend(inner):
                 for below in _and_below(node):
                     yield from _each(iter((below,)), inner, root)
@@ -131,6 +132,7 @@ def _and_below(node: Any) -> Iterator[Any]:
 
 
 def _placed(document: Any, segments: tuple[Segment, ...], value: Any, text: str) -> Any:
+    """Return a copy of `document` with `value` at the path. The original is shared between states, and stays."""
     if not segments:
         return value
     segment = segments[0]
@@ -141,8 +143,8 @@ def _placed(document: Any, segments: tuple[Segment, ...], value: Any, text: str)
         return {**document, segment.name: _placed(document.get(segment.name, {}), rest, value, text)}
     if not (isinstance(segment, Index) and isinstance(document, list) and 0 <= segment.index < len(document)):
         raise _mismatch(text, document)
-    at = segment.index
-    return [*document[:at], _placed(document[at], rest, value, text), *document[at + 1 :]]
+    index = segment.index
+    return [*document[:index], _placed(document[index], rest, value, text), *document[index + 1 :]]
 
 
 def _mismatch(text: str, document: Any) -> EvaluationFailed:

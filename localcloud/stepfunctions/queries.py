@@ -1,4 +1,8 @@
-"""Paged queries on the journal."""
+"""Paged queries on the journal.
+
+Each query fetches one row more than its limit, to learn whether there is a next page. A page's token has the sort key
+of its last row (`paging`).
+"""
 
 from dataclasses import dataclass
 from typing import Any, Final
@@ -82,7 +86,7 @@ class Queries:
         if ":mapRun:" in arn:
             owner = "map_run_arn"
             self.map_run(arn)
-        asked = f"executions {arn} {status} {redriven}"
+        query = f"executions {arn} {status} {redriven}"
         condition = f"{owner} = ?"
         values = [arn]
         if status is not None:
@@ -90,7 +94,7 @@ class Queries:
             values.append(status)
         if redriven is not None:
             condition += " and redrives > 0" if redriven else " and redrives = 0"
-        position: list[Any] = read_token(token, asked, 2)
+        position: list[Any] = read_token(token, query, 2)
         if position:
             condition += f" and ({_MOMENT}, key) < (?, ?)"
         condition += f" order by {_MOMENT} desc, key desc limit ?"
@@ -99,7 +103,7 @@ class Queries:
             return rows, None
         last = rows[limit - 1]
         moment = last.started if last.stopped is None else last.stopped
-        return rows[:limit], write_token(asked, [moment, last.key])
+        return rows[:limit], write_token(query, [moment, last.key])
 
     def events(
         self,
@@ -115,8 +119,8 @@ class Queries:
             Refused: ExecutionDoesNotExist, InvalidToken.
         """
         row = self.execution(arn)
-        asked = f"events {arn} {backwards}"
-        position: list[Any] = read_token(token, asked, 1)
+        query = f"events {arn} {backwards}"
+        position: list[Any] = read_token(token, query, 1)
         condition = "execution = ?"
         if position:
             condition += " and id < ?" if backwards else " and id > ?"
@@ -130,7 +134,7 @@ class Queries:
         events = [Event(*row) for row in rows]
         if len(events) <= limit:
             return events, None
-        return events[:limit], write_token(asked, [events[limit - 1].id])
+        return events[:limit], write_token(query, [events[limit - 1].id])
 
     def map_run(self, arn: str) -> MapRunRow:
         """Return a map run.
@@ -152,13 +156,13 @@ class Queries:
             Refused: ExecutionDoesNotExist, InvalidToken.
         """
         self.execution(arn)
-        asked = f"map runs {arn}"
-        position: list[Any] = read_token(token, asked, 2)
+        query = f"map runs {arn}"
+        position: list[Any] = read_token(token, query, 2)
         condition = "execution_arn = ?" + (" and (started, arn) < (?, ?)" if position else "")
         rows = self._journal.map_runs(f"{condition} order by started desc, arn desc limit ?", arn, *position, limit + 1)
         if len(rows) <= limit:
             return rows, None
-        return rows[:limit], write_token(asked, [rows[limit - 1].started, rows[limit - 1].arn])
+        return rows[:limit], write_token(query, [rows[limit - 1].started, rows[limit - 1].arn])
 
     def counts(self, map_run: MapRunRow) -> tuple[dict[str, int], dict[str, int]]:
         """Return the numbers of a map run's items, and of its executions, by status (`total`, `pending`, ...)."""
@@ -166,7 +170,8 @@ class Queries:
             "select status, coalesce(sum(items), 0), count(*) from executions where map_run_arn = ? group by status",
             map_run.arn,
         )
-        items, executions = ({row[0]: row[column] for row in rows} for column in (1, 2))
+        items = {status: item_count for status, item_count, _ in rows}
+        executions = {status: execution_count for status, _, execution_count in rows}
         return _counted(items, map_run.items), _counted(executions, map_run.executions)
 
 

@@ -1,4 +1,9 @@
-"""Read the fields of a definition, and collect all problems with their locations."""
+"""Read the fields of a definition, and collect all problems with their locations.
+
+The modules `reading_...` wrap each JSON object of a definition in `Fields`. Its methods do not raise: they record a
+problem and return a placeholder, so that one error lists all problems. `Fields` also remembers which fields were read,
+and `done` reports the others as unsupported.
+"""
 
 from collections.abc import Callable, Iterable
 from typing import Any, Final, TypeVar
@@ -42,7 +47,7 @@ class Fields:
             problems.add("SCHEMA_VALIDATION_FAILED", "Expected an object", place)
             value = {}
         self._value: dict[str, Any] = value
-        self._asked: set[str] = {"Comment"} if commented else set()
+        self._read_names: set[str] = {"Comment"} if commented else set()
         if commented and not isinstance(value.get("Comment", ""), str):
             self.wrong("Comment", "Expected a string")
 
@@ -59,7 +64,7 @@ class Fields:
 
     def raw(self, name: str, default: Any = None) -> Any:
         """Return a field's value without validation."""
-        self._asked.add(name)
+        self._read_names.add(name)
         return self._value.get(name, default)
 
     def required(self, *names: str) -> None:
@@ -70,13 +75,13 @@ class Fields:
 
     def at_most_one(self, *names: str) -> None:
         """Record a problem if more than one of these fields is present."""
-        there = [name for name in names if name in self._value]
-        if len(there) > 1:
-            self.wrong("", f"Only one of these fields is allowed: [{', '.join(there)}]")
+        present = [name for name in names if name in self._value]
+        if len(present) > 1:
+            self.wrong("", f"Only one of these fields is allowed: [{', '.join(present)}]")
 
     def done(self) -> None:
         """Record a problem for every field that was not read, so that unsupported features are never ignored."""
-        for name in sorted(self._value.keys() - self._asked):
+        for name in sorted(self._value.keys() - self._read_names):
             self.wrong(name, f"Field '{name}' is not supported", "NOT_SUPPORTED")
 
     # --- typed fields

@@ -47,13 +47,13 @@ def _machine(fields: Fields) -> Machine:
     return Machine(flow=read_flow(fields, set()), timeout=timeout)
 
 
-def read_flow(fields: Fields, taken: set[str]) -> Flow:
-    """Read the states of a state machine, a branch or a processor. `taken` has the state names already in use."""
+def read_flow(fields: Fields, used_names: set[str]) -> Flow:
+    """Read the states of a state machine, a branch or a processor. `used_names` has the state names already in use."""
     _check_language(fields)
     fields.required("States", "StartAt")
     start_at = fields.text("StartAt") or ""
     inner = fields.inner("States", commented=False)
-    states = {name: _state(name, inner, taken) for name in inner.names()}
+    states = {name: _state(name, inner, used_names) for name in inner.names()}
     fields.done()
     flow = Flow(start_at=start_at, states={name: state for name, state in states.items() if state is not None})
     if states and len(flow.states) == len(states):
@@ -68,15 +68,15 @@ def _check_language(fields: Fields) -> None:
         fields.wrong("QueryLanguage", "Only the query language JSONPath is supported", "NOT_SUPPORTED")
 
 
-def _state(name: str, states: Fields, taken: set[str]) -> State | None:
+def _state(name: str, states: Fields, used_names: set[str]) -> State | None:
     place = f"{states.place}/{name}"
     if len(name) > limits.STATE_NAME_CHARACTERS:
         states.problems.add(
             "SCHEMA_VALIDATION_FAILED", f"A state's name has at most {limits.STATE_NAME_CHARACTERS} characters", place
         )
-    if name in taken:
+    if name in used_names:
         states.problems.add("DUPLICATE_STATE_NAME", f"Duplicate state name: {name}", place)
-    taken.add(name)
+    used_names.add(name)
     fields = Fields(states.raw(name), place, states.problems)
     kind = fields.raw("Type")
     read = _READERS.get(kind) if isinstance(kind, str) else None
@@ -84,25 +84,25 @@ def _state(name: str, states: Fields, taken: set[str]) -> State | None:
         fields.wrong("Type", f"Expected one of [{', '.join(_READERS)}]")
         return None
     _check_language(fields)
-    state = read(name, fields, taken)
+    state = read(name, fields, used_names)
     fields.done()
     return state
 
 
 def _common(name: str, fields: Fields, *, ends: bool = False) -> dict[str, Any]:
     """Return the common fields of all states. `ends`: this kind of state has no `Next`."""
-    following = None
+    next_state = None
     if not ends:
-        following = fields.text("Next")
+        next_state = fields.text("Next")
         end = fields.raw("End", False)
         if not isinstance(end, bool):
             fields.wrong("End", "Expected true or false")
-        elif (following is not None) == end:
+        elif (next_state is not None) == end:
             fields.wrong("", "Expected either 'Next' or 'End': true")
     return {
         "name": name,
         "kind": fields.raw("Type"),
-        "next": following,
+        "next": next_state,
         "input_path": fields.path("InputPath"),
         "output_path": fields.path("OutputPath"),
     }
@@ -122,18 +122,18 @@ def working(name: str, fields: Fields, *, selects: bool = True, fails: bool = Tr
     }
 
 
-def _pass(name: str, fields: Fields, taken: set[str]) -> State:  # noqa: ARG001 - a reader's signature
+def _pass(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: ARG001 - a reader's signature
     result = (fields.raw("Result"),) if "Result" in fields else None
     return definition.Pass(
         **working(name, fields, selects=False, fails=False), parameters=fields.template("Parameters"), result=result
     )
 
 
-def _succeed(name: str, fields: Fields, taken: set[str]) -> State:  # noqa: ARG001 - a reader's signature
+def _succeed(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: ARG001 - a reader's signature
     return definition.Succeed(**_common(name, fields, ends=True))
 
 
-def _fail(name: str, fields: Fields, taken: set[str]) -> State:  # noqa: ARG001 - a reader's signature
+def _fail(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: ARG001 - a reader's signature
     fields.at_most_one("Error", "ErrorPath")
     fields.at_most_one("Cause", "CausePath")
     return definition.Fail(
@@ -146,7 +146,7 @@ def _fail(name: str, fields: Fields, taken: set[str]) -> State:  # noqa: ARG001 
     )
 
 
-def _wait(name: str, fields: Fields, taken: set[str]) -> State:  # noqa: ARG001 - a reader's signature
+def _wait(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: ARG001 - a reader's signature
     ways = ("Seconds", "SecondsPath", "Timestamp", "TimestampPath")
     fields.at_most_one(*ways)
     if not any(way in fields for way in ways):
@@ -164,31 +164,31 @@ def _wait(name: str, fields: Fields, taken: set[str]) -> State:  # noqa: ARG001 
     )
 
 
-def _choice(name: str, fields: Fields, taken: set[str]) -> State:  # noqa: ARG001 - a reader's signature
+def _choice(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: ARG001 - a reader's signature
     rules = []
     for element in fields.elements("Choices"):
         element.required("Next")
-        following = element.text("Next") or ""
-        rules.append((compile_rule(element), following))
+        next_state = element.text("Next") or ""
+        rules.append((compile_rule(element), next_state))
         element.done()
     if not rules:
         fields.wrong("Choices", "Expected a non-empty array")
     return definition.Choice(**_common(name, fields, ends=True), rules=tuple(rules), default=fields.text("Default"))
 
 
-def _task(name: str, fields: Fields, taken: set[str]) -> State:  # noqa: ARG001 - a reader's signature
+def _task(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: ARG001 - a reader's signature
     return read_task(fields, working(name, fields))
 
 
-def _parallel(name: str, fields: Fields, taken: set[str]) -> State:
-    branches = tuple(read_flow(element, taken) for element in fields.elements("Branches"))
+def _parallel(name: str, fields: Fields, used_names: set[str]) -> State:
+    branches = tuple(read_flow(element, used_names) for element in fields.elements("Branches"))
     if not branches:
         fields.wrong("Branches", "Expected a non-empty array")
     return definition.Parallel(**working(name, fields), parameters=fields.template("Parameters"), branches=branches)
 
 
-def _map(name: str, fields: Fields, taken: set[str]) -> State:
-    return read_map(fields, working(name, fields), lambda processor: read_flow(processor, taken))
+def _map(name: str, fields: Fields, used_names: set[str]) -> State:
+    return read_map(fields, working(name, fields), lambda processor: read_flow(processor, used_names))
 
 
 _READERS: Final[dict[str, Callable[[str, Fields, set[str]], State]]] = {

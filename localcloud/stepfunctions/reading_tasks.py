@@ -96,6 +96,5 @@ def _parameters_of(resource: Resource) -> tuple[set[str], set[str]]:
         return set(), set()
     # Parameters that botocore generates if they are missing.
     filled = {name for name, member in shape.members.items() if member.metadata.get("idempotencyToken")}
-    return {upper(name) for name in shape.required_members if name not in filled}, {
-        upper(name) for name in shape.members
-    }
+    required = {upper(name) for name in shape.required_members if name not in filled}
+    return required, {upper(name) for name in shape.members}

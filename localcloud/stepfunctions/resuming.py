@@ -29,15 +29,15 @@ def _without_orphans(around: Surroundings) -> list[ExecutionRow]:
     Items and map runs whose execution ended just before the process did are recorded as ABORTED.
     """
     journal = around.journal
-    playing = {row.arn: row.execution_arn for row in journal.map_runs("status = 'RUNNING'")}
+    parent_by_map_run = {row.arn: row.execution_arn for row in journal.map_runs("status = 'RUNNING'")}
     running: dict[str, ExecutionRow] = {}
     # An item's key is larger than its parent's, so parents are handled first.
     for row in journal.executions("status = 'RUNNING' order by key"):
-        if row.map_run_arn is None or playing.get(row.map_run_arn) in running:
+        if row.map_run_arn is None or parent_by_map_run.get(row.map_run_arn) in running:
             running[row.arn] = row
         else:
             run_of_row(around, row).end("ABORTED")
-    for arn, execution in playing.items():
+    for arn, execution in parent_by_map_run.items():
         if execution not in running:
             journal.end_map_run(arn, "ABORTED", around.clock())
     journal.flush()

@@ -1,4 +1,8 @@
-"""The processing of a state's input and output."""
+"""A `Step` is one entered state of an execution. Its methods process the state's input and output.
+
+The States Language applies InputPath, then Parameters, then the state's own work, and then ResultSelector, ResultPath
+and OutputPath. `effective_input` does the first of these, and `output` the last three.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,4 +1,9 @@
-"""The Task state: run attempts, and call services with all integration patterns."""
+"""The Task state: run its attempts, and call services in each of the three integration patterns.
+
+A plain call's result is the service's response. With `.sync`, the call starts a job or an execution, and the task waits
+for its end. With `.waitForTaskToken`, it waits until the token comes back with SendTaskSuccess or SendTaskFailure.
+`attempts` explains how an attempt continues after a restart.
+"""
 
 import asyncio
 import logging
@@ -79,6 +84,7 @@ class ServiceAttempt(Attempt):
         return self._answer(future)
 
     async def _begin(self) -> "asyncio.Future[Any]":
+        """Start the call, and return a future for its result. A resumed attempt may already find the result."""
         known = self.call.found() if self.has_event("Started") else None
         if known is not None:
             answer: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
@@ -107,6 +113,7 @@ class ServiceAttempt(Attempt):
         if self.has_event("Submitted"):
             return
         future = await self._begin()
+        # The token may come back before the call has returned, so this waits for whichever happens first.
         either: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
         def done(_: "asyncio.Future[Any]") -> None:

@@ -80,7 +80,7 @@ class Tokens:
             Refused: InvalidToken for a malformed token, TaskDoesNotExist for an unknown one,
                 TaskTimedOut if the task no longer waits.
         """
-        self._found(token).beat = self._clock()
+        self._find_waiting(token).beat = self._clock()
 
     def machine_of(self, token: str) -> str | None:
         """Return the ARN of the state machine whose execution issued the token, or None."""
@@ -91,13 +91,13 @@ class Tokens:
         return str(rows[0][0]) if rows else None
 
     def _answer(self, token: str, answer: dict[str, Any]) -> None:
-        waiting = self._found(token)
+        waiting = self._find_waiting(token)
         waiting.place.notes = {**waiting.place.notes, ANSWER: answer}
         waiting.history.keep(waiting.place)
         self._journal.flush()  # an acknowledged response must survive a crash
         waiting.answered.set_result(None)
 
-    def _found(self, token: str) -> Waiting:
+    def _find_waiting(self, token: str) -> Waiting:
         waiting = self._waiting.get(token)
         if waiting is not None and waiting.open:
             return waiting

@@ -38,7 +38,7 @@ async def with_tries(
 ) -> tuple[Document, str | None]:
     """Run attempts, and return the output and the next state: `Next`, or a catcher's if every attempt failed.
 
-    `failed_event` is called when no attempt remains.
+    `failed_event` is the type of the event that is added when no attempt remains.
 
     Raises:
         StateFailed: every attempt failed, and no catcher matches the error.
@@ -46,10 +46,11 @@ async def with_tries(
     state = step.state
     lane = step.lane
     around = step.run.around
+    # The retries of each retrier so far, and the time of the next one, are in the notes to survive a restart.
     used = list(lane.notes.get("used", [0] * len(state.retriers)))
-    left = lane.notes.get("retry_at", 0) - around.clock()
-    if left > 0:
-        await around.wait(None, left)
+    seconds_to_wait = lane.notes.get("retry_at", 0) - around.clock()
+    if seconds_to_wait > 0:
+        await around.wait(None, seconds_to_wait)
     while True:
         step.context = with_retry_count(step, sum(used))
         try:
@@ -80,13 +81,13 @@ def _delay(step: Step[Working], retriers: tuple[Retrier, ...], used: list[int], 
             if used[index] >= retrier.attempts:
                 return None
             longest = float("inf") if retrier.longest is None else retrier.longest
-            delay = _grown(retrier, used[index], longest)
+            delay = _backoff_seconds(retrier, used[index], longest)
             used[index] += 1
             return step.run.around.random.uniform(0, delay) if retrier.jitter else delay
     return None
 
 
-def _grown(retrier: Retrier, times: int, longest: float) -> float:
+def _backoff_seconds(retrier: Retrier, times: int, longest: float) -> float:
     try:
         return min(retrier.interval * retrier.rate**times, longest)
     except OverflowError:

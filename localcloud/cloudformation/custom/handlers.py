@@ -1,4 +1,9 @@
-"""Send the request of a custom resource to the function behind its `ServiceToken`, and wait for the response."""
+"""Send the request of a custom resource to the function behind its `ServiceToken`, and wait for the response.
+
+As on AWS, the function is invoked asynchronously, and uploads its response to the request's `ResponseURL`
+(`responses.py`). If the token names the CDK's provider framework, whose Node.js code does not run here, a thread takes
+the framework's place and invokes the application's function (`framework.py`).
+"""
 
 import json
 import logging

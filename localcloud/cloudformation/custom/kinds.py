@@ -1,4 +1,4 @@
-"""Tell the types of custom resources from other types."""
+"""Recognise the resource types whose requests go to a function of the application."""
 
 import re
 from typing import Final

@@ -37,8 +37,10 @@ class CustomProvider:
             raise ValueError("Invalid PhysicalResourceId: it must not change in the response to Delete")
 
     def _request(self, action: str, about: Declared | Resource, known_id: str, more: Mapping[str, Any]) -> Made:
-        """Send a request. If it fails once it was sent, raise `PartlyMade`,
-        with `known_id` unless the response has an id.
+        """Send a Create, Update or Delete request with the further fields `more`, and return the result.
+
+        Raises:
+            PartlyMade: the request was sent, and failed. It has the response's physical id, or else `known_id`.
         """
         token = about.properties.get("ServiceToken")
         if not isinstance(token, str):

@@ -1,4 +1,9 @@
-"""Resource types. Most are rows of a table, and some have their own provider."""
+"""The supported resource types, and their *providers*: the objects that create, change and delete resources.
+
+Most types are described as data: a `ResourceType`, called a *row*, names the API operation for each step, and
+`TypeProvider` follows it. A new type is usually one more row in `table.py`. A type that needs more has a subclass or
+its own provider. For all other types, moto's model is used if it has one.
+"""
 
 from collections.abc import Iterable, Iterator
 

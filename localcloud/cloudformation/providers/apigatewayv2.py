@@ -1,4 +1,4 @@
-"""HTTP APIs of API Gateway and their parts."""
+"""CloudFormation's resource types for API Gateway's HTTP APIs and their parts, as rows of `ResourceType`."""
 
 from typing import Any, Final
 

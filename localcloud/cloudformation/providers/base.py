@@ -37,7 +37,7 @@ class ServiceProvider(ABC):
 
 
 def chosen(properties: Mapping[str, Any], *names: str) -> dict[str, Any]:
-    """Return the given properties that are present."""
+    """Return those of the properties `names` that `properties` has, with their values."""
     return {name: properties[name] for name in names if name in properties}
 
 

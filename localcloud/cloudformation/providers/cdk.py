@@ -7,9 +7,7 @@ from localcloud.cloudformation.resources import Declared, Made, Resource
 
 
 class AutoDeleteObjectsProvider(ServiceProvider):
-    """`Custom::S3AutoDeleteObjects`, for a bucket with `auto_delete_objects`:
-    empties the bucket before it is deleted.
-    """
+    """`Custom::S3AutoDeleteObjects`, which empties a bucket with `auto_delete_objects` before it is deleted."""
 
     kind = "Custom::S3AutoDeleteObjects"
     service = "s3"
@@ -31,9 +29,7 @@ class AutoDeleteObjectsProvider(ServiceProvider):
 
 
 class LogRetentionProvider(ServiceProvider):
-    """`Custom::LogRetention`, for a function with `log_retention`:
-    creates the log group and sets its retention period.
-    """
+    """`Custom::LogRetention`, which creates the log group of a function with `log_retention`, and sets that period."""
 
     kind = "Custom::LogRetention"
     service = "logs"
@@ -42,9 +38,8 @@ class LogRetentionProvider(ServiceProvider):
 
     def create(self, declared: Declared) -> Made:
         name = declared.properties["LogGroupName"]
-        with suppress(
-            self.client.exceptions.ResourceAlreadyExistsException
-        ):  # the function has already written to its log group
+        # The group exists if the function has already written to it.
+        with suppress(self.client.exceptions.ResourceAlreadyExistsException):
             self.client.create_log_group(logGroupName=name)
         return self._retain(declared)
 

@@ -1,4 +1,9 @@
-"""Change the properties of an existing resource to those of a template."""
+"""Change the properties of an existing resource to those of a template.
+
+A `ResourceType` lists one `Change` for each group of properties that an API operation can change. There are four kinds:
+a `Call` with the properties as parameters, a `Switch` between two operations, a list of `Items`, and `Tags`. Each
+compares the resource's properties with the wanted ones, and calls the service only if they differ.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass, field
@@ -44,7 +49,7 @@ class Call:
     write: Callable[[dict[str, Any]], Properties] = dict
 
     def parameters(self, wanted: Properties) -> dict[str, Any]:
-        return self._written({**self.defaults, **chosen(wanted, *self.properties)})
+        return self._to_parameters({**self.defaults, **chosen(wanted, *self.properties)})
 
     def bring(self, service: Service, names: Properties, resource: Resource, wanted: Properties) -> Properties:
         now = chosen(wanted, *self.properties)
@@ -53,10 +58,12 @@ class Call:
             return {}
         if self.undo and not now:
             return service.ask(self.undo, names)
-        values = {**{name: value for name, value in self.defaults.items() if name in before}, **now}
-        return service.ask(self.operation, {**self._written(values), **names}) if values else {}
+        # A property that the template no longer sets has to be reset explicitly.
+        resets = {name: value for name, value in self.defaults.items() if name in before}
+        values = {**resets, **now}
+        return service.ask(self.operation, {**self._to_parameters(values), **names}) if values else {}
 
-    def _written(self, values: dict[str, Any]) -> dict[str, Any]:
+    def _to_parameters(self, values: dict[str, Any]) -> dict[str, Any]:
         return {**self.constants, **self.write(values)}
 
 
@@ -74,8 +81,12 @@ class Switch:
         return (self.name,)
 
     def bring(self, service: Service, names: Properties, resource: Resource, wanted: Properties) -> Properties:
-        now, then = (str(given.get(self.name, self.default)).lower() for given in (wanted, resource.properties))
-        return {} if now == then else service.ask(self.on if now == "true" else self.off, names)
+        # A template may have a boolean as text, so both values are compared as text.
+        new = str(wanted.get(self.name, self.default)).lower()
+        old = str(resource.properties.get(self.name, self.default)).lower()
+        if new == old:
+            return {}
+        return service.ask(self.on if new == "true" else self.off, names)
 
 
 @dataclass(frozen=True, kw_only=True)

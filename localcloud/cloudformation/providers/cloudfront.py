@@ -1,4 +1,4 @@
-"""Distributions, their access to buckets, and their response headers."""
+"""CloudFormation's providers for CloudFront: distributions, their access to buckets, and their response headers."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -31,12 +31,12 @@ class DistributionProvider:
         self._distributions = distributions
 
     def create(self, declared: Declared) -> Made:
-        return self._bring(identity_of(declared.name), domain_of(declared.name), declared)
+        return self._create_or_update(identity_of(declared.name), domain_of(declared.name), declared)
 
     def update(self, resource: Resource, declared: Declared) -> Made:
-        return self._bring(resource.physical_id, resource.attributes["DomainName"], declared)
+        return self._create_or_update(resource.physical_id, resource.attributes["DomainName"], declared)
 
-    def _bring(self, identity: str, domain: str, declared: Declared) -> Made:
+    def _create_or_update(self, identity: str, domain: str, declared: Declared) -> Made:
         config: Mapping[str, Any] = declared.properties["DistributionConfig"]
         distribution = read_distribution(identity, domain, config)
         api.register(identity, domain, config, reference=declared.name)
@@ -84,12 +84,12 @@ class ResponseHeadersPolicyProvider:
         self._distributions = distributions
 
     def create(self, declared: Declared) -> Made:
-        return self._bring(identity_of(declared.name), declared)
+        return self._create_or_update(identity_of(declared.name), declared)
 
     def update(self, resource: Resource, declared: Declared) -> Made:
-        return self._bring(resource.physical_id, declared)
+        return self._create_or_update(resource.physical_id, declared)
 
-    def _bring(self, identity: str, declared: Declared) -> Made:
+    def _create_or_update(self, identity: str, declared: Declared) -> Made:
         policy = read_headers_policy(declared.properties["ResponseHeadersPolicyConfig"])
         self._distributions.keep_policy(identity, policy)
         return Made(identity, {"Id": identity})

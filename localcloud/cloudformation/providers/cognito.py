@@ -1,4 +1,4 @@
-"""User pools with their clients, resource servers, groups and domains."""
+"""CloudFormation's resource types for Cognito: user pools with their clients, resource servers, groups and domains."""
 
 from typing import Any, Final
 
@@ -35,9 +35,13 @@ GROUP: Final = ("Description", "Precedence", "RoleArn")
 
 
 def _second_factors(properties: Properties) -> dict[str, Any]:
-    how = properties.get("MfaConfiguration", "OFF")
-    is_on = how != "OFF" and "SOFTWARE_TOKEN_MFA" in properties.get("EnabledMfas", [])
-    return {"MfaConfiguration": how, **({"SoftwareTokenMfaConfiguration": {"Enabled": True}} if is_on else {})}
+    """Convert a pool's MFA properties to the parameters of SetUserPoolMfaConfig."""
+    mfa_configuration = properties.get("MfaConfiguration", "OFF")
+    is_on = mfa_configuration != "OFF" and "SOFTWARE_TOKEN_MFA" in properties.get("EnabledMfas", [])
+    return {
+        "MfaConfiguration": mfa_configuration,
+        **({"SoftwareTokenMfaConfiguration": {"Enabled": True}} if is_on else {}),
+    }
 
 
 TYPES: Final = (

@@ -1,4 +1,4 @@
-"""EventBridge rules and their targets."""
+"""CloudFormation's provider for EventBridge rules, which creates a rule together with its targets."""
 
 import json
 from collections.abc import Mapping
@@ -34,6 +34,7 @@ class RuleProvider(ServiceProvider):
         except BaseException:
             self.client.delete_rule(**names)
             raise
+        # The physical id of a rule on another bus than the default one is `BUS|NAME`; `_names` takes it apart.
         bus = str(wanted.get("EventBusName", "default")).rpartition("/")[2]
         return Made(names["Name"] if bus == "default" else f"{bus}|{names['Name']}", {"Arn": arn})
 
@@ -43,13 +44,15 @@ class RuleProvider(ServiceProvider):
         self.client.put_rule(**names, **_settings(wanted))
         self._put_targets(names, wanted)
         kept = {target["Id"] for target in wanted.get("Targets", [])}
-        if gone := [target["Id"] for target in resource.properties.get("Targets", []) if target["Id"] not in kept]:
-            self.client.remove_targets(Rule=names["Name"], Ids=gone, **chosen(names, "EventBusName"))
+        if dropped_targets := [
+            target["Id"] for target in resource.properties.get("Targets", []) if target["Id"] not in kept
+        ]:
+            self.client.remove_targets(Rule=names["Name"], Ids=dropped_targets, **chosen(names, "EventBusName"))
         tags = flat_tags(wanted)
         before = flat_tags(resource.properties)
         arn = resource.attributes["Arn"]
-        if without := sorted(before.keys() - tags.keys()):
-            self.client.untag_resource(ResourceARN=arn, TagKeys=without)
+        if dropped_tags := sorted(before.keys() - tags.keys()):
+            self.client.untag_resource(ResourceARN=arn, TagKeys=dropped_tags)
         if tags and tags != before:
             self.client.tag_resource(ResourceARN=arn, Tags=[{"Key": k, "Value": v} for k, v in tags.items()])
         return Made(resource.physical_id, resource.attributes)

@@ -1,4 +1,4 @@
-"""Lambda functions and layer versions."""
+"""CloudFormation's resource types for Lambda functions and layer versions, as rows of `ResourceType`."""
 
 import io
 import zipfile

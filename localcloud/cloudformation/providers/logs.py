@@ -1,4 +1,4 @@
-"""Log groups."""
+"""CloudFormation's resource type `AWS::Logs::LogGroup`, with the check of its KMS key that moto lacks."""
 
 from typing import Any, Final
 

@@ -1,4 +1,8 @@
-"""Types that only moto supports, through its CloudFormation models."""
+"""The fallback for resource types that have no provider here: moto's own CloudFormation models.
+
+They are only a fallback because they ignore unknown properties silently. A model that cannot update or delete leaves
+that method abstract, which `__isabstractmethod__` shows.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -20,7 +24,7 @@ class MotoProvider:
 
     def create(self, declared: Declared) -> Made:
         name = declared.properties.get(self.named_by, declared.name) if self.named_by else declared.name
-        made = self._model.create_from_cloudformation_json(
+        instance = self._model.create_from_cloudformation_json(
             name,
             {"Type": declared.kind, "Properties": dict(declared.properties)},
             ACCOUNT,
@@ -29,20 +33,20 @@ class MotoProvider:
             StackId=declared.stack_id,
             ResourceType=declared.kind,
         )
-        return Made(made.physical_resource_id, Attributes(made))
+        return Made(instance.physical_resource_id, Attributes(instance))
 
     def update(self, resource: Resource, declared: Declared) -> Made:
         update = self._model.update_from_cloudformation_json
         if hasattr(update, "__isabstractmethod__"):
             raise ValueError(f"the embedded cloud cannot change a {self.kind}: delete it first")
-        made = update(
+        instance = update(
             original_resource=_instance(resource),
             new_resource_name=declared.name,
             cloudformation_json={"Type": declared.kind, "Properties": dict(declared.properties)},
             account_id=ACCOUNT,
             region_name=REGION,
         )
-        return Made(made.physical_resource_id, Attributes(made))
+        return Made(instance.physical_resource_id, Attributes(instance))
 
     def delete(self, resource: Resource) -> None:
         instance = _instance(resource)

@@ -32,6 +32,7 @@ class PolicyProvider(ServiceProvider):
         self.create(declared)
         renamed = resource.properties["PolicyName"] != declared.properties["PolicyName"]
         now = _holders(declared.properties)
+        # After a change of name, the policy under its old name is removed from all of its former holders.
         gone = {kind: names if renamed else names - now[kind] for kind, names in _holders(resource.properties).items()}
         self._remove(resource.properties, gone)
         return Made(resource.physical_id)
@@ -50,6 +51,7 @@ class PolicyProvider(ServiceProvider):
 
 
 def _holders(properties: Mapping[str, Any]) -> dict[str, set[str]]:
+    """Return the names of the roles, users and groups that a policy is attached to, under `role`, `user`, `group`."""
     return {kind: set(properties.get(f"{kind.capitalize()}s", [])) for kind in ("role", "user", "group")}
 
 

@@ -1,4 +1,9 @@
-"""Describe a resource type as a row of a table, and provide its resources from that row."""
+"""Describe a resource type as a row of a table, and provide its resources from that row.
+
+A `ResourceType` is plain data: the boto3 operations for the type, and format strings for `Ref` and `Fn::GetAtt`.
+`TypeProvider` creates a resource with the properties that the creating operation takes. It then applies all the row's
+`changes`, as in an update, which sets the remaining properties.
+"""
 
 import logging
 from collections.abc import Callable, Iterator, Mapping
@@ -74,19 +79,20 @@ class TypeProvider:
         row = self.row
         wanted = declared.properties
         self._check(wanted)
-        named = row.name_parameter or row.named_by
-        parameters = {**({named: declared.name} if named else {}), **row.create.parameters(wanted)}
+        name_parameter = row.name_parameter or row.named_by
+        parameters = {**({name_parameter: declared.name} if name_parameter else {}), **row.create.parameters(wanted)}
         answer = self.service.ask(row.create.operation, parameters)
-        known = {**wanted, **answer, "name": parameters.get(named, declared.name)}
-        ref = row.ref.format_map(known)
-        known["ref"] = ref if row.identify is None else row.identify(declared, ref)
+        values = {**wanted, **answer, "name": parameters.get(name_parameter, declared.name)}
+        ref = row.ref.format_map(values)
+        values["ref"] = ref if row.identify is None else row.identify(declared, ref)
         resource = Resource(
             logical_id=declared.logical_id,
             kind=declared.kind,
-            physical_id=known["ref"],
-            attributes=dict(_filled(row.attributes, known)),
+            physical_id=values["ref"],
+            attributes=dict(_filled(row.attributes, values)),
             properties={name: value for name, value in wanted.items() if name in row.create.properties},
         )
+        # `resource` has only the properties of the creation, so the others now count as changes.
         try:
             return self._change(resource, wanted)
         except Exception:
@@ -121,6 +127,7 @@ class TypeProvider:
         return {name: known.get(name, resource.physical_id) for name in self.row.names or (self.named_by,)}
 
     def _check(self, wanted: Properties) -> None:
+        """Raise `ValueError` if a property has a value that the row's `only` does not list."""
         for name, values in self.row.only.items():
             setting = wanted.get(name)
             for value in setting if isinstance(setting, list) else [setting]:
@@ -156,7 +163,7 @@ class TypeProvider:
 
 
 def _filled(texts: Mapping[str, str], known: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """Fill in the templates, and leave out those with an unknown part."""
+    """Yield each attribute's name and its format string filled from `known`, except those with an unknown part."""
     for name, text in texts.items():
         try:
             yield name, text.format_map(known)

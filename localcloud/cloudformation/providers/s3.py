@@ -1,4 +1,7 @@
-"""Buckets and their policies."""
+"""CloudFormation's resource types for buckets and their policies, as rows of `ResourceType`.
+
+The functions convert the properties whose structure differs between templates and S3's API.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

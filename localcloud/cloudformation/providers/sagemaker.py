@@ -1,4 +1,4 @@
-"""SageMaker endpoints."""
+"""CloudFormation's provider for SageMaker endpoints, which waits until an endpoint is in service."""
 
 import time
 from typing import Final
@@ -42,9 +42,8 @@ class EndpointProvider(ServiceProvider):
         name = {"EndpointName": resource.attributes["EndpointName"]}
         try:
             self.client.describe_endpoint(**name)
-        except (
-            ClientError
-        ) as error:  # ValidationException can mean that the endpoint does not exist, among other things
+        except ClientError as error:
+            # ValidationException can mean that the endpoint does not exist, among other things.
             if error.response["Error"]["Code"] != "ValidationException":
                 raise
             return

@@ -43,8 +43,8 @@ class Service:
         try:
             self.ask(operation, parameters)
         except ClientError as error:
-            about = error.response["Error"]
-            if about["Code"] not in GONE and not any(word in about["Message"] for word in GONE_WORDS):
+            details = error.response["Error"]
+            if details["Code"] not in GONE and not any(word in details["Message"] for word in GONE_WORDS):
                 raise
 
 

@@ -1,4 +1,4 @@
-"""State machines."""
+"""CloudFormation's resource type `AWS::StepFunctions::StateMachine`, as a row of `ResourceType`."""
 
 import json
 import re
@@ -34,7 +34,7 @@ def definition_of(wanted: Mapping[str, Any]) -> str:
         name = match.group(1)
         if name not in substitutions:
             raise ValueError(f"the definition's placeholder ${{{name}}} is not in DefinitionSubstitutions")
-        return json.dumps(str(substitutions[name]))[1:-1]
+        return json.dumps(str(substitutions[name]))[1:-1]  # escaped for JSON, without the surrounding quotes
 
     return PLACEHOLDER.sub(fill, text)
 

@@ -1,4 +1,8 @@
-"""Resource types that need nothing but a service's operations."""
+"""The resource types that need nothing but their service's operations, each as one `ResourceType`.
+
+A row has the type's name, the call that creates a resource, and the call that deletes it if its name is not
+`delete_...`. `resource_type.py` explains the other fields, and `changes.py` the entries of `changes`.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final

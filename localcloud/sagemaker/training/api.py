@@ -33,42 +33,42 @@ class TrainingApi:
         self._storage = storage
         self.operations: dict[str, Callable[[dict[str, Any]], dict[str, Any]]] = {
             "CreateTrainingJob": self._create,
-            "DescribeTrainingJob": lambda asked: self._known(asked).described(),
+            "DescribeTrainingJob": lambda parameters: self._known(parameters).described(),
             "StopTrainingJob": self._stop,
             "ListTrainingJobs": self._list,
         }
 
-    def call(self, operation: str, asked: dict[str, Any]) -> dict[str, Any]:
+    def call(self, operation: str, parameters: dict[str, Any]) -> dict[str, Any]:
         """Execute one of `operations`.
 
         Raises:
             Refused: the request is rejected.
         """
-        check("sagemaker", operation, asked)
-        return self.operations[operation](asked)
+        check("sagemaker", operation, parameters)
+        return self.operations[operation](parameters)
 
     def tagged(self, job_name: str) -> None:
         """Save a job's tags after a change."""
         self._jobs.keep_tags(job_name)
 
-    def _create(self, asked: dict[str, Any]) -> dict[str, Any]:
+    def _create(self, parameters: dict[str, Any]) -> dict[str, Any]:
         try:
-            plan = read_plan(asked)
+            plan = read_plan(parameters)
             if self._jobs.find(plan.name) is None:
                 self._check_input(plan)
-            return {"TrainingJobArn": self._jobs.create(asked).arn}
+            return {"TrainingJobArn": self._jobs.create(parameters).arn}
         except (ValueError, RoleRefused) as error:
             raise invalid(str(error)) from error
         except NameTaken as error:
-            about = (
+            message = (
                 "Training job names must be unique within an AWS account and region, and a training job with this name"
             )
-            raise Refused("ResourceInUse", f"{about} already exists ({job_arn(asked['TrainingJobName'])})") from error
+            raise Refused(
+                "ResourceInUse", f"{message} already exists ({job_arn(parameters['TrainingJobName'])})"
+            ) from error
 
     def _check_input(self, plan: Plan) -> None:
-        """Check before a job is created, as SageMaker does,
-        that its role can be assumed and that each input prefix has objects.
-        """
+        """Check, as SageMaker does before it creates a job, that its role works and each input prefix has objects."""
         storage = self._storage(plan.role_arn)
         for channel in plan.channels:
             place = channel.place
@@ -85,35 +85,35 @@ class TrainingApi:
                     f'"{plan.role_arn}" has "s3:ListBucket" permissions on bucket "{place.bucket}".'
                 )
 
-    def _known(self, asked: Mapping[str, Any]) -> Record:
-        record = self._jobs.find(asked["TrainingJobName"])
+    def _known(self, parameters: Mapping[str, Any]) -> Record:
+        record = self._jobs.find(parameters["TrainingJobName"])
         if record is None:
             raise invalid("Requested resource not found.")
         return record
 
-    def _stop(self, asked: dict[str, Any]) -> dict[str, Any]:
-        record = self._known(asked)
+    def _stop(self, parameters: dict[str, Any]) -> dict[str, Any]:
+        record = self._known(parameters)
         if record.status != "InProgress":
             raise invalid(f"The request was rejected because the training job is in status {record.status}.")
         self._jobs.stop(record.name)
         return {}
 
-    def _list(self, asked: dict[str, Any]) -> dict[str, Any]:
+    def _list(self, parameters: dict[str, Any]) -> dict[str, Any]:
         """Return a page of jobs, the newest first.
 
         The status filter is applied after paging, so a page can be shorter.
         """
-        wanted = {name: value for name, value in asked.items() if name in FILTERS}
+        wanted = {name: value for name, value in parameters.items() if name in FILTERS}
         summaries = [record.summary() for record in self._jobs.all()]
         summaries = [job for job in summaries if all(FILTERS[name](job, value) for name, value in wanted.items())]
-        order = ORDERS[asked.get("SortBy", "CreationTime")]
-        summaries.sort(key=lambda job: job[order], reverse=asked.get("SortOrder", "Descending") == "Descending")
-        start = _start(asked.get("NextToken"))
-        most = asked.get("MaxResults", PAGE)
+        order = ORDERS[parameters.get("SortBy", "CreationTime")]
+        summaries.sort(key=lambda job: job[order], reverse=parameters.get("SortOrder", "Descending") == "Descending")
+        start = _start(parameters.get("NextToken"))
+        most = parameters.get("MaxResults", PAGE)
         page = [
             job
             for job in summaries[start : start + most]
-            if asked.get("StatusEquals") in {None, job["TrainingJobStatus"]}
+            if parameters.get("StatusEquals") in {None, job["TrainingJobStatus"]}
         ]
         more = {"NextToken": str(start + most)} if start + most < len(summaries) else {}
         return {"TrainingJobSummaries": page, **more}

@@ -100,8 +100,10 @@ def keys_below(storage: Storage, place: Place) -> list[str]:
 
 
 def name_below(prefix: str, key: str) -> str:
-    """Return a key relative to a prefix: `a/b/c` is `b/c` below `a` and `a/`, and also below `a/b`,
-    which is not a folder.
+    """Return the name that an object gets in a channel's folder: its key without the prefix's folders.
+
+    The key `a/b/c` gives `b/c` for the prefixes `a` and `a/`. If a prefix ends within a name, the whole name is kept:
+    the key `a/bc` gives `bc` for the prefix `a/b`.
     """
     if prefix and not prefix.endswith("/") and key.startswith(f"{prefix}/"):
         prefix += "/"

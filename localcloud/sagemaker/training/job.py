@@ -1,4 +1,8 @@
-"""A training job that can receive requests while it runs: to stop, or to pause because the cloud ends."""
+"""The shared state of one training job, between the thread that runs it (`life`) and the threads of the API.
+
+The job's `Record` is immutable. Every change replaces it under a lock, saves it, and wakes the job's thread. That is
+how the thread learns that the job has to stop, or that the cloud ends.
+"""
 
 import threading
 from collections.abc import Callable

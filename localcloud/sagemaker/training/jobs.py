@@ -53,7 +53,7 @@ class TrainingJobs:
                 raise NameTaken(job.record.arn)
             self._put(job.record)
             self._add(job)
-        self._play(job)
+        self._start_thread(job)
         return job.record
 
     def find(self, name: str) -> Record | None:
@@ -89,7 +89,7 @@ class TrainingJobs:
         self._interrupted = []
         for job in interrupted:
             job.change(lambda record, now: record.cut_off(now))
-            self._play(job)
+            self._start_thread(job)
 
     def close(self) -> None:
         """Interrupt all jobs. None of their processes remains."""
@@ -101,8 +101,7 @@ class TrainingJobs:
         for thread in threads:
             thread.join()
 
-    # ---
-
+    # --- helpers
     def _add(self, job: Job) -> None:
         self._jobs[job.record.name] = job
         records.know_job(job.record.name, job.record.arn, job.record.tags)
@@ -118,7 +117,7 @@ class TrainingJobs:
         except StoreFailed as error:  # the next change writes it; the job continues
             logger.warning("training job %s: %s", record.name, error)
 
-    def _play(self, job: Job) -> None:
+    def _start_thread(self, job: Job) -> None:
         def play() -> None:
             try:
                 Life(job, self._around).play()

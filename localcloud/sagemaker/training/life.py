@@ -1,4 +1,9 @@
-"""Run a training job from its first instance to its end, including interruptions."""
+"""Run a training job from its first instance to its end, including interruptions.
+
+An *instance* is a new folder and one run of the program: download the input and the checkpoints, run, and upload the
+results. If a spot job's program is killed, the job starts again on a new instance, from its checkpoints. So does any
+job after a restart of the cloud.
+"""
 
 import logging
 import shutil
@@ -61,7 +66,7 @@ class _Interrupted(Exception):
     """The instance was interrupted, or the cloud ends."""
 
 
-class _Told(Exception):
+class _StoppedEarly(Exception):
     """The job was stopped before its program started."""
 
 
@@ -102,7 +107,7 @@ class Life:
         scratch = Path(tempfile.mkdtemp(dir=self._around.scratch, prefix=f"{self._plan.name[:32]}-"))
         try:
             self._train(scratch)
-        except _Told:
+        except _StoppedEarly:
             return None
         except _Failed as failed:
             return str(failed)
@@ -129,8 +134,8 @@ class Life:
         self._job.enter("Downloading", "Downloading input data")
         write_configuration(self._plan, base)
         checkpoints.fetch()
-        fetch_channels(self._plan, base, storage, self._go_on)
-        self._go_on()
+        fetch_channels(self._plan, base, storage, self._check_continue)
+        self._check_continue()
         self._job.enter("Training", "Training image download completed. Training in progress.")
         status = self._run(program, checkpoints)
         self._job.enter("Uploading", "Uploading generated training model")
@@ -147,7 +152,7 @@ class Life:
         if has_failed:
             raise _Failed(_reason(base / "output" / "failure", status))
 
-    def _go_on(self) -> None:
+    def _check_continue(self) -> None:
         """Raise if the job must stop, is left, or has reached a time limit, before its program runs."""
         seconds, ending = self._job.limit()
         if seconds <= 0:
@@ -155,7 +160,7 @@ class Life:
         if self._job.is_left:
             raise _Interrupted
         if self._job.must_end:
-            raise _Told
+            raise _StoppedEarly
 
     def _run(self, program: Program, checkpoints: Checkpoints) -> int:
         """Run the program to its end, and return its exit status.
@@ -177,8 +182,8 @@ class Life:
         finally:
             process.kill()
         status = process.wait()
-        is_taken = status == -signal.SIGKILL and self._plan.is_spot and job.record.ending is None
-        if job.is_left or is_taken:
+        is_spot_interruption = status == -signal.SIGKILL and self._plan.is_spot and job.record.ending is None
+        if job.is_left or is_spot_interruption:
             checkpoints.leave()
             raise _Interrupted
         return status

@@ -19,10 +19,11 @@ class Metrics:
     def read(self, events: Sequence[Event]) -> None:
         """Search log lines for metrics."""
         for name, expression in self._expressions.items():
-            for at, text in events:
+            for milliseconds, text in events:
                 value = _number(expression.search(text))
                 if value is not None:
-                    self._latest = {**self._latest, name: Metric(name, value, at / 1000)}
+                    # A new dictionary each time, so that readers in other threads need no lock.
+                    self._latest = {**self._latest, name: Metric(name, value, milliseconds / 1000)}
 
     def latest(self) -> tuple[Metric, ...]:
         """Return the metrics in the order of their definitions."""

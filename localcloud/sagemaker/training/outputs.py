@@ -48,10 +48,10 @@ def _store(path: Path, place: Place, plan: Plan, storage: Storage) -> None:
 
 
 class Checkpoints:
-    """Synchronises a folder with S3: downloads existing files at the start,
-    and uploads new ones while the program runs.
+    """Synchronises a job's checkpoint folder with S3: downloads at the start, and uploads while the program runs.
 
-    A file is uploaded once it stays unchanged between two checks. A deleted file is deleted in S3, too.
+    A file is uploaded once it stays unchanged between two checks, so that a half-written one is not. A deleted file is
+    deleted in S3, too.
     """
 
     def __init__(self, plan: Plan, base: Path, storage: Storage) -> None:
@@ -137,7 +137,7 @@ class Checkpoints:
             del self._copied[name]
 
     def _copy(self, files: dict[str, tuple[int, int]]) -> None:
-        assert self._plan.checkpoints is not None  # noqa: S101 (who calls has looked)
+        assert self._plan.checkpoints is not None  # noqa: S101 (the caller has checked it)
         for name, state in files.items():
             if self._copied.get(name) == state:
                 continue

@@ -82,58 +82,58 @@ class Plan:
     metrics: Mapping[str, "re.Pattern[str]"]
 
 
-def read_plan(asked: Mapping[str, Any]) -> Plan:
+def read_plan(parameters: Mapping[str, Any]) -> Plan:
     """Parse the parameters of CreateTrainingJob.
 
     Raises:
         ValueError: they are inconsistent, or the embedded cloud does not support them;
             the message says what it expects.
     """
-    algorithm = asked.get("AlgorithmSpecification", {})
-    _refuse(asked, NOT_HERE, "")
+    algorithm = parameters.get("AlgorithmSpecification", {})
+    _refuse(parameters, NOT_HERE, "")
     _refuse(algorithm, NOT_HERE_OF_ALGORITHM, "AlgorithmSpecification.")
     if "TrainingImage" not in algorithm:
         raise ValueError("AlgorithmSpecification has no TrainingImage: expected the URI of an image")
-    output = asked["OutputDataConfig"]
+    output = parameters["OutputDataConfig"]
     if output.get("CompressionType", "GZIP") != "GZIP":
         raise ValueError(
             "OutputDataConfig: the embedded cloud stores models as model.tar.gz, expected CompressionType GZIP"
         )
-    checkpoints = asked.get("CheckpointConfig")
-    most_running, most_waiting = _limits(asked)
+    checkpoints = parameters.get("CheckpointConfig")
+    most_running, most_waiting = _limits(parameters)
     return Plan(
-        name=asked["TrainingJobName"],
+        name=parameters["TrainingJobName"],
         image=algorithm["TrainingImage"],
-        role_arn=asked["RoleArn"],
-        variables=asked.get("Environment") or {},
-        hyperparameters=asked.get("HyperParameters") or {},
+        role_arn=parameters["RoleArn"],
+        variables=parameters.get("Environment") or {},
+        hyperparameters=parameters.get("HyperParameters") or {},
         channels=tuple(
-            _channel(channel, algorithm["TrainingInputMode"]) for channel in asked.get("InputDataConfig", [])
+            _channel(channel, algorithm["TrainingInputMode"]) for channel in parameters.get("InputDataConfig", [])
         ),
         output=Place.of(output["S3OutputPath"]),
         kms_key=output.get("KmsKeyId") or None,
         checkpoints=Place.of(checkpoints["S3Uri"]) if checkpoints else None,
         checkpoint_folder=_below_opt_ml((checkpoints or {}).get("LocalPath") or CHECKPOINTS),
-        instance_type=_instance_type(asked.get("ResourceConfig", {})),
+        instance_type=_instance_type(parameters.get("ResourceConfig", {})),
         most_running=most_running,
         most_waiting=most_waiting,
-        is_spot=bool(asked.get("EnableManagedSpotTraining")),
-        is_isolated=bool(asked.get("EnableNetworkIsolation")),
+        is_spot=bool(parameters.get("EnableManagedSpotTraining")),
+        is_isolated=bool(parameters.get("EnableNetworkIsolation")),
         metrics={definition["Name"]: _expression(definition) for definition in algorithm.get("MetricDefinitions", [])},
     )
 
 
-def _refuse(asked: Mapping[str, Any], names: tuple[str, ...], within: str) -> None:
+def _refuse(parameters: Mapping[str, Any], names: tuple[str, ...], within: str) -> None:
     for name in names:
-        if asked.get(name):
+        if parameters.get(name):
             raise ValueError(f"{within}{name} is not supported by the embedded cloud's training jobs")
 
 
-def _limits(asked: Mapping[str, Any]) -> tuple[int, int | None]:
-    condition = asked.get("StoppingCondition", {})
+def _limits(parameters: Mapping[str, Any]) -> tuple[int, int | None]:
+    condition = parameters.get("StoppingCondition", {})
     running = condition.get("MaxRuntimeInSeconds", DAY_SECONDS)
     waiting = condition.get("MaxWaitTimeInSeconds")
-    if asked.get("EnableManagedSpotTraining"):
+    if parameters.get("EnableManagedSpotTraining"):
         if waiting is None or waiting < running:
             raise ValueError(
                 "Invalid MaxWaitTimeInSeconds. It must be present and be greater than or equal to MaxRuntimeInSeconds"
@@ -170,20 +170,20 @@ def _expression(defined: Mapping[str, str]) -> "re.Pattern[str]":
     return expression
 
 
-def _channel(asked: Mapping[str, Any], mode_of_all: str) -> Channel:
-    name = asked["ChannelName"]
-    source = asked["DataSource"].get("S3DataSource")
-    mode = asked.get("InputMode") or mode_of_all
+def _channel(parameters: Mapping[str, Any], mode_of_all: str) -> Channel:
+    name = parameters["ChannelName"]
+    source = parameters["DataSource"].get("S3DataSource")
+    mode = parameters.get("InputMode") or mode_of_all
     if source is None or source["S3DataType"] not in S3_TYPES:
         raise ValueError(f"Channel {name!r}: the embedded cloud reads {' and '.join(sorted(S3_TYPES))} of S3DataSource")
     if mode not in FILE_MODES:
         raise ValueError(
             f"Channel {name!r} comes in mode {mode}: the embedded cloud has {' and '.join(sorted(FILE_MODES))}"
         )
-    wrapped = (asked.get("CompressionType") or "None", asked.get("RecordWrapperType") or "None")
+    wrapped = (parameters.get("CompressionType") or "None", parameters.get("RecordWrapperType") or "None")
     if wrapped != ("None", "None"):
         raise ValueError(f"Channel {name!r}: CompressionType and RecordWrapperType are for mode Pipe, expected None")
-    content = {"ContentType": asked["ContentType"]} if asked.get("ContentType") else {}
+    content = {"ContentType": parameters["ContentType"]} if parameters.get("ContentType") else {}
     return Channel(
         name=name,
         place=Place.of(source["S3Uri"]),

@@ -129,7 +129,7 @@ def test_a_function_may_name_the_messages_that_it_could_not_handle(cloud: Cloud,
     first = received["Messages"][0]["MessageId"]
     cloud.function.answer = json.loads(json.dumps({"batchItemFailures": failures}).replace("FIRST", first))
     mapped = Mapped(queue=cloud.arn, function="f", reports_failures=True)
-    cloud.sources._ask_once(mapped, threading.Event())
+    cloud.sources._poll_once(mapped, threading.Event())
     assert cloud.left() == left
 
 
