@@ -55,7 +55,13 @@ class StackArtifact:
 
 
 def deploy(
-    endpoint: str, assembly: Path, progress: Progress, only: Collection[str] | None = None, place: Place = FIRST
+    endpoint: str,
+    assembly: Path,
+    progress: Progress,
+    only: Collection[str] | None = None,
+    place: Place = FIRST,
+    *,
+    warn: Progress | None = None,
 ) -> dict[str, str]:
     """Publish an assembly's files and deploy its stacks one after the other. Unchanged ones are skipped.
 
@@ -65,6 +71,7 @@ def deploy(
         progress: Called with each line of progress.
         only: Names or patterns of stacks (`*Api`), which are deployed with their dependencies. Default: all.
         place: The account and region that answer at `endpoint`.
+        warn: Called with each warning. Default: `progress`.
 
     Returns:
         The status of each stack, by its name.
@@ -77,8 +84,9 @@ def deploy(
 
     clients = _Clients(endpoint, place)
     manifest = _selected(assembly, only)
+    warn = warn or progress
     for account, region in sorted(environments(manifest, place)):
-        progress(f"deploying stacks for {account} in {region} as if they were for {place.account} in {place.region}")
+        warn(f"deploying stacks for {account} in {region} as if they were for {place.account} in {place.region}")
     try:
         _ensure_toolkit(clients)
         _publish(clients, assembly, manifest, progress)

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from edgetrain.deployment.assembly import assembly
 from edgetrain.deployment.failures import translated_errors
+from edgetrain.notes import mark_routine
 from localcloud import deployment
 from localcloud.place import FIRST, Place
 
@@ -35,4 +36,6 @@ def deploy(
         CloudNotRunning: the endpoint does not respond.
     """
     with translated_errors():
-        return deployment.deploy(endpoint, assembly, progress, only, place)
+        return deployment.deploy(
+            endpoint, assembly, lambda step: progress(mark_routine(step)), only, place, warn=progress
+        )

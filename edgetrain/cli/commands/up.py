@@ -20,6 +20,7 @@ from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import CocoOption
 from edgetrain.common.text.brevity import Detail
 from edgetrain.errors import UsageError
+from edgetrain.notes import has_code
 from edgetrain.sdk.cloud.clouds import locate_data_dir
 
 if TYPE_CHECKING:
@@ -27,11 +28,6 @@ if TYPE_CHECKING:
 
 #: Seconds between two checks of a cloud in the foreground.
 LOOK_SECONDS = 1.0
-#: How the notes on routine steps begin. Some come from other programs, which cannot mark them as details.
-ROUTINE = (
-    *("synthesising ", "building ", "Building ", "installing ", "publishing ", "creating stack ", "updated stack "),
-    *("registered ", "importing ", "Program ", "uploading "),
-)
 
 
 def up(
@@ -135,7 +131,7 @@ def up(
 
 def _note_briefly(text: str) -> None:
     """Print a note of the deployment or the setup, and a routine step only with `--verbose`."""
-    console.note(Detail(text) if text.startswith(ROUTINE) else text)
+    console.note(Detail(text) if has_code(text, "routine_step") else text)
 
 
 def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, str]:

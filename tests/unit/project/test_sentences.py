@@ -10,7 +10,7 @@ import pytest
 from tests.helpers.project import ROOT, tracked_files
 
 PACKAGES = ("edgetrain", "lambdas", "stacks", "training_jobs")
-#: The one module that may know wordings, because it reads what earlier releases have stored.
+#: The one module that may know wordings, because it reads what earlier releases have stored or sent.
 EARLIER_WORDINGS = "contracts/earlier_wordings.py"
 #: Two words in a row. Names, keys, codes and most formats have none.
 PROSE = re.compile(r"[A-Za-z]{2}[,:;]? [A-Za-z]{2}")
@@ -35,14 +35,6 @@ FOREIGN_TEXT = {
     "sdk/doctor/diagnosis.py",
     "storage/failures.py",
     "tasks/compiler/differentiating/refusals.py",
-}
-#: The number of places in a file that only adapt a message to its reader. Another process or release may have made
-#: that message. If such a place finds nothing, the reader gets it as it was written. Add none that decides anything.
-DISPLAY_ONLY = {
-    "cli/commands/up.py": 1,  # hides routine steps
-    "clients/device/answering.py": 2,  # names the line of a file in place of the row of a batch
-    "clients/site/membership.py": 1,  # gives a site's owner other advice than a device's
-    "sdk/models/at_endpoint.py": 1,  # names the row of the input in place of that of a request
 }
 #: Names and marks that have spaces, but are no messages. Stored records and users' files have the first group, so its
 #: wording is frozen.
@@ -139,7 +131,7 @@ def test_no_code_searches_our_own_sentences():
         for file, texts in searches.items()
         if file not in (EARLIER_WORDINGS, *FOREIGN_TEXT)
     }
-    unexpected = {file: texts for file, texts in sentences.items() if len(texts) != DISPLAY_ONLY.get(file, 0)}
+    unexpected = {file: texts for file, texts in sentences.items() if texts}
     assert unexpected == {}, "give the sentence a code with `edgetrain.notes.Note`, or add a field"
     assert STORED_NAMES - {text for texts in searches.values() for text in texts} == set()
     assert {file for file in FOREIGN_TEXT if not searches.get(file)} == set()
