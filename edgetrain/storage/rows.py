@@ -159,14 +159,18 @@ class TableRows:
             kind: its contract.
             change: gets the row, or None if there is none, and returns the new one. It may be called more than once,
                 and may raise to leave the row unchanged.
-            known: the row as the caller has just read it, which saves a request.
+            known: the row as the caller has just read it. With `until`, that saves a request.
             until: returns a row's time of expiry, or None for never. By default the row keeps the stored time.
 
         Raises:
             TransientError: every attempt conflicted with another change.
         """
         for attempt in range(CHANGES):
-            item = self.item(partition, sort) if known is None or attempt else row_item(partition, sort, known)
+            # `known` lacks the stored time of expiry, so it replaces the first read only if `until` gives a new one.
+            if attempt == 0 and known is not None and until is not None:
+                item = row_item(partition, sort, known)
+            else:
+                item = self.item(partition, sort)
             row = None if item is None else _read(item, kind)
             changed = change(row)
             expires_at = None if item is None or EXPIRES not in item else float(item[EXPIRES]["N"])

@@ -61,6 +61,13 @@ def test_a_change_loses_nothing_that_was_written_meanwhile(rows: TableRows) -> N
     assert seen == ["porch", "theirs"]
 
 
+@pytest.mark.parametrize("known", [None, ROW])
+def test_a_change_keeps_the_time_of_expiry(rows: TableRows, known: DeviceRow | None) -> None:
+    rows.put("P", "s", ROW, expires_at=1_900_000_000)
+    rows.change("P", "s", DeviceRow, lambda row: named(row, "other"), known)
+    assert float(rows.item("P", "s")["expires_at"]["N"]) == 1_900_000_000
+
+
 def test_another_process_is_always_faster(rows: TableRows) -> None:
     tries: list[int] = []
 
