@@ -36,6 +36,7 @@ def deploy(
         CloudNotRunning: the endpoint does not respond.
     """
     with translated_errors():
+        # The steps are marked as routine, so that a command may hide them. Warnings are passed on without that mark.
         return deployment.deploy(
             endpoint, assembly, lambda step: progress(mark_routine(step)), only, place, warn=progress
         )

@@ -32,6 +32,7 @@ def list_served_tasks(serve: str | None, endpoints: str | None) -> tuple[str, ..
     Their names are not checked.
     """
     if serve:
+        # `serve` is a list of tasks with commas, and has precedence. `dict.fromkeys` drops repeats and keeps the order.
         return tuple(dict.fromkeys(part.strip() for part in serve.split(",") if part.strip()))
     return () if endpoints == "shared" else DEFAULT_TASKS
 
@@ -43,6 +44,7 @@ def choose_shares(tasks: int) -> Shares:
     """
     if tasks <= MAX_TASKS_AT_DEFAULTS:
         return Shares(SHARED_CONCURRENCY, OWN_CONCURRENCY)
+    # The additional endpoint is the shared one.
     each = divide_concurrency(tasks + 1)
     return Shares(each, each)
 

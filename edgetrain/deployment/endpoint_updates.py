@@ -63,6 +63,7 @@ def count_peak(deployed: Allocation, wanted: EndpointChoice, *, with_rollback: b
         larger = {name: max(share, current.get(name, 0)) for name, share in phase.items()}
         concurrency = max(concurrency, sum((current | larger).values()))
         current |= phase
+    # `current` still has the endpoints that the update removes, because those are deleted last.
     return Usage(concurrency, len(current))
 
 
@@ -77,6 +78,8 @@ def find_steps(deployed: Allocation, tasks: Iterable[str], wanted: EndpointChoic
         wanted: The endpoints that the user asks for.
         free: The part of the quotas that this deployment may use.
     """
+    # First try one step that removes endpoints or lowers their shares. Otherwise lower all existing endpoints to 1, and
+    # see whether the wanted deployment fits after that, directly or with one more step.
     if step := _find_smaller(deployed, wanted, free):
         return [step]
     serverless = tuple(task for task in tasks if endpoint_id(task) in deployed)

@@ -50,6 +50,7 @@ def choose_build_outputs() -> list[str] | None:
     if not has_podman_format() or (program := shutil.which(name_builder())) is None:
         return [BUILD_OUTPUT]
     try:
+        # None requests no output: Podman would refuse the option, and its setting has the same effect.
         return None if is_podman(program) else [BUILD_OUTPUT]
     except (OSError, subprocess.TimeoutExpired) as error:
         raise BuildFailed(f"{program} does not respond ({error}): repair it, or name another in CDK_DOCKER") from error

@@ -51,6 +51,7 @@ def endpoint_id(task: str) -> str:
     Logical ids have only letters and digits. If the id in lower case would not be the task's name,
     a hash keeps it unique.
     """
+    # For example, the tasks `a-b` and `a_b` both give `AB`.
     words = re.sub(r"[_-]", "", task.title())
     if words.lower() == task and words not in TAKEN_IDS:
         return words

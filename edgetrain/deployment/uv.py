@@ -53,6 +53,7 @@ def uv_environment() -> dict[str, str]:
     options = pip_options()
     if "REQUESTS_CA_BUNDLE" in os.environ:  # pip reads it, too
         options = {"cert": os.environ["REQUESTS_CA_BUNDLE"], **options}
+    # Later entries win, so a variable that is already set is never replaced.
     return {**translated(options), **caches_elsewhere({PACKAGE: "UV_CACHE_DIR"}), **os.environ}
 
 
@@ -98,6 +99,7 @@ def parsed(listing: str) -> dict[str, str]:
         name, separator, value = line.partition("=")
         section, _, option = name.rpartition(".")
         if separator and section in by_section:
+            # pip prints each value as a Python literal, with quotes.
             by_section[section][option] = str(ast.literal_eval(value))
     return {option: value for section in SECTIONS for option, value in by_section[section].items()}
 

@@ -34,6 +34,7 @@ def web_bundle(project: Path, progress: Progress) -> Path:
     wanted = source_hash(web)
     if _is_built(web, wanted):
         return web / DIST
+    # npm's lock file also serves as the lock against a build by another process.
     with locked(web / LOCK):
         if not _is_built(web, wanted):  # the process that held the lock may have built it
             _build(web, progress)
@@ -59,6 +60,7 @@ def source_hash(web: Path) -> str:
     total = hashlib.sha256()
     for path in _sources(web):
         for part in (path.relative_to(web).as_posix().encode(), path.read_bytes()):
+            # The length separates each part from the next, so that different files cannot give the same bytes.
             total.update(len(part).to_bytes(8, "big"))
             total.update(part)
     return total.hexdigest()

@@ -128,6 +128,7 @@ class LeastPrivilegeFunction(Construct):
         )
         if reads_quota and network is None:
             grants = [*grants, allow_without_resource("lambda:GetAccountSettings")]
+            # `round_stores` (`state_entry.py`) lets a step ask for the quota only if this variable exists.
             environment = {**environment, "READS_QUOTA": "yes"}
         self.role = self._create_role(
             log_group,
@@ -137,6 +138,7 @@ class LeastPrivilegeFunction(Construct):
         )
         if access and storage:
             acknowledge_access(access, self.role, storage)
+        # The handler's zip file is kept in the synthesis's output folder, under the hash of its content.
         cache = Path(cast("Stage", Stage.of(self)).asset_outdir, "handlers")
         self.function = lambda_.Function(
             self,
@@ -164,6 +166,7 @@ class LeastPrivilegeFunction(Construct):
                 "POWERTOOLS_SERVICE_NAME": folder.name,
             },
         )
+        # cdk-nag checks the templates against AWS's rules. This accepts its finding that the runtime is not the newest.
         acknowledge(self.function, {"AwsSolutions-L1": RUNTIME_REASON})
 
     def _create_role(

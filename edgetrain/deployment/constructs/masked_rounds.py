@@ -49,7 +49,9 @@ class MaskedRounds(Construct):
         )
         for caller in callers:
             caller.function.add_environment(KEEPER_VARIABLE, keeper)
+            # The function's role is declared without this policy, so CloudFormation must be told to create it first.
             caller.function.node.add_dependency(may_invoke)
+        # Only CloseRound stores the keeper's sum of the masks in RunsBucket, and reads it from there.
         close = functions["CloseRound"]
         masks = Access(runs=Objects(reads=(MASKS,), reads_versions=(MASKS,), writes=(MASKS,), writes_parts=(MASKS,)))
         policy = iam.Policy(self, "Answers", roles=[close.role], statements=build_statements(masks, storage))

@@ -33,11 +33,14 @@ class NoiseRole(Construct):
         self.role = iam.Role(
             self,
             "Role",
+            # The bucket's policy recognises the role by this path (`deny_seed_access`).
             path=NOISE_ROLE_PATH,
             description="Edgetrain: reads the secrets of private runs",
+            # This leaves the decision to the account's IAM policies: a principal still needs a grant to assume it.
             assumed_by=iam.AccountRootPrincipal(),
             inline_policies={"Grants": iam.PolicyDocument(statements=build_statements(ACCESS, storage))},
         )
+        # This gives cdk-nag, which checks the templates, the reasons for the wildcards in the grants.
         acknowledge_access(ACCESS, self.role, storage)
         for function in functions:
             policy = iam.Policy(

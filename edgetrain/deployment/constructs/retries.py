@@ -79,6 +79,7 @@ _COMMON_RETRIERS: Final = (
             "the function, or one that it calls, was idle for weeks, and takes minutes to become active; "
             "so this waits for ten"
         ),
+        # Four delays of 2 to 16 seconds and 19 of 30 seconds make ten minutes.
         attempts=23,
         first_delay=2,
         jitter=False,
@@ -110,6 +111,7 @@ TRANSFER_RETRIERS: Final = (
         reason="the link to the operator is down; this waits for about five minutes",
         attempts=24,
     ),
+    # The usual retriers follow, without their entry for `TransientError`, which the one above replaces.
     *(retrier for retrier in TRANSIENT_RETRIERS if retrier.errors != (errors.TransientError.__name__,)),
 )
 

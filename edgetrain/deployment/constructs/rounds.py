@@ -88,6 +88,8 @@ DEFAULT_MEMORY: Final = FunctionMemory()
 #: One client's examples and stored state. IAM fills in the client and the run from a session's tags (client_role.py).
 OWN_EXAMPLES: Final = f"datasets/*/clients/{CLIENT}.safetensors"
 OWN_STATE: Final = keys.client_states(CLIENT, RUN_OF_SESSION) + "*"
+# `Rows` grants actions on the state table's rows with the given partition keys. `RUNS` has the records of runs, and
+# `PRIVACY` the privacy budgets.
 RUN_ROWS: Final = Rows(actions=("GetItem", "PutItem"), partitions=("RUNS",))
 BUDGETS: Final = "PRIVACY"
 READS_BUDGETS: Final = Rows(actions=("GetItem",), partitions=(BUDGETS,))
@@ -408,6 +410,7 @@ class Rounds(Construct):
                 lambdas=lambdas,
                 network=network,
             )
+        # `StateFunctions` has a field for each state, named like the handler's folder: `TrainClient` -> `train_client`.
         functions = StateFunctions(**{to_folder_name(state): function for state, function in self.functions.items()})
         workflow = TrainingWorkflow(self, "Training", functions=functions, storage=storage)
         self.state_machine = workflow.state_machine

@@ -84,6 +84,8 @@ class SageMakerRole(Construct):
                 )
             },
         )
+        # The rest gives cdk-nag, which checks the templates, a reason for each wildcard above. It names a resource by
+        # its ARN with placeholders in angle brackets.
         acknowledge_resources(self.role, ["*"], NO_RESOURCE_REASON)
         logs_nag_arn = f"arn:<AWS::Partition>:logs:<AWS::Region>:<AWS::AccountId>:log-group:{log_groups}"
         acknowledge_resources(self.role, [logs_nag_arn], LOGS_PATTERN_REASON)

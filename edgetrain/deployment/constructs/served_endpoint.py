@@ -88,6 +88,8 @@ class ServedEndpoint(Construct):
         asset = None if first_model is None else assets.Asset(self, "FirstModel", path=str(first_model))
         rows = (Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_COUNTS,)),) if is_watched else ()
         role = self._create_role(task, storage, asset, image.repository_arn, rows)
+        # The shared container loads the versions of many tasks, and so gets a limit for their memory. Any other
+        # container is given its one task.
         variables = (
             {"LOADED_MODELS_MB": str(capacity.memory_mb // LOADED_MEMORY_DIVISOR)}
             if task is None

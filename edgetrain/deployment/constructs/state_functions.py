@@ -16,6 +16,7 @@ from edgetrain.deployment.constructs.network import Network
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
 
+# The memory of a function whose specification asks for no other size.
 SMALL_MB: Final = 512
 
 
@@ -27,6 +28,7 @@ class StateSpec:
     `runs_models` adds the layers for inference and images, and `counts_privacy` the layer for privacy accounting.
     `environment` is added to the variables that name the buckets and the state table.
     With `writes_model_files`, /tmp is as large as the memory, through which the files pass.
+    With `reads_quota`, the function may read the account's quota of concurrent executions.
     """
 
     access: Access

@@ -208,6 +208,7 @@ def create_private_bucket(
         block_public_access=s3.BlockPublicAccess.BLOCK_ALL,
         encryption=s3.BucketEncryption.KMS if key else s3.BucketEncryption.S3_MANAGED,
         encryption_key=key,
+        # With a bucket key, S3 does not call KMS for every object, which would cost a request each time.
         bucket_key_enabled=True if key else None,
         enforce_ssl=True,
         minimum_tls_version=1.2,
@@ -233,6 +234,7 @@ def deny_overwrites(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStateme
         principals=[iam.AnyPrincipal()],
         actions=["s3:PutObject"],
         resources=[bucket.arn_for_objects(pattern)],
+        # The `Null` condition matches a request that lacks the header.
         conditions={"Null": {"s3:if-none-match": "true"}, "Bool": {"s3:ObjectCreationOperation": "true"}},
     )
 

@@ -69,6 +69,7 @@ def create_tick(
         lambdas=lambdas,
         is_traced=False,
     )
+    # Lambda and EventBridge each have their own queue and retries, so both are limited.
     tick.function.configure_async_invoke(retry_attempts=0, max_event_age=INTERVAL)
     call = targets.LambdaFunction(
         tick.function, event=events.RuleTargetInput.from_object({}), retry_attempts=0, max_event_age=INTERVAL

@@ -30,6 +30,7 @@ def create_job_state(
     `fields` are merged into the state's JSON, such as its `Parameters`.
     `retriers` are added to those for a failed start.
     """
+    # The suffix `.sync` makes the state wait for the job's end.
     resource = f"arn:{Aws.PARTITION}:states:::sagemaker:createTrainingJob.sync"
     state = sfn.CustomState(scope, name, state_json={"Type": "Task", "Resource": resource, **fields})
     for retrier in (*JOB_START_RETRIERS, *retriers):
@@ -79,6 +80,7 @@ def acknowledge_jobs(role: iam.Role, prefix: str = "") -> None:
     """Give cdk-nag the reason for the wildcard in the job names of `build_job_grants`."""
     acknowledge_resources(
         role,
+        # cdk-nag names a resource by its ARN with placeholders. The prefix goes before the final wildcard.
         [f"{TRAINING_JOBS_NAG_ARN.removesuffix('*')}{prefix}*"],
         "a job's name is generated when a training starts",
     )

@@ -43,6 +43,7 @@ from edgetrain.deployment.constructs.sites.waking import grant_wake_sites
 from edgetrain.deployment.constructs.storage import Storage
 
 #: The state machine itself reads the list of batches, which are the items of the map TrainClients.
+#: `tells_missing=False` leaves out the right to list keys, by which S3 reports a missing one as 404 instead of 403.
 READS_BATCHES: Final = Access(runs=Objects(reads=(patterns.BATCHES,), tells_missing=False))
 #: The rule that tells Step Functions about the end of a nested execution. AWS manages it, and defines its name.
 EXECUTION_EVENTS_RULE: Final = "StepFunctionsGetEventsForStepFunctionsExecutionRule"
@@ -104,6 +105,8 @@ class TrainingWorkflow(Construct):
     def _build_definition(self) -> sfn.IChainable:
         """Build a run's state machine: start, repeat the rounds, publish and promote."""
         functions = self._functions
+        # First all states are created, then their errors are routed to FailRun, and then MoreRounds? gets its rules.
+        # With `keeps_reply=False`, a state passes on its input instead of its function's reply.
         start = create_invoke_state(self, "StartRun", functions.start_run, START_REQUEST)
         more = sfn.Choice(self, "MoreRounds?")
         select = create_invoke_state(
@@ -154,6 +157,7 @@ class TrainingWorkflow(Construct):
         ask = self._invite(
             "AskForMetrics", {**build_payload(LAST_ROUND_REQUEST), "is_last": True}, "$.last_evaluation.seconds"
         )
+        # When the wait times out, the metrics that have arrived are collected.
         ask.add_catch(collect, errors=TIMEOUT_ERRORS, result_path=sfn.JsonPath.DISCARD)
         ask.add_catch(fail, errors=[sfn.Errors.ALL])
         more.when(sfn.Condition.is_present("$.last_evaluation"), ask.next(collect).next(publish))
@@ -165,6 +169,7 @@ class TrainingWorkflow(Construct):
 
         It adds the batches' outcomes to its input.
         """
+        # A Parallel state returns a list with each branch's output. `$[0]` is that of the Lambda clients.
         both = sfn.Parallel(self, "TrainCohort", result_selector={"batches.$": "$[0]"}, result_path="$.trained")
         return both.branch(self._train_any_clients()).branch(self._wait_for_devices())
 
@@ -268,6 +273,7 @@ class TrainingWorkflow(Construct):
                 }
             )
             | {"outcome": {"index.$": "$$.Map.Item.Index", "throttled": False}},
+            # Each item starts with the outcome "not throttled". `_wait_for_capacity` replaces it after a throttling.
             max_concurrency_path="$.max_concurrency",
             tolerated_failure_percentage=100,
         )
@@ -314,6 +320,7 @@ class TrainingWorkflow(Construct):
         Step Functions ends an execution after 25,000 history events, which a long run would exceed. The first execution
         waits for each of the others, so its status remains the run's (docs/adr/0015).
         """
+        # The field `STARTED_BY` also tells the new execution that it is not the first one (see MoreRounds?).
         execution_input = {"run_id.$": "$.run_id", f"{STARTED_BY}.$": "$$.Execution.Id"}
         return self._nest_execution("HandOver", {"Input": execution_input}, {"OutputPath": "$.Output"})
 
@@ -328,6 +335,7 @@ class TrainingWorkflow(Construct):
             name,
             state_json={
                 "Type": "Task",
+                # With `.sync:2`, the state waits, and gets the execution's output as JSON instead of as a string.
                 "Resource": f"arn:{Aws.PARTITION}:states:::states:startExecution.sync:2",
                 "Parameters": {"StateMachineArn.$": "$$.StateMachine.Id", **parameters},
                 **paths,
@@ -371,6 +379,8 @@ class TrainingWorkflow(Construct):
         )
         published = sfn.Choice(self, "Published?")
         write.add_catch(published, errors=[sfn.Errors.ALL], result_path=sfn.JsonPath.DISCARD)
+        # Only the output of a run that has published a version has `manifest_key`. After FailRun, it has `error` and
+        # `cause`.
         published.when(sfn.Condition.is_present("$.manifest_key"), sfn.Succeed(self, "RunSucceeded"))
         published.otherwise(sfn.Fail(self, "RunFailed", error_path="$.error", cause_path="$.cause"))
         return write.next(published)
@@ -468,6 +478,7 @@ class TrainingWorkflow(Construct):
             roles=[self._functions.reserve_privacy.role],
             statements=[iam.PolicyStatement(actions=["states:DescribeExecution"], resources=[executions])],
         )
+        # cdk-nag, which checks the templates, names the wildcard resource by the state machine's logical id.
         logical_id = machine.stack.get_logical_id(cast("sfn.CfnStateMachine", machine.node.default_child))
         for granting in (policy, other_runs):
             acknowledge_resources(
@@ -477,6 +488,8 @@ class TrainingWorkflow(Construct):
             )
 
 
+# The requests of StartRun, WriteReport and FailRun. They identify the run by the execution and its original input,
+# because a run can fail before any state has returned its id.
 START_REQUEST: Final = {
     "execution_arn": "$$.Execution.Id",
     "execution_name": "$$.Execution.Name",

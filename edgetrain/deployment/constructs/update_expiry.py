@@ -29,10 +29,12 @@ ACCESS: Final = Access(
         reads=(RUN, DELETIONS),
         writes=(DELETIONS,),
         lists_versions=("runs/*/rounds/",),
+        # A partial sum is included, too: it is the sum of some of the round's updates.
         deletes_versions=tuple(
             f"runs/*/rounds/*/{name}"
             for name in ("updates/*.safetensors", "tallies/*.json", "partials/*.i64", "partials/*.f64")
         ),
+        # This leaves out the right to list keys, by which S3 reports a missing one as 404 instead of 403.
         tells_missing=False,
     ),
     state_table=(Rows(actions=("Query",), partitions=("RUNS",)),),

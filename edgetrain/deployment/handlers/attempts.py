@@ -84,6 +84,8 @@ class Attempts:
 def describe_failure(error: Exception) -> str:
     """Return an error as one short line of ASCII, for a stack's output."""
     text = " ".join(str(error).split()) or type(error).__name__
+    # JSON would escape backslashes, quotes and other characters than ASCII, which would take more of the response's
+    # bytes.
     line = text.encode("ascii", "replace").decode().replace("\\", "/").replace('"', "'")
     return line if len(line) <= MAX_REASON_BYTES else f"{line[:MAX_REASON_BYTES]}..."
 
@@ -104,6 +106,7 @@ def _interrupt_after(seconds: float) -> Iterator[None]:
     def interrupt(*_: object) -> None:
         raise _OutOfTime
 
+    # Python handles signals only in the main thread, so this must be called there.
     earlier = signal.signal(signal.SIGALRM, interrupt)
     earlier_timer = signal.setitimer(signal.ITIMER_REAL, seconds)
     try:

@@ -36,6 +36,7 @@ def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[],
 
     @cache
     def keeper() -> Keeper:
+        # The new key is used only if the table has none yet. Otherwise KMS decrypts the stored one.
         key = read_private(read_private_key(rows, kms, key_id, private_pem(new_key())))
         return Keeper(key, KeptAnswers(rows), min_clients)
 

@@ -101,6 +101,7 @@ class Telemetry:
         self._metrics = Metrics(service=self._service, namespace=self._namespace)
         self.logger = Logger()
         if "AWS_LAMBDA_FUNCTION_NAME" in environment:  # outside Lambda the process configures its own logging
+            # This creates the package's logger: the next call configures only loggers that exist.
             logging.getLogger(PACKAGE)
             copy_config_to_registered_loggers(self.logger, include={PACKAGE})
 
@@ -134,6 +135,7 @@ class Telemetry:
         if self._cold:
             self._cold = False
             self._metrics.add_metric(f"{stem_of(self._service)}{COLD_START}", MetricUnit.Count, 1)
+        # A measure with a reason is written twice: here as part of the total, and below for its reason.
         for measure in measured:
             if measure.task is None:
                 self._metrics.add_metric(measure.name, measure.kind.unit, measure.value)

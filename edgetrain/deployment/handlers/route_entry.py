@@ -113,6 +113,7 @@ def serve_authoriser(authorise: Callable[[str], Mapping[str, str]]) -> Handler:
 
     def answer(event: dict[str, Any]) -> dict[str, Any]:
         try:
+            # API Gateway passes the header's value as the only item of `identitySource`.
             caller = authorise((event.get("identitySource") or [""])[0])
         except TokenRefused as error:
             telemetry.logger.info("refused", extra={"route": event.get("routeKey"), "reason": str(error)})
@@ -128,6 +129,7 @@ def request_of(event: Mapping[str, Any]) -> Request:
     Raises:
         RequestRefused: the body is marked as base64 but is not, or a site calls a route for devices.
     """
+    # This is the context that `serve_authoriser` has returned. It is empty for a route without that authoriser.
     caller = event.get("requestContext", {}).get("authorizer", {}).get("lambda") or {}
     # Devices and sites pass the same authoriser, so the routes for devices have to refuse a site here.
     if "site" in caller and OF_SITES not in event.get("routeKey", ""):

@@ -34,6 +34,7 @@ def serve_setup() -> Handler:
 
 def answer_event(event: dict[str, Any], clients: Clients, attempts: Attempts) -> dict[str, Any]:
     """Create, update or delete one of the two resources, and return the response."""
+    # The stack passes the command line with which a user can add by hand whatever fails here.
     command = event["ResourceProperties"]["remedy"]
     try:
         result = _change_resource(event, clients, attempts, command)
@@ -50,6 +51,7 @@ def _change_resource(event: dict[str, Any], clients: Clients, attempts: Attempts
     """Do what the event asks for, and return a sentence for the stack's output. `command` is the remedy."""
     properties = event["ResourceProperties"]
     is_deleted = event["RequestType"] == "Delete"
+    # Any other resource is `Operator`. The account is that of the invited person.
     if event["ResourceType"] != SETUP_TYPE:
         return "The account stays." if is_deleted else invite_operator(properties, clients, attempts, command)
     setup = SetupResource(properties, clients)

@@ -104,6 +104,7 @@ class SetupResource:
             result = f"INCOMPLETE, so run `{command}`. Missing: {'; '.join(missing)}."
         else:
             result = "Complete: run the command of StartRound, and open WebUrl."
+        # A step that was retried may have added its note twice. `dict.fromkeys` drops the repeats.
         return " ".join([result, *dict.fromkeys(self._notes)])
 
     def empty_site(self, stack_id: str) -> None:
@@ -120,11 +121,13 @@ class SetupResource:
         """
         if part == "digits" and is_sample_in_use(self._data, self._models):
             return
+        # The two detectors' parts are named like their tasks, so this looks for a published version of that task.
         if part in (PRETRAINED_TASK, COCO_TASK) and read_manifests(self._models, part):
             return
         raise LookupError(NOT_BUILT)
 
     def _publish(self) -> None:
+        # Publish the web app, unless the bucket has a page of the user's own.
         publisher = self._connect_site()
         with translated("the web app's bucket"):
             if not publisher.publish_unless_custom(partial(self._read_archive, "web"), logger.info):

@@ -47,11 +47,13 @@ def serve_courier() -> Handler:
 
     def step(event: dict[str, Any], seconds: float) -> dict[str, Any]:
         try:
+            # A transfer that is not done by then raises `TransferUnfinished`, and the state machine's retry resumes it.
             until = time.time() + seconds - 3 * LAST_SECONDS
             return courier.serve(SiteStep.model_validate(event), until).model_dump(mode="json")
         except TransferUnfinished:  # the state machine knows it by its name
             raise
         except ApiUnavailable as error:
+            # Step Functions matches the exact name of an error's class, and retries `TransientError`.
             raise TransientError(str(error)) from error
 
     return _handler(step)
@@ -80,6 +82,8 @@ def worker_step(load: "Load", limited: "Limited") -> Callable[[dict[str, Any], f
 
     def step(event: dict[str, Any], seconds: float) -> None:
         request = SiteStep.model_validate(event)
+        # `read` is an owner's trial, which only opens the data. `work` does a round's work, and `compare` compares
+        # models after the last round.
         if request.step == "read":
             worker.read(request.policy, request.attempt or "")
             return

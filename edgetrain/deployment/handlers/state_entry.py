@@ -73,6 +73,7 @@ def round_stores(environment: Mapping[str, str] = os.environ) -> RoundStores:
         RuntimeError: a variable is missing.
     """
     stores = _stores(named(environment, *STORES), client("s3", PATIENT), client("dynamodb", PATIENT))
+    # Only the functions that need one of the following have its variable.
     if "CLIENT_MEMORY_MB" in environment:
         sizes = named(environment, "CLIENT_MEMORY_MB", "SERVER_MEMORY_MB")
         stores = replace(stores, memory=FunctionMemory(*map(int, sizes)))
@@ -107,6 +108,7 @@ def waiting_tasks() -> StepFunctionsTasks:
 
 def describe_executions() -> Describe:
     """Return a function that finds an execution by its ARN."""
+    # The state machine's ARN is left empty, because describing an execution needs only the execution's own.
     return StepFunctionsExecutions(client("stepfunctions", PATIENT), "").describe
 
 
@@ -133,6 +135,8 @@ class AssumedClients:
         """
         sessions, s3, dynamodb = self._shared
         credentials = sessions.keys(f"client-{client}", {"client": client, "run": run_id})
+        # `acting` wraps a shared boto3 client so that it signs with these credentials. Without it, that client cannot
+        # sign at all.
         return _stores(self._names, acting(s3, credentials), acting(dynamodb, credentials))
 
     @cached_property
@@ -160,6 +164,7 @@ class NoiseSeeds:
     def __call__(self) -> S3ObjectStore:
         """Return the bucket in a session of the role."""
         sessions, s3 = self._shared
+        # `acting` makes the shared boto3 client sign with the role's credentials. The session needs no tags.
         return S3ObjectStore(acting(s3, sessions.keys("noise", {})), self._bucket)
 
     @cached_property
@@ -192,6 +197,7 @@ def serve_state(request: type[Request], step: Callable[[Request], Contract | Map
         try:
             reply = step(request.model_validate(event))
         except ClientError as error:
+            # A failure of the KMS key gets its own error, with a remedy.
             if is_about_key(error):
                 raise KeyUnusable(f"{message_of(error)}: {KEY_REMEDY}") from error
             raise

@@ -189,5 +189,6 @@ class Stores:
         return S3ObjectStore(self.client("s3"), bucket)
 
     def _table(self) -> tuple[Any, str]:
+        # The table's stores take these two as their first arguments: the DynamoDB client and the table's name.
         table = self.variable("LEDGER_TABLE")
         return self.client("dynamodb"), table

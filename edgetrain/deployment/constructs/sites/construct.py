@@ -90,6 +90,7 @@ class Site(Construct):
         courier = self._create_function(
             "SiteCourier", layers.with_extra, site_walls.COURIER, COURIER_MB, COURIER_SECONDS
         )
+        # The courier signs the site's requests, so only its role may read the site's private keys.
         site_walls.restrict_keys_to_courier(self._bucket, courier.role)
         train = self._create_trainer(rules, layers)
         machine = SiteWorkflow(self, "Workflow", policy=rules, courier=courier, train=train).state_machine
@@ -158,6 +159,7 @@ class Site(Construct):
             SMALL_MB,
             WAKE_SECONDS,
             grants=[iam.PolicyStatement(actions=["states:StartExecution"], resources=[machine.state_machine_arn])],
+            # The operator's role may invoke only functions whose names have this prefix (`grant_wake_sites`).
             function_name=WAKE_PREFIX + get_short_stack_id(),
         )
         wake.function.add_environment("STATE_MACHINE", machine.state_machine_arn)
@@ -205,6 +207,7 @@ def _check_stack(stack: Stack, rules: SitePolicy) -> None:
         raise SiteInvalid(
             "the policy has no account, so the site is a server and needs no stack: run `edgetrain site serve`"
         )
+    # A stack that names no account has only a placeholder for it, which cannot be compared.
     if not Token.is_unresolved(stack.account) and stack.account != rules.account:
         raise SiteInvalid(
             f"the policy is for account {rules.account}, and the stack for {stack.account}: deploy it to that account"

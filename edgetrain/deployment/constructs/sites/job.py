@@ -58,12 +58,14 @@ class SiteTrainingJob(Construct):
 
         `seconds` is the time limit: a number, or a JSONPath to one.
         """
+        # In a state's JSON, a field whose name ends in `.$` takes its value from the state's input.
         is_path = isinstance(seconds, str)
         network = self._network
         parameters = {
             "TrainingJobName.$": f"States.Format('{JOB_PREFIX}{{}}-{step}', $.attempt)",
             "AlgorithmSpecification": {"TrainingImage": self._image.uri, "TrainingInputMode": "File"},
             "RoleArn": self.role.role_arn,
+            # A hyperparameter's length is limited, so `policy_parts` cuts the policy's JSON into several.
             "HyperParameters": {"step": step, "attempt.$": "$.attempt", **policy_parts(self._policy)},
             # Without a region boto3 would call S3 in us-east-1, which the VPC's endpoint does not reach.
             "Environment": {"SITE_BUCKET": self._bucket.bucket_name, "AWS_DEFAULT_REGION": Aws.REGION},

@@ -22,6 +22,8 @@ from edgetrain.deployment.constructs.nag import acknowledge
 from edgetrain.deployment.constructs.network import Network
 from edgetrain.deployment.constructs.storage import create_private_bucket, deny_overwrites
 
+# Patterns for the folders of the site's bucket, which `layout` describes. `IDENTITY` has the site's keys, `CONTROL` the
+# owner's switches, such as a pause, and `NOTES` texts that may quote the data, so the courier cannot read them.
 IDENTITY, CONTROL, INBOX, OUTBOX, AUDIT, NOTES, WAKES = (
     f"{prefix}*"
     for prefix in (
@@ -35,6 +37,7 @@ IDENTITY, CONTROL, INBOX, OUTBOX, AUDIT, NOTES, WAKES = (
     )
 )
 PARTS: Final = f"{layout.PARTS}*"
+# The grants of the function that the operator invokes. It has access only to the records of wake-ups.
 WAKE: Final = Objects(reads=(WAKES,), writes=(WAKES,))
 COURIER: Final = Objects(
     reads=(IDENTITY, INBOX, OUTBOX, AUDIT),
@@ -44,6 +47,7 @@ COURIER: Final = Objects(
     lists_versions=(IDENTITY, PARTS),
     deletes_versions=(IDENTITY, PARTS),
 )
+# What the site keeps from one round to the next, for example for a strategy. The courier has no access to it.
 STATES: Final = f"{keys.STATES_PREFIX}*"
 TRAIN: Final = Objects(
     reads=(INBOX, OUTBOX, STATES),
@@ -86,6 +90,7 @@ def build_data_grants(scope: Construct, policy: SitePolicy) -> list[tuple[s3.IBu
     A location without a final slash may be a folder or a single object, so both are granted.
     """
     by_bucket: dict[str, set[str]] = {}
+    # `in_s3` is None for a task whose data are not in S3.
     for bucket, prefix in filter(None, (task.in_s3 for task in policy.tasks.values())):
         is_folder = not prefix or prefix.endswith("/")
         by_bucket.setdefault(bucket, set()).update([f"{prefix}*"] if is_folder else [prefix, f"{prefix}/*"])

@@ -52,6 +52,7 @@ class SiteWorkflow(Construct):
         train: LeastPrivilegeFunction | SiteTrainingJob,
     ) -> None:
         super().__init__(scope, construct_id)
+        # A state's constants must be plain JSON values, so the policy's text is parsed again.
         self._policy = json.loads(policy.as_deployed())
         self._courier = courier
         self._train = train
@@ -103,6 +104,8 @@ class SiteWorkflow(Construct):
             state.next(send)
         done = sfn.Succeed(self, "Done")
         compares = sfn.Choice(self, "LastRound?")
+        # `compares` and `attempt` are fields of Ask's reply, which the later states pass on unchanged. The reply has no
+        # `attempt` if there is nothing to train.
         compares.when(sfn.Condition.boolean_equals("$.compares", True), compare.next(done)).otherwise(done)
         send.next(compares)
         has_work = sfn.Choice(self, "Work?").when(sfn.Condition.is_present("$.attempt"), training[0])
@@ -146,9 +149,12 @@ class SiteWorkflow(Construct):
             train_state = self._create_function_state(train, "Train", "work")
             compare_state = self._create_function_state(train, "Compare", "compare")
             return [train_state], compare_state
+        # Ask's reply has the job's time limit in `seconds`.
         work = train.build_state_fields("work", "$.seconds")
         first = create_job_state(self, "Train", work)
         later = create_job_state(self, "TrainWhenFree", work, INSTANCE_QUOTA_RETRIERS)
+        # If all instances are in use, TrainWhenFree retries for a while. If the account may have none, Send reports the
+        # failure at once.
         wait_for_instance(self, first, later=later, never=send)
         # A comparison trains all of the run's rounds again, and no round waits for it, so it has a fixed time limit.
         compare = train.build_state_fields("compare", limits.SITE_JOB_SECONDS + limits.SITE_JOB_SLACK_SECONDS)
