@@ -61,6 +61,7 @@ class ClassFolders(RecordingSource):
             counts = Counter(file.label for file in layout.files)
             new_classes = {label: counts[label] for label in Classes(task.labels).find_new(counts)}
             note_other_classes(new_classes, layout.remarks)
+        # Files in a known but unsupported format, such as HEIC, count as unreadable too.
         unreadable = len(layout.damaged) + layout.remarks.count(*set(self.files.unsupported.values()))
         self._counts = SourceCounts(unlabelled=layout.unlabelled, unreadable=unreadable)
         for file in layout.files:
@@ -89,6 +90,7 @@ class ClassFolders(RecordingSource):
         batches = [*self._cut_file(path, find_settings(self._task))]
         for note in (note for batch in batches for note in (*batch.notes, *batch.faults)):
             remarks.add(note, path.name)
+        # The empty array gives the result its shape if the file has no examples.
         return np.concatenate([np.empty((0, *self._task.x.shape), np.float32), *(batch.x for batch in batches)])
 
     def hash_file(self, path: Path) -> bytes:
@@ -109,11 +111,11 @@ class ClassFolders(RecordingSource):
         return described
 
     def list_clients(self) -> set[str]:
-        """See `ClientSource`."""
+        """Return the clients that have files, without reading any."""
         return {*self._by_client}
 
     def list_classes(self) -> ClientClasses:
-        """See `RecordingSource`."""
+        """Return the numbers of each client's classes; no client if the data have their own test split."""
         if self._has_test:
             return {}
         return {client: {*self._number_classes(files).tolist()} for client, files in self._by_client.items()}
@@ -126,8 +128,11 @@ class ClassFolders(RecordingSource):
         """Yield the parts, client by client."""
         seen = Remarks()
         sides = Sides(self.earlier_sides)
+        # `_earlier` has the other input settings of the task's earlier data. `_choose_test` removes a setting from
+        # `_untraced` when it recognises a file that is cut with it.
         self._earlier = self.restore_settings(find_encoding_settings(self._task))
         self._untraced = [*self._earlier]
+        # Made-up clients are treated as one pool, so that no side depends on how the files were spread.
         if not self.has_owners:
             sides.pooled = sum(map(len, self._by_client.values()))
         for client, files in sorted(self._by_client.items()):
@@ -146,6 +151,7 @@ class ClassFolders(RecordingSource):
         classes = Classes(self._task.labels)
         for file in files:
             if classes.number_of(file.label) is None:
+                # The error names the folder if that gives the class, and otherwise the file.
                 where = file.path.parent if file.label in file.path.parent.parts else file.path
                 raise DataFileInvalid(f"{where}: {classes.refusal(file.label)}")
         return np.array([classes.number_of(file.label) for file in files], np.int32)
@@ -165,6 +171,8 @@ class ClassFolders(RecordingSource):
         all_settings = (find_settings(self._task), *self._earlier) if len(self.earlier_sides) else ()
         for settings in all_settings:
             file_sides = [self._find_side(file.path, settings, client if is_apart else None) for file in files]
+            # The sides are ordered training, validation, test, unknown. So a known side wins, and training wins over
+            # test.
             earlier = np.minimum(earlier, file_sides)
             if min(file_sides) != UNKNOWN and settings in self._untraced:
                 self._untraced.remove(settings)
@@ -183,6 +191,7 @@ class ClassFolders(RecordingSource):
                     constant.append(key)
         sides = self.earlier_sides.find(np.array(varying or constant, np.uint64), owner=owner)["side"]
         known = sides[sides != UNKNOWN]
+        # The middle one of the file's known examples decides.
         return int(known[len(known) // 2]) if len(known) else UNKNOWN
 
     def _read_part(
@@ -206,6 +215,8 @@ class ClassFolders(RecordingSource):
         persons = None
         if not any(counts):
             return None
+        # All examples of one file get the same number in `persons`, a hash of their content, so that a site or a device
+        # treats them as one unit.
         if self._options.owner is not None:
             origins = [(file.origin, count) for file, count in zip(files, counts, strict=True)]
             self.origins = {**self.origins, "test" if held_out else "train": origins}

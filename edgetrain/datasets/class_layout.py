@@ -43,7 +43,7 @@ class ClassFiles:
         find_damage: returns why a file cannot be read, or None.
         unsupported: the remark for each ending of similar files that are skipped.
         other_layout: what else an owner's folder may hold, for the end of a refusal.
-        are_logs: see `LabelSearch`.
+        are_logs: whether the files are logs, which changes where their classes are looked for.
     """
 
     noun: str
@@ -140,6 +140,7 @@ def sort_files(
     _note_unused(search, labelling, wanted, remarks)
     owners = sorted({entry.client for entry in labelling.labels.values()} - {""})
     if labelling.labels_from == FOLDERS:
+        # This may refuse a folder such as `test`, which could be a split as well as a client.
         _check_owners(folder, owners, remarks, are_one=owner is not None)
     has_owners = bool(owners) and clients is None and owner is None
     ids = client_ids(owners, remarks) if has_owners else {}
@@ -188,6 +189,9 @@ def _choose_labelling(
     """Return the labels of the folders, unless the search finds better ones. Refuse a detector's data."""
     folder = search.folder
     found = search.files
+    # Are the first folders clients, with the classes below them? For one owner's data, the task's classes show that.
+    # Without `clients`, splits or logs, any second level of folders does. Otherwise they are clients unless each has
+    # files of its own.
     if owner is not None:
         has_owners = classes is not None and are_classes_second(folder, {(*one.folders,) for one in found}, classes)
     elif clients is None and not search.are_logs and all(one.split is None for one in found):
@@ -197,6 +201,7 @@ def _choose_labelling(
     by_folders = label_by_folders(found, has_owners=has_owners)
     if search.are_logs or len({one.label for one in by_folders.labels.values()}) > 1:
         return search.choose(by_folders)
+    # The folders give at most one class, so this may be a detector's data set.
     has_boxes = not find_formats(folder).keys().isdisjoint(FORMATS)  # train/images/ looks like a class
     labelling = by_folders if has_boxes else search.choose(by_folders)
     if labelling is by_folders and (other := other_format(folder)):
@@ -284,6 +289,7 @@ def _explain_no_files(wanted: ClassFiles, remarks: Remarks, owner: str | None) -
 
 
 def _count_default_clients(found: Sequence[Found]) -> int:
+    # Each client gets at least two files, so that one can be held out.
     return max(1, min(CLIENTS, len(found) // 2))
 
 

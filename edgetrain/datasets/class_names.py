@@ -50,6 +50,8 @@ def are_classes_second(folder: Path, places: Collection[Sequence[str]], classes:
         DataFileInvalid: both layouts fit, and give a file different classes.
     """
     names = {*map(plain, classes.names)}
+    # The names of the folders at the first and at the second level. Their scores compare as tuples, so a class's name
+    # outweighs the count.
     first, second = ({place[depth] for place in places if len(place) > depth} for depth in (0, 1))
     with_files = {place[0] for place in places if len(place) == 1}
 
@@ -62,6 +64,8 @@ def are_classes_second(folder: Path, places: Collection[Sequence[str]], classes:
         return False
     if score(second) > score(first) or None in map(classes.number_of, first):
         return names.isdisjoint(map(plain, with_files))  # or else these files would be lost
+    # Both levels fit equally well. That matters only if the two folders of a file give different classes. If every
+    # first folder has files of its own, the first folders are the classes.
     unclear = [place[:2] for place in places if len({*map(classes.number_of, place[:2])}) > 1]
     if unclear and with_files != first:
         raise DataFileInvalid(

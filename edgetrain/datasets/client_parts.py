@@ -36,8 +36,8 @@ def make_parts(
         examples: All of the client's examples.
         hold_out: The rule that chooses the test examples.
         sides: Applies that rule, and keeps examples of earlier imports on their side of the split.
-        persons: See `ClientPart`.
-        files: See `ClientPart`.
+        persons: A number for each example that those of one person share. A person's examples stay on one side.
+        files: The path of each example's file.
 
     Raises:
         DataFileInvalid: the examples do not fit the task.

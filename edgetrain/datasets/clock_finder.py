@@ -115,6 +115,7 @@ def find_log_clock(log: Table, taken: Collection[str] = (), given: str | None = 
     def rank(clock: ClockColumns) -> tuple[bool, bool, int]:
         """Prefer times that change, then a clock's name or notation, then the most different values."""
         top, place = clock.join(search.top)
+        # `Notation()` is the default, so any other notation is a sign of a clock by itself.
         is_recognised = bool(NAME.fullmatch(plain(clock.name))) or Notation.detect(top, place) != Notation()
         different = len(distinct(top.columns[place])[0])
         return different > 1, is_recognised, different
@@ -150,6 +151,7 @@ class _Search:
         self._names = {
             at: name for at, name in enumerate(map(plain, table.names)) if name not in others and (name or not is_log)
         }
+        # For each column whose cells can be read as times, how they are written: "date", "time", "minutes" or "number".
         self._forms = {at: found.form for at in self._names if (found := Notation.detect(self.top, at))}
 
     def list_candidates(self) -> Iterator[ClockColumns]:
@@ -157,6 +159,8 @@ class _Search:
 
         A change of this order would move examples of tables into the test set.
         """
+        # The order is: dates, columns of parts with numeric months, clocks without dates, parts with named months, a
+        # year with a period, and short dates.
         dates = self._sort_dates([at for at, form in self._forms.items() if form == "date"])
         yield from self._add_times_of_day(dates)
         yield from self._join_parts(takes_names=False)
@@ -254,6 +258,7 @@ class _Search:
         if self._forms[place] != "number" or not self._has_dates_in_digits(place, is_named=is_named):
             return False
         values = self._table.numbers(place).values
+        # Larger numbers are more than a year, as 202101 and 20210101 are.
         if np.nanmax(values) > MAX_YEAR:
             return is_named or is_in_order(values, self._clients)
         # In a table, a year is mostly a property, as that in which a car was built.
@@ -313,8 +318,11 @@ def _are_times_of_log(name: str, values: Array, *, is_named: bool) -> bool:
     """Return whether a log's numbers are times. A clock's name is enough, unless they count the rows."""
     has_unit = find_named_unit(name) is not None
     rows = np.flatnonzero(~np.isnan(values))  # `--missing 0` makes a gap of a counter's first value
+    # These numbers rise by 1 with each row. They are times only if they are Unix times, or if they have a clock's name
+    # and do not begin at 0 or 1 as row numbers do.
     if len(rows) and np.array_equal(np.diff(clip_to_float32(values[rows])), np.diff(rows)) and not has_unit:
         return are_unix_times(values) or (is_named and values[rows[0]] - rows[0] > 1)
+    # `TEMPERATURE` is the name `t`, which may also be a channel's, and so needs a further sign.
     if is_named and plain(name) != TEMPERATURE:
         return True
     return is_clock(name, values) or (has_unit and is_in_order(values))
@@ -330,4 +338,5 @@ def _are_times_of_table(name: str, values: Array, clients: Array | None) -> bool
     if is_clock(name, values, clients) or are_compact_dates(values[~np.isnan(values)]):
         return True
     order = np.argsort(values)  # shuffled times have an even pace
+    # Sorted numbers are always in order, so the name is withheld: they must have an even pace, or be Unix times.
     return is_clock("", values[order], None if clients is None else clients[order])

@@ -95,6 +95,7 @@ def check_kind_options(options: OptionFields, kind: "InputKind", format_name: st
             continue
         for other_kind in list_readers(format_name):
             other_format = other_kind.get_format(format_name)
+            # `chosen_by` lists the options that select a kind, as `--window` selects logs.
             if other_kind.chosen_by and name in other_format.options:
                 purpose = f"{flag(name)} is for {other_format.contents}"
                 if task is None:

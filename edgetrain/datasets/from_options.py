@@ -104,6 +104,7 @@ def open_named_data(
     """
     from edgetrain.datasets.opening import Folder
 
+    # DataFrames have no path. This one is only what messages call them.
     name, path = ("csv", Path("the DataFrames")) if frames else _find_path(options)
     has_clients = options.clients is not None or options.client_column is not None or owner is not None
     is_one_table = name == "csv" and path.is_file()
@@ -160,6 +161,8 @@ def _expose_times(frame: Any, options: OptionFields, task: Task | None) -> Any:
         return frame
     settings = None if task is None else find_settings(task)
     default_name = settings.time_column if isinstance(settings, Windows) else str(frame.index.name or "time")
+    # A forecast or a named time column always needs the times. Windows need them unless `--rate` is given. For a new
+    # task, the index must also have dates, and the columns no better clock.
     if wants_forecast(options.ahead, task) or options.time_column is not None:
         needs_index = True
     elif task is not None:
@@ -186,6 +189,7 @@ def _find_path(options: OptionFields) -> tuple[str, Path]:
     """Return the format and the existing path that the options name."""
     if (found := find_format(options)) is None:
         raise UsageError(f"the options name no files: expected one of {', '.join(map(flag, list_formats()))}")
+    # `name` is the option that the user typed. A format without an `expected` text can only be a folder.
     name = found.name if options.files is None else "files"
     if found.expected is None:
         return found.name, require_folder(flag(name), getattr(options, name))
@@ -216,6 +220,7 @@ def _open_public_arrays(
     check_task(task, dataset)
     division = Division(options.clients, options.alpha, seed)
     data = fetch_and_read(dataset, division, reporter.note, reporter.counting)
+    # A data set with `owners` has its own clients. Any other is divided among made-up ones.
     return PublicSource(task, data) if dataset.owners else DividedSource(task, data, division)
 
 
@@ -360,6 +365,7 @@ def _open_public_boxes(options: OptionFields, reporter: Reporter, classes: tuple
     from edgetrain.datasets.public.catalogue import format_credit, public_dataset, users_copy
     from edgetrain.datasets.public.download import fetch_folder
 
+    # `choose_source` has dealt with `PublicFiles` already, so only a data set with boxes is left.
     dataset = cast("PublicDataset", public_dataset(options.dataset or ""))
     if options.alpha is not None:
         raise UsageError(f"--alpha cannot be combined with --dataset {dataset.name}, whose images are divided evenly")

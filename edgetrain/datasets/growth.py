@@ -51,6 +51,7 @@ class Growth:
 
 def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
     """Return the new classes in arrays of labels."""
+    # Only a classifier with one class number for each example can gain classes.
     if task.kind != "classification" or any(one.shape for one in task.y):
         return compare_labels(task, {})
     counts = Counter[str]()
@@ -80,6 +81,7 @@ def merge_counts(counts: Mapping[str, int]) -> dict[str, int]:
     totals = Counter[str]()
     for name, count in counts.items():
         totals[plain(name)] += count
+    # The sort is stable, so numbers of the same length keep the order that `merge_spellings` gives them.
     names = sorted(merge_spellings(counts), key=lambda name: (0, len(name)) if is_number(name) else (1, 0))
     return {name: totals[plain(name)] for name in names}
 
@@ -119,6 +121,8 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
             if (at := table.find(column.name)) is not None:
                 present[column.name] += len(table)
                 if isinstance(column, Category):
+                    # `chosen` is negative for a cell that is none of the column's categories. Unless it is a gap, it is
+                    # new.
                     chosen, gaps = read_categories(table, at, [*map(str, column.values)], alone=False)
                     categories[column.name].update(count_words(table, at, (chosen < 0) & ~gaps))
         if task_columns is not None:
@@ -129,6 +133,7 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
         new_columns.propose(compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees)),
         categories={name: [*merge_counts(counts)] for name, counts in categories.items() if counts},
         gone=tuple(one.name for one in inputs if one.name not in present),
+        # Columns that an earlier update has `added` may be missing from some tables.
         incomplete=tuple(
             name for name, count in present.items() if count < rows and task_columns and name not in task_columns.added
         ),
@@ -158,6 +163,7 @@ class _NewColumns:
     def add(self, table: Table, label: int, client_column: str | None) -> None:
         """Survey the new columns of one more table, whose labels are in the column at `label`."""
         owner = None if client_column is None else table.place(client_column, "one for --client-column")
+        # The second result of `distinct` numbers each row's client.
         clients = None if owner is None else distinct(table.columns[owner])[1]
         for at, name in enumerate(table.names):
             key = plain(name)
@@ -177,6 +183,7 @@ class _NewColumns:
         buckets = choose_buckets(rows * len(self._texts))
         max_categories = choose_max_categories(self._surveys.values(), rows, has_trees=has_trees)
         for key, survey in self._surveys.items():
+            # A few cells may equal the label by chance, so a copy needs `MIN_COPIED_ROWS` values.
             is_copy = survey.values >= MIN_COPIED_ROWS and key not in self._unlike_label
             try:
                 proposal = "it is a copy of the label" if is_copy else survey.proposal(buckets, max_categories)

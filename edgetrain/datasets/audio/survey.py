@@ -24,6 +24,7 @@ from edgetrain.inputs.audio.silence import INAUDIBLE_DB, detect_silence, measure
 from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE, Sound
 from edgetrain.inputs.examples import InputOrigin
 
+# The size of the sample: the most files of a class that are read, and the most windows from the start of each.
 FILES_PER_CLASS = 30
 WINDOWS_PER_FILE = 16
 #: The range of a chosen window, in seconds.
@@ -49,6 +50,8 @@ def sample_files(paths: Sequence[Path]) -> list[Path]:
 def choose_window_and_band(paths: Iterable[Path]) -> tuple[float, int]:
     """Return the seconds into which nearly all clips fit, and the highest frequency that nearly all recordings have."""
     lengths, rates = zip(*map(_measure_start, paths), strict=True)
+    # A sound of up to `CLIP_WINDOWS` windows is a clip. Longer files are cut into many windows anyway, so they do not
+    # influence the window's length.
     clips = [seconds for seconds in lengths if seconds <= CLIP_WINDOWS * MAX_CHOSEN_SECONDS]
     usual = np.quantile(clips or [MIN_CHOSEN_SECONDS], 1 - OUTLIERS, method="lower")
     rate = int(np.quantile(rates, OUTLIERS, method="higher"))
@@ -59,6 +62,7 @@ def choose_window_and_band(paths: Iterable[Path]) -> tuple[float, int]:
 
 def compute_highest_frequency(rate: int) -> int:
     """Return the frequency up to which a recording at this rate is like one that was resampled from any higher rate."""
+    # Half the rate is the Nyquist frequency, and the resampler's filter cuts off at the share `CUTOFF` of it.
     return round(CUTOFF * min(rate, RATE) / 2)
 
 
@@ -75,14 +79,17 @@ def _measure_start(path: Path) -> tuple[float, int]:
 
 def choose_silence_level(settings: Sound, classes: Mapping[str, Sequence[Path]]) -> tuple[int, list[str]]:
     """Return the level in dB below which steady sound is silence, and the classes that are steady themselves."""
+    # 0 dB is full scale: if no class is steady, all steady sound counts as silence.
     level = 0
     steady = []
     for name, paths in classes.items():
         starts = [_read_start(path, settings) for path in paths]
+        # `x` is [windows, samples]. The helpers take the array library as their last argument, here NumPy.
         x = np.concatenate(starts)
         levels = measure_level(x, np)
         # A steady window that is much quieter than another one of its recording is a pause.
         loudest = np.concatenate([np.full(len(one), measure_level(one, np).max()) for one in starts])
+        # With an infinite level, `detect_silence` finds steady windows however loud they are.
         is_steady = detect_silence(x, np.inf, np) & (levels > np.maximum(loudest - PAUSE_DB, INAUDIBLE_DB))
         if is_steady.mean() > OUTLIERS:
             steady.append(name)

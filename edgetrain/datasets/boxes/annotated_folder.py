@@ -36,8 +36,9 @@ from edgetrain.inputs.images.decoding import UNREADABLE, UPPER_BITS, OwnImage, f
 from edgetrain.inputs.images.photographs import Header, read_header, scale
 from edgetrain.limits import DETECTION_SIDE
 
-#: Images that are processed together, and those that show how a file treats EXIF's orientation.
+#: The number of images whose headers are handed to the threads at a time.
 AT_ONCE: Final = 256
+#: The most images that `_find_frame` looks at.
 SAMPLE: Final = 100
 #: Headers that are remembered, because an import goes through its images several times, and a device after each change.
 MAX_HEADERS: Final = 500_000
@@ -90,6 +91,8 @@ class AnnotatedFolder(ImageCollection):
         most_images: int = MAX_EXAMPLES,
     ) -> None:
         self._folder = folder
+        # `_left_out` has the remarks of this constructor. `_seen` has those of reading the images, and begins anew with
+        # each pass over them.
         self._left_out = left_out
         self._seen = Remarks()
         try:
@@ -107,6 +110,7 @@ class AnnotatedFolder(ImageCollection):
         #: Whether the data set has its own test images.
         self.has_test = Split.TEST in splits
         self.has_validation = Split.VALIDATION in splits
+        # A box is (x, y, width, height), and `image` is a position in `_images`.
         has_area = (self._annotations["box"][:, 2:] > 0).all(1)
         self.most_objects = int(np.bincount(self._annotations["image"][has_area], minlength=1).max())
         # The objects are sorted by image, so those of image i are between the entries i and i + 1 of this list.
@@ -157,6 +161,8 @@ class AnnotatedFolder(ImageCollection):
         client = ""
         waiting = list[AnnotatedImage]()
         for image in self._usable():
+            # `client` is that of the latest training image. Each client's training images come first, so another
+            # client's image here means that it has none. Images wait only until the very first training image.
             if not image.held_out and not image.validation:
                 client = image.client
             elif image.client != client:
@@ -196,6 +202,8 @@ class AnnotatedFolder(ImageCollection):
         self.objects_by_class = Counter[str]()
         for at in np.flatnonzero(counts).tolist():
             self.objects_by_class[categories[at].name] += int(counts[at])
+        # `numbers` has the class of each category, or -1. This call is needed even if the task has its own classes,
+        # because it refuses ambiguous categories and notes those that are not classes.
         labels, numbers = own_classes(categories, counts > 0, self._left_out)
         if classes:
             labels = tuple(classes)
@@ -226,6 +234,7 @@ class AnnotatedFolder(ImageCollection):
         """
         turned = False
         beyond = False
+        # The step is rounded up, so that at most `SAMPLE` images are read.
         for place in range(0, len(self._images), -(-len(self._images) // SAMPLE)):
             image = self._images[place]
             header = self._header(self._images[place])
@@ -251,8 +260,11 @@ class AnnotatedFolder(ImageCollection):
             return None
         size = upright_size(header)
         recorded_size = (image.width, image.height) if image.width and image.height else size
+        # Only Label Studio's outlines need scaling in a `MIXED` frame, so `drawn` is all false for other programs.
         drawn = annotations["drawn"] & self._from_label_studio
+        # `size * 2` repeats the tuple as (width, height, width, height), one factor for each number of a box.
         pixels = annotations["box"] * np.array(size * 2) if self.in_fractions else annotations["box"]
+        # EXIF's orientation 1 means that the image is stored upright.
         if self.in_fractions and header.orientation != 1:
             self._seen.add(UPRIGHT, image.path)
         boxes = upright_boxes(pixels, recorded_size, header, self._frame, drawn)
@@ -278,6 +290,7 @@ class AnnotatedFolder(ImageCollection):
             id=image.id,
             name=image.name,
             client=image.client,
+            # None lets `ImageSource` draw the test images.
             held_out=image.split is Split.TEST if self.has_test else None,
             width=size[0],
             height=size[1],
@@ -310,6 +323,7 @@ def _read_checked_header(path: str, _version: tuple[int, ...]) -> Header:
     """
     body = Path(path).read_bytes()
     header = read_header(body)
+    # The thumbnail of one pixel is discarded: the call is there to raise for a damaged file.
     read_thumbnail(OwnImage(body), 1)
     return header
 

@@ -35,6 +35,8 @@ class AnnotationTable:
     """A table to which objects are added one by one."""
 
     def __init__(self) -> None:
+        # Flat arrays with, for each object: its id, (image, category), four numbers of the box, (crowd, drawn), and its
+        # area. The areas are only for `corners`.
         self._ids = array("q")
         self._places = array("i")
         self._boxes = array("d")
@@ -66,6 +68,7 @@ class AnnotationTable:
         annotations["image"], annotations["category"] = np.frombuffer(self._places, np.int32).reshape(-1, 2).T
         annotations["box"] = np.frombuffer(self._boxes).reshape(-1, 4)
         annotations["crowd"], annotations["drawn"] = np.frombuffer(self._flags, np.int8).reshape(-1, 2).T
+        # If any id is missing or repeated, all objects are numbered anew.
         if len(annotations) and (annotations["id"].min() < 0 or len(np.unique(annotations["id"])) < len(annotations)):
             annotations["id"] = np.arange(1, len(annotations) + 1)
         return annotations
@@ -99,6 +102,8 @@ def count_corners(boxes: npt.NDArray[np.float64], areas: npt.NDArray[np.float64]
     """
     x, y, third, fourth = boxes.T
     known = areas > 0
+    # A box is taken to have a width and a height if its third number cannot be an xmax, or if their product is its
+    # area.
     sizes = known & ((third <= x) | np.isclose(third * fourth, areas, rtol=ROUNDED, atol=0))
     corners = known & ~sizes & np.isclose((third - x) * (fourth - y), areas, rtol=ROUNDED, atol=0)
     return int(corners.sum()), int((known & ~corners).sum())
@@ -115,6 +120,7 @@ def read_box(annotation: Mapping[str, Any]) -> BoxNumbers | None:
         degrees = number_of(attributes.get("rotation")) if isinstance(attributes, dict) else None
         return around_rotated((x, y, width, height), degrees) if degrees else (x, y, width, height)
     points = list(_numbers(annotation.get("segmentation")))
+    # An outline needs at least three points, each with an x and a y.
     if len(points) < 6 or len(points) % 2:
         return None
     return around_points(points)

@@ -69,6 +69,7 @@ def cut(boxes: Numbers, width: float, height: float) -> Numbers:
     low = np.clip(boxes[:, :2], 0, edges)
     high = np.clip(boxes[:, :2] + boxes[:, 2:], 0, edges)
     within = np.concatenate([low, np.maximum(high - low, 0)], 1)
+    # A box that is inside keeps its exact numbers, which `high - low` could change by rounding.
     inside = np.all((boxes[:, :2] >= 0) & (boxes[:, :2] + boxes[:, 2:] <= edges), axis=1, keepdims=True)
     return np.where(inside, boxes, within)
 
@@ -87,6 +88,8 @@ def check_boxes(boxes: Numbers, sizes: Numbers) -> None:
             f"all boxes are smaller than one pixel, such as {boxes[0].tolist()}: {EXPECTED}, not fractions of the image"
         )
     known = (sizes > 0).all(1)
+    # `corners` and `centres` [n] say whether a box would fit into its image in that other form. Each comparison allows
+    # one pixel for rounding.
     corners = known & (boxes[:, 2:] > boxes[:, :2]).all(1) & (boxes[:, 2:] <= sizes + 1).all(1)
     outside = known & (ends > sizes + 1).any(1)
     halves = boxes[:, 2:] / 2

@@ -40,6 +40,8 @@ def own_classes(
     classes: dict[str, Category] = {}
     for place, category in enumerate(categories):
         is_group = category.name in groups or category.name.strip("_").lower() in NOTHING
+        # Such a category is skipped only if it has no objects and its file has supercategories. Pascal VOC and YOLO
+        # have none, so all their classes stay.
         if not used[place] and category.group is not None and is_group:
             remarks.add(NO_CLASS, category.name)
             continue

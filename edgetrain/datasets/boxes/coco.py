@@ -49,6 +49,8 @@ class CocoFolder(AnnotatedFolder):
             folder = images or annotations.parent
             files = {Split.TRAINING: annotations}
             subsets.append(Subset(Split.TRAINING, folder, read_coco(annotations, remarks)))
+        # Splits are ordered with the training split first. One file is enough to show which program wrote the
+        # annotations.
         self._file = files[min(files)]
         super().__init__(
             annotations, folder, subsets, remarks, clients=clients, classes=classes, most_images=most_images

@@ -97,6 +97,7 @@ class _Reader:
             category = Category(str(name).strip(), group)
             if by_id.setdefault(key, category) != category:
                 raise self._wrong(f"two categories have the id {key}: expected one")
+        # Numeric ids come before those that are text, because Python cannot compare the two.
         order = sorted(by_id, key=lambda key: (isinstance(key, str), key))
         return tuple(by_id[key] for key in order), {key: place for place, key in enumerate(order)}
 
@@ -114,6 +115,7 @@ class _Reader:
                 camera=str(entry.get("camera") or ""),
                 original_name=str(entry.get("original_name") or ""),
             )
+            # This is true for a new id. An entry that repeats an id is accepted only if it describes the same image.
             if rows.setdefault(key, len(images)) == len(images):
                 images.append(image)
             elif images[rows[key]] != image:
@@ -125,7 +127,10 @@ class _Reader:
         return images, rows
 
     def annotations(self, rows: Places, columns: Places) -> Annotations:
-        """Return the annotations that have a box and belong to an image."""
+        """Return the annotations that have a box and belong to an image.
+
+        `rows` has the position of each image's id, and `columns` that of each category's id.
+        """
         table = AnnotationTable()
         annotated = set[int]()
         unknown = set[Key | None]()
@@ -167,6 +172,8 @@ class _Reader:
         if not unknown or not all(isinstance(key, int) for key in (*rows, *unknown)):
             return
         keys = np.fromiter(rows, np.int64, len(rows))
+        # These are all image ids that annotations refer to. They count as shifted if they are more than half as many as
+        # the images, and all exist after adding or subtracting 1.
         annotated = np.union1d(keys[sorted(annotated_rows)], np.array(list(unknown), np.int64))
         for moved in (-1, 1):
             if 2 * len(annotated) > len(keys) and np.isin(annotated + moved, keys).all():
@@ -208,6 +215,7 @@ def _read_side(value: object) -> int:
 
 def _key(value: object) -> Key | None:
     """Return an id in a normalised form: `7`, `7.0` and `"7"` are the same."""
+    # Unlike `isinstance`, this does not take JSON's `true` and `false` for integers.
     if type(value) is int:
         return value
     whole = whole_of(value)

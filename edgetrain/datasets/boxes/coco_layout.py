@@ -39,6 +39,7 @@ def annotation_files(folder: Path, remarks: Remarks) -> dict[Split, Path]:
             folder, COCO, "has no COCO file: expected one such as train.json or annotations/instances_train.json"
         )
     unnamed = by_split.pop(None, [])
+    # Files whose names show no split are the training split, unless a file is named for that.
     if Split.TRAINING not in by_split and unnamed:
         by_split[Split.TRAINING] = unnamed
     chosen = {split: _only(folder, by_split[split]) for split in Split if split in by_split}
@@ -59,6 +60,8 @@ def folder_of_images(file: Path, split: Split, images: Sequence[Image], top: Pat
         finder = ImageFolder(folder, shared)
         return sum(finder.find(path) is not None for path in sample)
 
+    # The folders from the file's own up to `top`. Of equally good candidates, `max` takes the first, which is the
+    # nearest and most specific.
     bases = [folder for folder in file.parents if folder.is_relative_to(top)] or [top]
     candidates = [folder for base in bases for folder in _candidates(base, split, set(split_name(file.stem)))]
     best = max(candidates, key=count)

@@ -58,6 +58,7 @@ COCO: Final = Format(
 VOC: Final = Format(XML, r"<annotation[\s>]", "these are annotations in Pascal VOC format: use {voc} with their folder")
 YOLO: Final = Format(
     (*TEXT, ".yaml", ".yml", ".data"),
+    # A label line (a class and four fractions), or the key `names` of a description.
     r"\A\s*\d+(?:[ \t]+[01]?[.,]\d+){4}|(?:\A|\n)names\s*[:=]",
     "these are annotations in YOLO format: use {yolo} with their folder",
 )
@@ -116,6 +117,7 @@ def find_formats(path: Path) -> dict[Format, Path]:
         if seen[file.parent, file.suffix] >= FILES:
             continue
         known = YOLO if _labels_no_objects(file) else format_of_file(file)
+        # Blank files do not use up the `FILES` of a folder, so that the search reaches one with content.
         seen[file.parent, file.suffix] += not _is_blank(file)
         if known is not None:
             found.setdefault(known, file)
@@ -128,6 +130,7 @@ def _is_blank(file: Path) -> bool:
 
 
 def _labels_no_objects(file: Path) -> bool:
+    # In YOLO's format, an empty text file next to an image says that the image has no objects.
     return _is_blank(file) and file.with_suffix(".jpg").exists()
 
 

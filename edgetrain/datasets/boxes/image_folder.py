@@ -31,8 +31,10 @@ def normalise_path(name: str) -> str:
         path = unquote(path.partition(LOCAL_FILES)[2])
     elif "://" in path:
         path = unquote(AROUND_PATH.sub("", path))
+    # A Windows drive, such as `C:`.
     elif path[1:2] == ":":
         path = path[2:]
+    # Below a root, `normpath` drops leading `..`, so the result cannot lead out of a folder.
     return posixpath.normpath(f"/{path}").lstrip("/")
 
 
@@ -55,6 +57,7 @@ class ImageFolder:
         #: Folder -> its names in normalised form -> the real names.
         self._names: dict[str, dict[str, str]] = {}
         parts = shared.split("/") if shared else []
+        # For a `shared` of `a/b/c`, this tries `a/b/c`, `b/c` and `c`. `_below` then replaces `shared` in every path.
         below = (self._correct_path("/".join(parts[first:])) for first in range(len(parts)))
         self._below = next(filter(None, below), "")
 
@@ -110,6 +113,7 @@ class ImageFolder:
         path = self._folder / folder
         for entry in path.iterdir() if path.is_dir() else ():
             compared = plain(entry.name)
+            # An empty string marks a name that several entries share, such as `a.jpg` and `A.jpg`.
             names[compared] = "" if compared in names else entry.name
         return names
 

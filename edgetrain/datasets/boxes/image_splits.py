@@ -71,8 +71,10 @@ def find_images(
         DataFileInvalid: no image of a subset exists, there is no training split, or there are more clients than images.
     """
     sizes = [len(subset.content.images) for subset in subsets]
+    # The split of each image, then that of each object's image: the result is the splits that have any object.
     with_boxes = set(np.unique(np.repeat([subset.split for subset in subsets], sizes)[annotations["image"]]).tolist())
     found: list[FoundImage] = []
+    # For each image of all subsets, its position in `found`, or -1 if it is left out.
     rows: list[int] = []
     for subset, size in zip(subsets, sizes, strict=True):
         if subset.split in with_boxes:
@@ -82,8 +84,10 @@ def find_images(
         else:
             remarks.state(NO_BOXES.format(split=subset.split))
             rows += [-1] * size
+    # Each subset may number its images from the start, so ids can clash.
     if len({image.id for image in found}) < len(found):
         found = [replace(image, id=number) for number, image in enumerate(found, 1)]
+    # `settle` returns each image's final split, or None for one that is dropped.
     splits = settle([one.split for one in found], _contents(found, folder), [one.path for one in found], remarks)
     used = {place: replace(found[place], split=split) for place, split in enumerate(splits) if split is not None}
     for place, client in zip(list(used), _owners(list(used.values()), clients, remarks), strict=True):
@@ -158,6 +162,7 @@ def _contents(images: Sequence[FoundImage], folder: Path) -> list[Hashable]:
 
     Only files of equal size are read.
     """
+    # For each file size, the number of splits that have it. Only a size that two splits share can be a copy.
     splits = Counter(size for size, _ in {(image.size, image.split) for image in images})
     return [_digest(folder / image.path) if splits[image.size] > 1 else image.path for image in images]
 
@@ -179,6 +184,7 @@ def _owners(images: Sequence[FoundImage], clients: int | None, remarks: Remarks)
     training = [image for image in images if image.split is Split.TRAINING]
     if clients is not None:
         _check_enough(clients, len(training), draws_tests=clients > 1 and len(training) == len(images))
+    # Only cameras with training images become clients, and `clients` overrides the cameras altogether.
     ids = client_ids((one.client for one in training if one.client), remarks) if clients is None else {}
     owners = [ids.get(image.client, "") for image in images]
     unowned: dict[Split, list[int]] = {split: [] for split in Split}
@@ -191,8 +197,12 @@ def _owners(images: Sequence[FoundImage], clients: int | None, remarks: Remarks)
             if image.client and clients is None:
                 remarks.add(NO_TRAINING, image.client)
     unowned_training = len(unowned[Split.TRAINING])
+    # `enough` clients keep each within `MAX_EXAMPLES`. The limit of half the training images gives each two, so that
+    # one can be held out.
     enough = max(CLIENTS, -(-sum(map(len, unowned.values())) // MAX_EXAMPLES))
     count = clients or max(1, min(enough, unowned_training // 2))
+    # If all training images have owners, a made-up client would have nothing to train on, so the real ones get the
+    # rest.
     names = [f"client-{number:03d}" for number in range(count)] if unowned_training else sorted(ids.values())
     for places in unowned.values():
         for place, client in zip(places, spread(len(places), names), strict=True):
@@ -227,6 +237,7 @@ def _sort_objects(
     places = np.full(images + 1, -1, np.int32)
     places[list(order)] = np.arange(len(order))
     image = places[rows[annotations["image"]]]
+    # Objects without an image have -1, so they sort first and are cut off.
     wanted = np.argsort(image, kind="stable")[np.count_nonzero(image < 0) :]
     moved = annotations[wanted]
     moved["image"] = image[wanted]

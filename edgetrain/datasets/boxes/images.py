@@ -170,6 +170,7 @@ class ImageSource(ClientSource):
         self._owner = owner
         self._decoded = decoded
         self._named: dict[str, str] = {}
+        # The threads that decode the images of all parts.
         self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="images")
 
     def fit(self, task: Task, model: str | None = None) -> Task:
@@ -177,6 +178,8 @@ class ImageSource(ClientSource):
 
         Unless the user names a `model`, a sample of the images chooses among the pretrained ones.
         """
+        # `usual` is None if the task's model does not depend on the data. Otherwise a named model becomes part of the
+        # `description`.
         usual = task.model_for(is_generated=self.kind == GENERATED)
         self._named = {} if model is None or usual is None else {MODEL: model}
         most = PUBLIC_OBJECTS if self._is_public else self._collection.most_objects
@@ -204,6 +207,7 @@ class ImageSource(ClientSource):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client. Images are decoded when a part's `x` is read."""
         remarks = Remarks()
+        # A detector's label has one row for each object that the task has room for.
         most = self._task.y[0].shape[0]
         has_images = False
         height, width = self._task.x.shape[:2]
@@ -213,12 +217,14 @@ class ImageSource(ClientSource):
             for image in images:
                 if len(image.boxes) > most:
                     remarks.add(BEYOND.format(most=most), image.name, len(image.boxes) - most)
+                # This counts the boxes that are less than one pixel wide or high after scaling to the model's input.
                 tiny = sum(box.width * width < image.width or box.height * height < image.height for box in image.boxes)
                 if tiny:
                     remarks.add(BELOW_A_PIXEL.format(width=width, height=height), image.name, tiny)
             self._check_size(client, len(training))
             for chosen in filter(None, (training, validation, test)):
                 objects = np.stack([encode_objects(image.boxes, image.width, image.height, most) for image in chosen])
+                # `scaled` and `_Files` read an image only on access. `objects` is [images, most, numbers of an object].
                 scaled = _Resized(chosen, self._task.x.shape, self._pool, self._decoded)
                 files = np.array([image.file for image in chosen], object)
                 yield ClientPart(
@@ -235,7 +241,7 @@ class ImageSource(ClientSource):
             raise DataFileInvalid(f"no image is usable for training. {'; '.join(self.notes)}")
 
     def list_clients(self) -> set[str]:
-        """See `ClientSource`. Refuses clients that were made up for images without a camera or a folder."""
+        """Return the clients that have usable images. Raise `UsageError` if Edgetrain has made them up."""
         if self._is_spread:
             raise without_owners()
         return {image.client for image in self._collection}
@@ -262,6 +268,7 @@ class ImageSource(ClientSource):
     @cached_property
     def _survey(self) -> Survey | None:
         """Measure a sample of the training images with objects. It depends on their names, and not on their order."""
+        # `parts[0]` is a client's training images.
         training = (image for _, _, parts in self._by_client(Sides()) for image in parts[0] if len(image.boxes))
         sample = heapq.nsmallest(SURVEYED, training, key=lambda one: hashlib.sha256(ascii(one.name).encode()).digest())
         areas = [
@@ -275,6 +282,8 @@ class ImageSource(ClientSource):
     def _by_client(self, sides: Sides) -> Iterator[tuple[str, Images, tuple[Images, Images, Images]]]:
         """Yield each client with all its images, and with its training, validation and test images."""
         trained = seen = 0
+        # If no client may affect another, each looks up only its own earlier sides. Made-up clients share one memory,
+        # because images move between them (ADR 61).
         by_owner = len(sides.known) and self._groups is not None and self._groups.is_apart and not self._is_spread
         for client, group in groupby(self._collection, key=lambda image: self._owner or image.client):
             images = list(group)
@@ -317,12 +326,13 @@ class ImageSource(ClientSource):
                 share.
             sides: Has the sides of earlier imports.
             seen: The number of all images of the clients before it.
-            owner: See `KnownSides.find`.
+            owner: If given, only this client's own earlier images are looked up.
         """
         groups = self._groups
         rows = seen + np.arange(len(images))
         share = self._validation_share
         files = (image.read() for image in images)
+        # First the test images are drawn: by groups of copies in an import, otherwise by the hold-out's own rule.
         if groups is not None:
             earlier = sides.known.find(groups.keys[rows], groups.fingerprints[seen : seen + len(images)], owner)["side"]
             drawn = groups.choose_test(sides, client, rows, earlier)
@@ -334,6 +344,8 @@ class ImageSource(ClientSource):
                 drawn = np.where(earlier == UNKNOWN, drawn, earlier == TEST)
         tested = [drew if one.held_out is None else one.held_out for one, drew in zip(images, drawn, strict=True)]
         chosen = np.where([image.validation for image in images], VALIDATION, np.where(tested, TEST, TRAINING))
+        # Then validation images are drawn from the rest. If the draws by content would give none or all, an import
+        # draws by position.
         rest = np.flatnonzero(chosen == TRAINING)
         if groups is not None and groups.can_validate(share):
             validates = groups.draw_validation(rows[rest], share)
@@ -341,7 +353,9 @@ class ImageSource(ClientSource):
             rule = self._hold_out if groups is None else HoldOut(seed=self._hold_out.seed)
             places = rule.for_validation(client, len(rest), (images[at].read() for at in rest.tolist()), share, before)
             validates = np.isin(np.arange(len(rest)), [*places])
+        # The sides below `TEST` are training and validation: an image that had one of them keeps it.
         validates = np.where(earlier[rest] < TEST, earlier[rest] == VALIDATION, validates)
+        # An import does not let validation take all of a client's training images.
         if share and (groups is None or not validates.all()):
             chosen[rest[validates]] = VALIDATION
         if groups is not None:
@@ -353,6 +367,7 @@ class ImageSource(ClientSource):
 
     def _check_size(self, client: str, images: int) -> None:
         """Refuse a client whose scaled images do not fit into a function's memory."""
+        # A scaled image takes one byte for each number of the input.
         most = limits.CLIENT_IMAGES_BYTES // self._task.x.size
         if images > most and not self._is_whole and self._owner is None:
             raise DataFileInvalid(
@@ -379,8 +394,8 @@ def open_box_source(
         hold_out: The rule for the test set.
         classes: The value of `--classes`. Without it, `read` gets the task's classes, unless the task takes the data's.
         has_share: Whether the user has chosen the share of the test set.
-        owner: See `ImageSource`.
-        decoded: See `ImageSource`.
+        owner: If given, all images are this client's.
+        decoded: The images that an earlier reading has decoded, which need not be decoded again.
 
     Raises:
         UsageError: the task is not a detector, or the user chose a share for a data set with its own test set.
@@ -416,6 +431,7 @@ class _Resized:
     def __getitem__(self, rows: slice | npt.NDArray[np.int64]) -> npt.NDArray[np.uint8]:
         chosen = [self._images[row] for row in np.arange(len(self))[rows].tolist()]
         scaled = np.empty((len(chosen), *self.shape[1:]), np.uint8)
+        # Each thread writes into one row of `scaled`. `list` waits for them all, and raises their errors.
         list(self._pool.map(self._fill, chosen, scaled))
         return scaled
 
@@ -471,6 +487,7 @@ def _make_source_image(image: AnnotatedImage) -> SourceImage:
         {
             "id": box.id,
             "image_id": image.id,
+            # Classes count from 0, and COCO's categories from 1.
             "category_id": box.label + 1,
             "bbox": [box.xmin, box.ymin, box.width, box.height],
             "area": box.width * box.height,

@@ -116,6 +116,7 @@ class LabelledImages:
             self._tables[split] = AnnotationTable()
         for name, box, ignored in objects:
             number = self.names.setdefault(name, len(self.names))
+            # These formats give an object neither an id (-1) nor an area (0.0).
             self._tables[split].add(-1, len(self._images[split]), number, box, 0.0, crowd=ignored, drawn=False)
         self._count += 1
         self._images[split].append((self._count, image, size))
@@ -124,6 +125,7 @@ class LabelledImages:
         """Return the subsets; `classes` contain all `names`, in the order that they are to have."""
         categories = tuple(Category(name, None) for name in classes)
         places = {name: place for place, name in enumerate(classes)}
+        # This maps the numbers in the order of first use, which the tables have, to positions in `classes`.
         numbers = np.array([places[name] for name in self.names], np.int32)
         subsets = []
         for split, listed in sorted(self._images.items()):

@@ -53,24 +53,32 @@ def upright_boxes(
     stored = (header.width, header.height)
     upright = upright_size(header)
     before = is_size_before_turn(recorded, header)
+    # The boxes refer to the upright image already, and only the recorded size does not.
     if frame is Frame.MIXED and before:
         return np.where(drawn[:, None], boxes * _factors(upright, recorded), boxes)
+    # If the rotation leaves the size unchanged, as half a turn does, only the file's `frame` shows that the boxes are
+    # from before it.
     if before or (frame is Frame.STORED and recorded == stored):
         return _rotate_boxes(boxes, stored, header.orientation)
+    # What remains is upright. The image may have been resized since it was annotated, but must have kept its shape.
     if abs(recorded[0] * upright[1] / (recorded[1] * upright[0]) - 1) > ALIKE:
         return None
     return boxes if recorded == upright else boxes * _factors(upright, recorded)
 
 
 def _factors(to: Size, from_: Size) -> Numbers:
+    # One factor for each of x, y, width and height.
     return np.array([to[0] / from_[0], to[1] / from_[1]] * 2)
 
 
 def _rotate_boxes(boxes: Numbers, stored: Size, orientation: int) -> Numbers:
     """Rotate boxes as EXIF's orientation rotates the image."""
     x, y, width, height = boxes.T
+    # The distances of each box from the right and the lower edge of the stored image.
     right = stored[0] - x - width
     below = stored[1] - y - height
+    # EXIF's orientations: 1 is upright, 2 mirrored left to right, 3 turned by half, 4 mirrored top to bottom, 5 and 7
+    # mirrored along a diagonal, 6 needs a quarter turn clockwise, and 8 one anticlockwise.
     left, top = {
         1: (x, y),
         2: (right, y),

@@ -32,6 +32,7 @@ def join_subsets(subsets: Sequence[Subset]) -> tuple[tuple[Category, ...], Annot
     first = earlier_images = 0
     for subset in subsets:
         numbers = [places.setdefault(category, len(places)) for category in subset.content.categories]
+        # This is a view, so the next two lines change `annotations`.
         objects = annotations[first : first + len(subset.content.annotations)]
         objects["category"] = np.array(numbers, np.int32)[objects["category"]]
         objects["image"] += earlier_images

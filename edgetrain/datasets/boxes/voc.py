@@ -57,6 +57,7 @@ class VocFolder(AnnotatedFolder):
                 texts.remark(NO_IMAGE, file)
             elif not splits[file]:
                 texts.remark(NO_SPLIT, images[file])
+            # Lists may name a file in several splits. `find_images` later keeps it in only one.
             for split in splits.get(file, ()):
                 labelled.add(split, images[file], content.size, content.objects)
         subsets = labelled.subsets(sorted(labelled.names, key=plain))

@@ -41,10 +41,12 @@ def read_voc(file: Path, texts: TextFiles) -> VocFile | None:
         DataFileInvalid: it is not XML, has another program's annotations, or has a value that cannot be read.
     """
     body = texts.body(file)
+    # `TextFiles.decode` uses the declared encoding only if the file is not Unicode and the user has named none.
     declared = DECLARED.match(body)
     root = _parse(file, texts.decode(file, body, declared[1].decode() if declared else None))
     if root.tag != "annotation":
         return None
+    # LabelMe's XML has the same root element, but no `bndbox`.
     if root.find("object/bndbox") is None and (known := format_of_file(file)) is not None and known is not VOC:
         raise DataFileInvalid(f"{file}: {known.sentence}")
     objects = []
@@ -123,7 +125,9 @@ def _parse(file: Path, text: str) -> Element:
     parser.StartElementHandler = start
     parser.EndElementHandler = lambda _: builder.end(open_names.pop())
     parser.CharacterDataHandler = builder.data
+    # Entities could expand to a huge text or name other files, so any that is declared or unknown is refused.
     parser.EntityDeclHandler = parser.SkippedEntityHandler = refuse
+    # Expat refuses white space before the XML declaration. An error's line number adds the skipped lines again.
     content = text.lstrip()
     try:
         parser.Parse(content, True)

@@ -58,6 +58,7 @@ def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: Te
         DataFileInvalid: several images fit a file, or several files an image.
     """
     words = cache(lambda folder: tuple(split_name(str(folder.relative_to(texts.folder)))))
+    # A folder's place is its path without the words of `KINDS`, so `train/images` and `train/labels` have the same.
     place = cache(lambda folder: tuple(word for word in words(folder) if word not in KINDS))
     split = cache(FolderSplits(texts.folder).find_split)
     images = [file for file in files if is_image(file)]
@@ -67,6 +68,7 @@ def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: Te
     photographs = {plain(one.stem) for one in images if one not in masks}
     images = [one for one in images if one not in masks or plain(one.stem) not in photographs]
     stems = {plain(image.stem) for image in images}
+    # Image -> its XML file.
     owners: dict[Path, Path] = {}
     # Four passes, from the most certain rule to the least. Each matches only what the earlier ones have left.
     for anywhere, by_filename in product((False, True), repeat=2):
@@ -74,6 +76,7 @@ def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: Te
         named = defaultdict[tuple[object, str], list[Path]](list)
         for image in images:
             if image not in owners:
+                # With `anywhere`, the key's first part is True for all images, so that their folders no longer matter.
                 named[anywhere or place(image.parent), plain(image.stem)].append(image)
         for file in (file for file in filenames if file not in done):
             stem = _stem(file.stem)
@@ -111,6 +114,7 @@ def assign_splits(images: Mapping[Path, Path], files: Sequence[Path], texts: Tex
     folders = FolderSplits(texts.folder)
     for file, image in images.items():
         if file not in splits:
+            # The XML file's folder decides, or else the image's. The list is empty if neither names a split.
             splits[file] = [split for one in (file, image) if (split := folders.find_split(one.parent)) is not None][:1]
     if any(Split.TRAINING in entries for entries in splits.values()):
         return splits
@@ -119,14 +123,18 @@ def assign_splits(images: Mapping[Path, Path], files: Sequence[Path], texts: Tex
 
 def _read_split_lists(lists: Iterable[Path], images: Mapping[Path, Path], texts: TextFiles) -> dict[Path, list[Split]]:
     """Return the splits of the XML files that the lists name. `trainval` adds what neither `train` nor `val` has."""
+    # The XML files by each name that a list may use: the stem of the file or of its image, with or without its folder.
+    # The inner dicts are sets that keep their order.
     named: dict[str, dict[Path, None]] = defaultdict(dict)
     for file, image in images.items():
         for path in (file, image):
             named[plain(path.stem)][file] = named[plain(f"{path.parent.name}/{path.stem}")][file] = None
     splits: dict[Path, list[Split]] = defaultdict(list)
+    # `trainval` is read last, when the validation images are known.
     for list_ in sorted(lists, key=_is_trainval):
         split = recognise_split_list(list_) or Split.TRAINING
         for entry in texts.entries(list_):
+            # An entry is tried whole and then as its first word, each first with its folder and then without.
             names = (_stem(text, parts) for text in (entry, entry.split()[0]) for parts in (2, 1))
             listed = next((named[name] for name in names if name in named), {})
             if not listed:
@@ -164,6 +172,8 @@ def _claim(owners: dict[Path, Path], image: Path, file: Path) -> None:
 
 
 def _only(file: Path, filename: str, images: list[Path]) -> Path:
+    # Of several images, prefer one next to the XML file, then one in a readable format, then the one that the file
+    # names. A rule that would leave none is skipped.
     name = plain(posixpath.basename(normalise_path(filename)))
     images = [image for image in images if image.parent == file.parent] or images
     images = [image for image in images if image.suffix.lower() in READABLE] or images

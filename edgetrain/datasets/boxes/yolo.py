@@ -64,10 +64,12 @@ class YoloFolder(AnnotatedFolder):
                 file = labels.claim(image)
                 if file is None:
                     texts.remark(BACKGROUND, image)
+                # YOLO records no image size, hence (0, 0): its boxes are fractions.
                 labelled.add(split, image, (0, 0), () if file is None else read_labels(file, config, texts))
         for file in labels.list_unused():
             if recognise_split_list(file) is None:
                 texts.remark(NO_IMAGE, file)
+        # Two numbers with the same name are one class.
         subsets = labelled.subsets(list(dict.fromkeys(config.names.values())))
         super().__init__(
             path, texts.folder, subsets, texts.remarks, clients=clients, classes=classes, most_images=most_images

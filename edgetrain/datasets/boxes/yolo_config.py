@@ -63,6 +63,7 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
         file
         for file in files
         if file.suffix.lower() in CONFIGS
+        # Without its zero bytes, a file in UTF-16 matches the pattern too.
         and (file.stem.lower() in USUAL or NAMES_KEY.search(texts.body(file).replace(b"\0", b"")))
     ]
     if configs:
@@ -75,6 +76,7 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
                 "choose one with --yolo FILE"
             )
         config = read_config(configs[0], texts)
+        # In an owner's folder, a list of classes that contradicts the description gets a remark, and is not used.
         for file in filter(is_list_of_classes, files if otherwise else ()):
             listed_names = texts.body(file).decode(errors="replace").splitlines()
             if any(
@@ -85,6 +87,7 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
     lists = {file: _lines(file, texts) for file in files if is_list_of_classes(file)}
     if not lists and otherwise:
         texts.remarks.add(NUMBERED_AS_TASK, listed([f"{number} {name}" for number, name in enumerate(otherwise)]))
+        # This is not a real file. Its name appears in errors, as in "class 7 is not in the task".
         return YoloConfig(folder / "the task", dict(enumerate(otherwise)))
     if not lists:
         lack = "has no data.yaml, obj.data, obj.names or classes.txt: expected one that names the classes"
@@ -117,6 +120,7 @@ def read_config(file: Path, texts: TextFiles) -> YoloConfig:
     settings = _yaml(file, text) if file.suffix.lower() in YAML else _darknet(text)
     names = _names(file, settings.get("names"), texts)
     count = settings.get("nc", settings.get("classes"))
+    # If the classes' numbers have gaps, the count may be that of the names or that of all numbers.
     if isinstance(count, str) and count not in NOTHING and whole_of(count) not in (len(names), max(names) + 1):
         raise DataFileInvalid(
             f"{file}: the number of classes is {reprlib.repr(count)}, but {len(names)} are named: "
@@ -159,6 +163,7 @@ def _yaml(file: Path, text: str) -> dict[str, Any]:
             super().fetch_flow_collection_start(token_class)
 
     try:
+        # YAML does not allow tabs or no-break spaces as indentation, so they become spaces.
         settings = Loader(text.expandtabs(2).replace("\u00a0", " ")).get_single_data()
     except (
         yaml.YAMLError,

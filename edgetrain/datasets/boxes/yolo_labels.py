@@ -53,6 +53,7 @@ def _object(line: str, config: YoloConfig) -> Labelled:
     if len(line) > MAX_LINE_CHARACTERS:
         raise DataFileInvalid(f"it has more than {MAX_LINE_CHARACTERS:,} characters: {EXPECTED}")
     words = SEPARATOR.split(line)
+    # A comma may be a decimal comma, so commas separate numbers only in a line without another separator.
     numbers = [_number(word) for word in (line.split(",") if len(words) == 1 else words)]
     name = config.names.get(int(numbers[0])) if numbers[0].is_integer() else None
     if name is None:
@@ -74,6 +75,8 @@ def _is_pose(numbers: list[float]) -> bool:
     visibilities = {*points[2::3]}
     if not points or len(points) % 3 or not visibilities <= {0, 1, VISIBLE}:
         return False
+    # Visibilities of 0 and 1 could be a polygon's coordinates. But a polygon has no coordinate of 2, no odd count of
+    # numbers, and not only zeros.
     return VISIBLE in visibilities or len(numbers) % 2 == 1 or not any(points)
 
 

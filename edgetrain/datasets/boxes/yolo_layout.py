@@ -39,6 +39,7 @@ class LabelFiles:
     def claim(self, image: Path) -> Path | None:
         """Return an image's label file, and count it as used."""
         files = self.for_folder(image.parent)
+        # The last form finds a label file that keeps the image's ending, such as `a.jpg.txt`.
         file = files.get(image.stem) or files.get(plain(image.stem)) or files.get(plain(image.name))
         if file is not None:
             self._used.add(file)
@@ -50,6 +51,7 @@ class LabelFiles:
             files = [file for place in (folder, *_label_folders(folder)) for file in files_in(place, {".txt"})]
             images = {plain(name) for one in files_in(folder, IMAGE_SUFFIXES) for name in (one.stem, one.name)}
             files = [file for file in files if not _is_other_text(file, images)]
+            # Of two files with one name, the later wins, which is the one in the folder of labels.
             self._by_folder[folder] = {plain(file.stem): file for file in files} | {file.stem: file for file in files}
         return self._by_folder[folder]
 
@@ -77,6 +79,7 @@ def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, t
             splits[recognise_split_list(file) or Split.TRAINING] += _list_images(file, [texts.folder], texts)
     else:
         splits = {}
+    # Without listed training images, the names of folders decide about the images that no list has.
     if Split.TRAINING not in splits:
         listed = {image for of_split in splits.values() for image in of_split}
         for split, of_split in _by_folders([one for one in images if one not in listed], labels, texts).items():
@@ -92,6 +95,8 @@ def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, t
 
 def _read_configured_splits(config: YoloConfig, texts: TextFiles) -> Splits:
     here = config.file.parent
+    # `config.base` is the description's `path`. It may be from another machine, so the description's own folder and the
+    # one above are tried too.
     base = Places([here, here.parent]).find(config.base) if config.base else None
     folders = [base, here] if base is not None and base.is_dir() else [here]
     splits: Splits = defaultdict(list)

@@ -38,6 +38,7 @@ def identify_file(body: bytes) -> tuple[int, Fingerprint]:
     try:
         return key, fingerprint_file(body)
     except PictureInvalid:
+        # A fingerprint is a hash and a thumbnail. A thumbnail of zeros has no contrast, so it matches no other.
         return key, key.to_bytes(8) + bytes(THUMBNAIL_BYTES)
 
 
@@ -76,9 +77,12 @@ class ImageGroups:
         self._deciding = self._originals
         if hold_out.is_apart:
             self._deciding = self._find_originals([image.client for image in images])
+        # [images, 2]: the draws for the test and for validation.
         self._draws = np.array([image.draws for image in images]).reshape(-1, 2)[self._deciding]
+        # The validation draws of the images that are not drawn for the test. `can_validate` needs their range.
         untested = self._draws[self._draws[:, 0] >= hold_out.choose_share(len(images)), 1]
         self._validation_range = untested.min(initial=1), untested.max(initial=0)
+        # Until `record` sets it, an image has the one side that `describe_overlap` ignores.
         self._sides = np.full(len(images), VALIDATION)
 
     def _find_originals(self, owners: Sequence[str]) -> Array:

@@ -37,6 +37,7 @@ def make_entries(keys: Keys, sides: Array | int, trained: Array | bool) -> Array
 
 def bind_keys(keys: Keys, owners: Sequence[str]) -> Keys:
     """Return keys that only copies at the same client share. `owners` has a name for each key, or one for all."""
+    # A key that is combined with its owner's hash differs from client to client. A single hash is broadcast.
     return keys ^ hash_contents(owner.encode() for owner in owners)
 
 
@@ -71,6 +72,8 @@ class KnownSides:
             return self._by_owner.find(bind_keys(keys, [owner]))
         entries = make_entries(keys, UNKNOWN, False)
         if len(self):
+            # A binary search gives the one entry that could have each key. `minimum` keeps its position inside the
+            # array.
             nearest = self.entries[np.minimum(np.searchsorted(self._keys, keys), len(self) - 1)]
             entries = np.where(nearest["key"] == keys, nearest, entries)
         for row, fingerprint in enumerate(fingerprints if self.fingerprints else ()):
@@ -97,6 +100,7 @@ class KnownSides:
             wanted: the fraction that the user asks for.
         """
         entries = self.entries.copy()
+        # The seed follows from `had`, so that successive changes of the share do not reuse the same draws.
         draws = draw_by_content((key.tobytes() for key in self._keys), round(had * 1e9))
         if wanted < had:
             tested = np.flatnonzero(entries["side"] == TEST)
@@ -104,6 +108,7 @@ class KnownSides:
             ranked = tested[np.argsort((draws + entries["trained"])[tested])]
             entries["side"][ranked[round(len(tested) * wanted / had) :]] = TRAINING
         elif had < ENOUGH * wanted:
+            # A share of 1 - had is not tested yet, and this fraction of it makes up the missing wanted - had.
             entries["side"][draws < (wanted - had) / (1 - had)] = TEST
         return replace(self, entries=entries, owned=self.owned[:0])
 

@@ -63,6 +63,7 @@ class Neighbours:
             labels = y.reshape(len(y), -1)
             self._clients = self._clients + 1
             self._examples = self._examples + len(x)
+            # All of a client's examples count, or none.
             self._logged += len(x) * (_are_windows(rows) or is_log(rows, labels))
 
     def list_caveats(self, *, is_divided: bool = False, is_one_owner: bool = False) -> list[str]:
@@ -100,6 +101,8 @@ def is_log(rows: Array, labels: Array) -> bool:
     """
     if len(rows) <= MIN_PAIRS:
         return False
+    # First the labels: `changes` measures how much they change from row to row, and `by_chance` is the yardstick for
+    # shuffled rows. For classes, that is the probability that two random rows differ.
     classes = np.unique(labels[:, 0], return_inverse=True)[1]
     if labels.dtype.kind == "f" and classes.max() * MIN_PAIRS > len(rows):
         # So many different labels are numbers. Their ranks are compared, and all rows count as one class.
@@ -111,6 +114,7 @@ def is_log(rows: Array, labels: Array) -> bool:
         by_chance = 1 - np.sum((np.bincount(classes) / len(rows)) ** 2)
     if changes > ALIKE * by_chance:
         return False
+    # Then the inputs: each sampled row is compared with the next row of its class, and with a distant one.
     order = np.argsort(classes, kind="stable")
     sizes = np.bincount(classes)
     sorted_classes = classes[order]
@@ -123,6 +127,7 @@ def is_log(rows: Array, labels: Array) -> bool:
         return False
     firsts = rng.choice(firsts, min(len(firsts), MAX_PAIRS), replace=False)
     columns = _spread(rows.shape[1], MAX_COLUMNS)
+    # Each is [pairs, columns].
     here, following, far = (
         rows[np.ix_(order[places], columns)].astype(np.float64) for places in (firsts, firsts + 1, distant[firsts])
     )
@@ -132,6 +137,7 @@ def is_log(rows: Array, labels: Array) -> bool:
     falls = (far < here).sum(0)
     is_unsorted = np.minimum(rises, falls) > BOTH_WAYS * (rises + falls)
     is_rare = rises + falls < RARE * len(firsts)
+    # Each column that changes often has its own vote. The rare ones share one, by how many of them differ in a pair.
     is_alone = is_unsorted & ~is_rare
     are_alike = [*_compare_distances(near[:, is_alone], apart[:, is_alone])]
     if (is_joined := is_unsorted & is_rare).any():
@@ -146,6 +152,7 @@ def _compare_distances(near: Array, apart: Array) -> Array:
     Both distances are [pairs, columns].
     """
     gain = apart - near
+    # The mean gain has to exceed `MIN_ERRORS` standard errors, each of which is std / sqrt(pairs).
     is_clear = gain.mean(0) * len(gain) ** 0.5 > MIN_ERRORS * gain.std(0)
     return np.asarray((near.mean(0) < ALIKE * apart.mean(0)) & is_clear)
 
@@ -153,12 +160,15 @@ def _compare_distances(near: Array, apart: Array) -> Array:
 def _are_windows(rows: Array) -> bool:
     """Return whether most examples end as the next one begins, as overlapping windows of one recording do."""
     firsts = _spread(len(rows) - 1, WINDOWS)
+    # A quick filter: the first number of the next row has to occur later in this one.
     candidates = firsts[(rows[firsts, 1:] == rows[firsts + 1, :1]).any(1)]
     return 2 * sum(_continues(rows[row], rows[row + 1]) for row in candidates) > len(firsts)
 
 
 def _continues(earlier: Array, later: Array) -> bool:
     """Return whether `later` begins with an end of `earlier` that has at least `SHARED` different numbers."""
+    # Each place of the later row's first number is a possible hop. Only the first few are tried, which bounds the time
+    # for rows with many equal numbers.
     shifts = np.flatnonzero(earlier[1:] == later[0])[: WINDOWS**2] + 1
     return any(
         np.array_equal(earlier[shift:], later[:-shift]) and len(np.unique(earlier[shift:])) >= SHARED

@@ -92,6 +92,7 @@ class RecordingSource(ClientSource):
         of_some = option("test_clients", "A,B")
         if chosen and _has_enough_classes(classes, chosen):
             self.test_clients = chosen
+            # The test clients are the whole test set, so nothing is held out of the others.
             self._hold_out = replace(hold_out, share=0, together=0)
             self.test_reason = (
                 f"So the verdict is for new clients, but the model learns from only {len(classes) - len(chosen):,} "
@@ -112,6 +113,7 @@ def _suit_folds(classes: ClientClasses, earlier: DataIndex | None) -> bool:
     A task that had enough clients keeps its kind of test.
     """
     if earlier is not None and (earlier.test_row_clients or len(earlier.clients) >= MIN_CLIENTS):
+        # `MAX_FOLDED_CLIENTS` no longer applies, so that a growing task does not switch its test.
         is_allowed = earlier.has_client_folds
     else:
         is_allowed = len(classes) <= MAX_FOLDED_CLIENTS
@@ -119,6 +121,8 @@ def _suit_folds(classes: ClientClasses, earlier: DataIndex | None) -> bool:
         return False
     holders = _count_holders(classes)
     shared = sum(count > 1 for count in holders.values())
+    # A task that learns numbers has no classes. Otherwise most classes need two clients, because a model without a
+    # class's only client cannot know that class.
     return not holders or 2 * shared > len(holders)
 
 
@@ -152,6 +156,8 @@ def draw_test_clients(
             chosen.add(client)
             training_holders.subtract(classes[client])
 
+    # Three passes: the earlier test clients, then a client for each class that none of those has, then those whose draw
+    # is below `SHARE`. `add_unless_needed` spares the last client that trains, of all or of a class.
     for client in candidates:
         if client in tested:
             add_unless_needed(client)

@@ -29,6 +29,7 @@ def list_telling_keys(x: Array, examples: int) -> Keys:
     firsts = np.unique(keys, return_index=True)[1]
     if len(firsts) == len(x) and len(x) ** 2 >= MIN_PAIRS * examples:  # a table that lists each combination once
         return keys
+    # `x[firsts]` are the different rows, and `keys[:0]` is an empty array of the same type.
     return keys[:0] if has_few_combinations(x if len(firsts) == len(x) else x[firsts], examples) else keys
 
 

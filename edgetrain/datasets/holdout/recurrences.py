@@ -38,4 +38,5 @@ class Recurrences:
         inputs = np.concatenate(self._inputs)
         readings = np.concatenate(self._readings)
         _, firsts, groups = np.unique(inputs, return_index=True, return_inverse=True)
+        # `readings[firsts][groups]` is, for each row, the reading of the first row with the same inputs.
         return np.unique(inputs[readings != readings[firsts][groups]])

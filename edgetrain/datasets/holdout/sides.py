@@ -32,6 +32,7 @@ class Sides:
         #: No side then depends on that division.
         self.pooled: int | None = None
         self._identifier = RowIdentifier()
+        # An identifier counts the rows that it has seen, so the `first_x` of `choose_rows` needs a separate one.
         self._first_identifier = RowIdentifier()
         self._keys = list[Keys]()
         #: Whether an example is tested, for those whose copy another client could decide differently.
@@ -71,12 +72,16 @@ class Sides:
         """
         if not isinstance(hold_out, ImportHoldOut) or persons is not None:
             return hold_out.mark_tests(client, x if first_x is None else first_x, persons)
+        # New identifiers forget the other clients' rows, which must not influence this one's.
         if hold_out.is_apart:
             self._identifier = RowIdentifier(client)
             self._first_identifier = RowIdentifier(client)
         total = self._estimate_total(hold_out, len(x))
+        # `rows.inputs` are the hashes of the inputs, and so are `rows.keys`, unless an input is too common to be a
+        # copy. Such rows are numbered, each with its own key, and `rows.repeats` counts the equal ones before it.
         rows = self._identifier.identify(x, y, total)
         first = rows if first_x is None else self._first_identifier.identify(first_x, y, total)
+        # Clients that Edgetrain has made up share one memory, because rows move between them.
         owner = client if hold_out.is_apart and self.pooled is None else None
         earlier = self.known.find(rows.keys, owner=owner)["side"]
         if len(self.known):
@@ -108,6 +113,8 @@ class Sides:
         if hold_out.last or not hold_out.share or not len(keys):
             return hold_out.rows(client, len(keys))
         total = self._estimate_total(hold_out, len(keys))
+        # An example is free if neither an earlier import nor another client has decided its side. `earlier < TEST`
+        # below means training or validation, and `earlier >= TEST` test or unknown.
         is_free = earlier == UNKNOWN
         share = hold_out.choose_share(total)
         tested = np.where(is_free, draws < share, earlier == TEST)
@@ -123,6 +130,7 @@ class Sides:
                 tested[row] = self._decided[key]
                 is_free[row] = False
         distinct_keys = 1 + np.count_nonzero(np.diff(np.sort(keys)))
+        # This is the expected size of the whole test set without copies, estimated from this client's share of them.
         is_tiny = share * total * distinct_keys / len(keys) < MIN_EXPECTED
         if is_tiny and distinct_keys == 1:  # nothing else can be tested on, and the import counts these copies
             return hold_out.rows(client, len(keys))

@@ -64,6 +64,7 @@ class HoldOut:
         minimum = min(part_of_together, int(MAX_OF_A_CLIENT * count))
         wanted = max(1, round(self.share * count), minimum)
         wanted = min(wanted, count - 1) if self.share else 0
+        # The name is part of the seed, so that clients of equal size do not hold out the same positions.
         rng = np.random.default_rng([self.seed, int.from_bytes(client.encode())])
         chosen = np.zeros(count, np.bool_)
         order = np.arange(count)[::-1] if self.last else rng.permutation(count)
@@ -85,6 +86,7 @@ class HoldOut:
         self, client: str, x: Inputs | JoinedRows, persons: npt.NDArray[np.int64] | None = None
     ) -> npt.NDArray[np.bool_]:
         """Return which of these examples are test examples."""
+        # A trainer's own data are opaque to Edgetrain, so there are no bytes to hash.
         if isinstance(x, OwnData):
             return self.by_number(client, len(x))
         return self.mark_by_content(client, len(x), identify_examples(x, persons))
@@ -101,6 +103,7 @@ class HoldOut:
                 clients still give the share.
         """
         due = round(share * (before + count)) - round(share * before)
+        # The 1 makes this draw independent of the test set's in `rows`.
         rng = np.random.default_rng([self.seed, 1, int.from_bytes(client.encode())])
         return set(rng.permutation(count)[: min(due, count - 1)].tolist())
 
@@ -147,6 +150,7 @@ class ImportHoldOut(StableHoldOut):
     @property
     def is_default(self) -> bool:
         """Whether the user has chosen no test set."""
+        # `from_options.choose_hold_out` sets `together` only if no option names a share, a test file or test clients.
         return bool(self.together) and not self.last
 
     def choose_share(self, examples: int) -> float:

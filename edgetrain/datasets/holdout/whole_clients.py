@@ -65,6 +65,7 @@ class ClientChoice:
 
     def draw(self, client: str) -> float:
         """Return a number from 0 to 1 that depends only on the client's id and the seed."""
+        # The first 8 bytes of the hash are an evenly spread integer below 2**64.
         return int.from_bytes(hashlib.sha256(f"{self.seed} {client}".encode()).digest()[:8]) / 2.0**64
 
 

@@ -73,6 +73,7 @@ class ImageClassFolders(ClassFolders):
             raise UsageError(f"task {task.name} is not an image classifier, as {option('images')} expects: {boxes}")
         super().__init__(task, folder, options)
         self._decoded = options.decoded
+        # For one owner's data, `origins` keeps the client folder of each image. An image is one example, hence the 1.
         owned = self._by_client.get(options.owner, []) if options.owner else []
         self.origins = {
             name: [(image.origin, 1) for image in owned if (image.split is Split.TEST) == is_test]
@@ -101,6 +102,8 @@ class ImageClassFolders(ClassFolders):
         seen = Remarks()
         sides = Sides(self.earlier_sides)
         groups = None
+        # The number of images of the clients so far. `groups` counts its rows over all clients, in the same sorted
+        # order.
         earlier_images = 0
         if isinstance(self._hold_out, ImportHoldOut):
             ordered = (one for _, images in sorted(self._by_client.items()) for one in images)
@@ -121,6 +124,8 @@ class ImageClassFolders(ClassFolders):
                 rows = earlier_images + np.arange(len(y))
                 earlier_images = earlier_images + len(y)
                 owner = client if groups.is_apart and self.has_owners else None
+                # This runs even if the data have their own test split, because `sides` collects the keys for the note
+                # about copies.
                 drawn = groups.choose_test(sides, client, rows, self._find_earlier_sides(x, owner))
                 held_out = in_test_split if self._has_test else drawn
                 groups.record(rows, np.where(held_out, TEST, TRAINING))
@@ -151,6 +156,8 @@ class ImageClassFolders(ClassFolders):
         shape = self._task.x.shape
         decode = partial(example_of, path, shape)
         with name_image_in_errors(path):
+            # `has_levels`: the decoded pixels still have more than 8 bits. If only the file's header shows such a
+            # depth, decoding has kept the upper 8 bits.
             _, has_levels = place(decode()) if self._decoded is None else self._decoded.get(path, shape, decode, place)
         with path.open("rb") as file:
             if has_levels or is_deep(file.read(HEADER)):

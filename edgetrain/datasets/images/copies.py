@@ -21,6 +21,7 @@ from edgetrain.inputs.images.decoding import ImageFile, read_thumbnail
 #: A hash of the pixels, then the thumbnail's brightness and its two planes of colour: `FINGERPRINT_BYTES` in all.
 Fingerprint = bytes
 HASH_BYTES: Final = 8
+#: The sides of the thumbnail's plane of brightness, and of each plane of colour, in pixels.
 SIDE: Final = 16
 COLOUR_SIDE: Final = 8
 THUMBNAIL_BYTES: Final = SIDE**2 + 2 * COLOUR_SIDE**2
@@ -35,6 +36,7 @@ MIN_CONTRAST: Final = 32
 #: More different images within `SCENE_TOLERANCE` are frames of one scene, and not copies.
 MAX_VERSIONS: Final = 8
 SCENE_TOLERANCE: Final = 4 * TOLERANCE
+#: The most thumbnails in a leaf of `CopyIndex`'s tree.
 LEAF_SIZE: Final = 64
 #: Bounds the time of one search, whatever the images.
 MAX_LEAVES: Final = 16
@@ -100,6 +102,8 @@ class CopyIndex:
         self._positions = defaultdict[Fingerprint, list[int]](list)
         for position, fingerprint in enumerate(fingerprints):
             self._positions[fingerprint].append(position)
+        # A version is a distinct fingerprint. The rows of `_thumbnails` and of the tree's nodes are positions in this
+        # list. Flat images stay out of the tree, because only their exact copies count.
         self._versions = sorted(self._positions)
         stacked = np.frombuffer(b"".join(self._versions), np.uint8).reshape(-1, FINGERPRINT_BYTES)
         self._thumbnails = stacked[:, HASH_BYTES:]
@@ -124,6 +128,7 @@ class CopyIndex:
         rows = node.rows
         if len(rows) <= LEAF_SIZE:
             return ()
+        # The first rows are usually enough to choose a column. All rows are used only if those look the same.
         for sample in (rows[:LEAF_SIZE], rows):
             spans = np.ptp(self._thumbnails[sample], axis=0)
             if spans.any():
@@ -146,6 +151,7 @@ class CopyIndex:
                 # So near the boundary, a copy may be on the other side.
                 if -TOLERANCE < above <= TOLERANCE:
                     pending.append(node.children[above <= 0])
+                # The booleans index the two children: 0 has the low values, and 1 the high ones.
                 node = node.children[above > 0]
             yield node.rows
 
