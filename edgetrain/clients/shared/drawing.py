@@ -52,10 +52,13 @@ class SecretOrder:
             DataInvalid: the secret is damaged.
         """
         if len(self._secret) != SECRET_BYTES:
+            # This writes nothing if a secret exists, so every process reads the same one.
             self._store.put_once(layout.ORDER_SECRET, secrets.token_bytes(SECRET_BYTES))
             self._secret = self._store.get(layout.ORDER_SECRET)
         if len(self._secret) != SECRET_BYTES:
             raise DataInvalid(f"{layout.ORDER_SECRET} is damaged: delete it, and a new one is created")
+        # The settings are included, because the same order with one more step would reveal that step. A retry gets the
+        # same order, and so shows nothing new.
         terms = model.terms.model_dump_json(include={"run_id", "round", "seed", "settings", "max_examples"})
         work = "\n".join([terms, model.program.sha256, model.spec.sha256, model.weights_sha256])
         return np.random.default_rng(int.from_bytes(hmac.digest(self._secret, work.encode(), "sha256")))
@@ -69,6 +72,7 @@ def get_min_batch_size(rules: TaskPolicy, spec: TaskSpec) -> int:
 def draw_row_per_person(persons: Array) -> Rows:
     """Return one secretly drawn row of each person. No person's draw depends on another person's rows."""
     rows = secret_draws().permutation(len(persons))
+    # `np.unique` gives the position of each person's first row in the shuffled order.
     return np.sort(rows[np.unique(persons[rows], return_index=True)[1]])
 
 
@@ -83,8 +87,9 @@ def draw_training_sample(
     if terms.settings.example_privacy is not None:
         return _draw_for_dp_sgd(terms, examples, rules.declared_examples)
     count = len(examples.x)
+    # The owner accepts the run's seed, which gives a simulation's batches, but lets the operator single out rows.
     if rules.order == "seed":
-        rows = sample_for(terms, count)
+        rows = sample_for(terms, count)  # None stands for all rows
         return _take_rows(examples, rows, OwnChoices(min(count, terms.max_examples)))
     draws = own_draws()
     least = get_min_batch_size(rules, spec)
@@ -94,11 +99,13 @@ def draw_training_sample(
     # One with `read` gets its object as it is.
     is_shuffled = spec.trainer is not None and not spec.reads_own_data
     rows = draws.permutation(count)[:size] if size < count or is_shuffled else None
+    # The update is weighted by `size`. Each pass is divided evenly, because a dropped last batch would show in the
+    # difference of two updates.
     return _take_rows(examples, rows, OwnChoices(size, draws, partial(EvenBatches.of, least=least)))
 
 
 def check_sample(x: Inputs, count: int) -> None:
-    """Raise `WorkRefused` if `x` is a sample of `count` examples that cannot be taken."""
+    """Raise `WorkRefused` if `x` has fewer than all `count` examples, but a trainer's data cannot be divided."""
     if isinstance(x, OwnData) and len(x) < count and not x.is_divisible:
         raise WorkRefused(
             f"the round accepts fewer than the {count:,} examples, and what the trainer's read returns is not indexed "
@@ -126,6 +133,7 @@ def _lower_sampling_rate(settings: ClientSettings, count: int, share: float) -> 
     """Return the settings of DP-SGD for `count` examples, at this share of its sampling rate."""
     privacy = settings.example_privacy
     lower = privacy and privacy.model_copy(update={"sampling_rate": privacy.sampling_rate * share})
+    # With these settings, DP-SGD divides its sums by `count` times the rate, whatever the true number of rows is.
     return DeclaredSize.model_construct(**(dict(settings) | {"example_privacy": lower, "examples": count}))
 
 

@@ -81,6 +81,7 @@ def make_order(ticket: str, client: str, terms: SiteTerms, model: ModelOrder | N
         parts.append("")
     else:
         parts += [hash_program(model), model.terms.model_dump_json(), model.weights_sha256]
+        # A strategy's state continues from the client's last counted update, so the result depends on it.
         if model.last_update is not None:
             parts.append(model.last_update.sha256)
     name = hashlib.sha256("\n".join(parts).encode()).hexdigest()
@@ -219,6 +220,7 @@ def _read_or_open(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Rec
     beginning = bytearray()
     for piece in store.pieces(key):
         beginning += piece
+        # `start` is the first byte after the record's line, or 0 while the end of that line has not been read.
         if len(beginning) > limits.TRANSFER_PART_BYTES and (start := beginning.find(b"\n") + 1):
             record, _ = _split_record(bytes(beginning[:start]), key, kind)
             return record, _ObjectTail(store, key, start)

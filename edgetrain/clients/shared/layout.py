@@ -19,6 +19,7 @@ OUTBOX = "outbox/"
 #: Write-once records of all events; and sentences that may quote the data, which only the owner reads.
 AUDIT = "audit/"
 NOTES = "notes/"
+# One empty object for each time that the operator has woken the site, to enforce `wakes_per_day`.
 WAKES: Final = "wakes/"
 #: On a device or a server: the folder with a running trainer's copy of its files.
 RUNNING: Final = "running"
@@ -26,8 +27,10 @@ RUNNING: Final = "running"
 TEMPORARY: Final = (INBOX, OUTBOX, WAKES)
 
 KEY_FILE: Final = f"{IDENTITY}key.pem"
+# The private key from which the site derives the masks that it shares with its peers.
 PEER_KEY_FILE: Final = f"{IDENTITY}peer.key"
 ENROLMENT: Final = f"{IDENTITY}site.json"
+# The requirements for runs that the site has last sent to the operator.
 DECLARATION: Final = f"{IDENTITY}declared.json"
 #: Decides the order of the examples. Only the part that trains reads it.
 ORDER_SECRET: Final = f"{keys.STATES_PREFIX}order.secret"

@@ -17,7 +17,7 @@ from edgetrain.contracts import AuditedWork, AuditRecord, SiteOrder, SiteOutput,
 from edgetrain.errors import WorkRefused
 from edgetrain.storage.base import ObjectStore
 
-#: Results that the ledger remembers, and the hex digits by which it knows them.
+#: How many results and attempts the ledger remembers, and how many hex digits of their names and hashes it keeps.
 RECENT: Final = 16
 DIGITS: Final = 24
 
@@ -48,7 +48,7 @@ class Ledger:
         spent = self.spent()
         if order.result[:DIGITS] in spent.recent and outbox.find(layout.output(order.result)) is not None:
             return True
-        self._charge(policy, order, spec, None, spent)
+        self._charge(policy, order, spec, None, spent)  # a trial: it raises if there is no room, and stores nothing
         return False
 
     def release(
@@ -92,6 +92,8 @@ class Ledger:
         attempt = (record.about.attempt if record.about else "")[:DIGITS]
         task = order.terms.task
 
+        # The log calls one of these two functions with its current totals, and stores what it returns. `count_only`
+        # counts against `rounds_per_day`, and `charge_in_full` also against the privacy budgets.
         def count_only(spent: Spent) -> Spent:
             if attempt in spent.recent:
                 return spent
@@ -100,11 +102,15 @@ class Ledger:
         def charge_in_full(spent: Spent) -> Spent:
             if attempt in spent.recent:
                 return spent
+            # This only checks that the policy still has the task. No control keys are passed, so paused work is
+            # charged, too.
             rules.require_task_policy(policy, task, ())
             if result is not None:
                 return _remember_result(self._charge(policy, order, spec, result, spent), attempt)
+            # There is no result, so the charge is remembered under the attempt's id.
             charged = self._charge(policy, order.model_copy(update={"result": attempt}), spec, None, spent)
-            return charged.model_copy(update={"sums": spent.sums})  # no sum has an update of it
+            # `sums` has the last round of each run for which an update has left. None has left here.
+            return charged.model_copy(update={"sums": spent.sums})
 
         if has_begun:
             try:
@@ -134,6 +140,7 @@ class Ledger:
         """Return the totals after an order's output. The same bytes are charged once."""
         name = order.result[:DIGITS]
         model = order.model if order.terms.work == "train" else None
+        # `spent.recent` maps a result's name to the hash of its charged output, or to "" if there was none.
         digest = "" if output is None else hashlib.sha256(output.model_dump_json().encode()).hexdigest()[:DIGITS]
         if spent.recent.get(name) == digest:
             return spent

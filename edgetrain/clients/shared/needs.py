@@ -20,7 +20,7 @@ Check = tuple[str, Callable[[], None]]
 
 class Need(NamedTuple):
     """A requirement that a policy does not meet. `sentence` has no full stop.
-    The owner meets it by adding `share`, if set.
+    If `share` is set, the owner meets it by adding that word to the task's `shares`.
     """
 
     sentence: str
@@ -31,9 +31,11 @@ def list_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> list[Ne
     """Return what the policy lacks for training and measuring a task. What depends on a run's options is left out."""
     needs = [*_collect_refusals(_list_checks(policy, rules, spec))]
     if policy.max_example_epsilon is not None:
+        # This budget requires DP-SGD. Each function returns a sentence if DP-SGD cannot cover the task.
         lack = find_task_obstacle(spec) or find_shared_data(spec, by_owners=True)
         if lack is not None:
             needs.append(Need(f"All training will be refused: {lack}"))
+    # A learner takes no steps, so `min_steps` does not apply to it.
     if rules.min_steps > 1 and spec.client.has_single_step and not (spec.learner or spec.trainer):
         needs.append(
             Need(
@@ -59,6 +61,7 @@ def trains_layer(policy: SitePolicy, spec: TaskSpec) -> bool:
 
 
 def _collect_refusals(checks: Iterable[Check]) -> Iterator[Need]:
+    # Among these checks, only `check_sums_allowed` refuses with the code `shares`, so "sums" is the remedy.
     for work, check in checks:
         try:
             check()
@@ -78,6 +81,7 @@ def _list_checks(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> Itera
 
 def list_measuring_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> Iterator[Need]:
     """Yield why the owner would measure no version. No share is proposed that a privacy budget would not cover."""
+    # Without a spec the task is unknown, and is assumed to allow noisy metrics.
     can_add_noise = spec is None or find_noisy_metric(spec) is not None
     if "noisy_metrics" in rules.shares and not can_add_noise:
         yield Need(

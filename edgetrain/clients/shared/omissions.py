@@ -17,6 +17,7 @@ def count_omissions(examples: ClientExamples, terms: RoundTerms, allowed: TaskPo
     """
     counts = examples.counts
     is_private = terms.privacy is not None or terms.settings.example_privacy is not None
+    # An owner with `declared_examples` hides its true number of examples, which `used` would reveal.
     if counts is None or is_private or allowed.declared_examples is not None or allowed.read.person_column is not None:
         return None
     whole = Omissions(
@@ -27,7 +28,9 @@ def count_omissions(examples: ClientExamples, terms: RoundTerms, allowed: TaskPo
         unreadable=counts.unreadable,
         unknown_categories=counts.unknown_categories,
         beyond_cap=max(0, len(examples.x) - terms.max_examples),
+        # The test examples of classes that the task lacks. They count as wrong answers.
         wrong=counts.estimate_other_tests(len(examples.test_x)),
+        # Classes with too few examples are not counted. The call below sets this to 0 if `other_classes` is hidden.
         lacking_classes=max(1, sum(count >= allowed.min_group for count in counts.other.values())),
     )
     return hide_small_omissions(whole, allowed.min_group)

@@ -18,6 +18,7 @@ def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | Non
         WorkRefused: the work does not fit the peers.
     """
     update = training if terms.work == "train" else None
+    # A tally and an update have separate masks. The names and kinds of columns are no sum, and so have none.
     masks = []
     if terms.work != "columns":
         masks.append(terms.masks)
@@ -33,8 +34,10 @@ def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | Non
             f"the work is for {', '.join(terms.sites) or 'devices'}, and peers allows only {', '.join(group)} together",
             code="cohort",
         )
+    # `fewest` is the smallest number of sites whose sum may be revealed. It has to be the whole group.
     if not all(isinstance(mask, PeerMasks) and mask.fewest == len(group) for mask in masks):
         raise WorkRefused("the work is not masked against the other sites, which peers requires", code="masks")
+    # With a privacy budget, noise bounds what the operator learns even from this site's own update.
     if update is not None and policy.max_example_epsilon is None and policy.max_epsilon is None:
         _check_weights(update)
 
@@ -44,6 +47,7 @@ def _check_weights(terms: RoundTerms) -> None:
 
     Two sums with different shares can be solved for its update.
     """
+    # A run with `privacy` gives all clients the same weight.
     if terms.privacy is not None or (terms.masks is not None and terms.masks.weighting != "examples"):
         raise WorkRefused(
             "the run gives all sites the same weight, which peers allows only with a privacy budget", code="noise"

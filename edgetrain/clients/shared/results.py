@@ -32,6 +32,7 @@ Versions = Mapping[Path, FileVersion]
 def bind_to_policy(order: SiteOrder, policy: SitePolicy) -> SiteOrder:
     """Return the order with a name for its result that changes with each rule about the result's content."""
     rules = policy.tasks[order.terms.task].model_dump_json(exclude=CHECKED_FOR_EACH_TICKET, exclude_defaults=True)
+    # The noise of metrics follows from the budget, which is not among the task's rules.
     return _rename_result(order, rules, repr(choose_metrics_noise(policy, order.terms)))
 
 

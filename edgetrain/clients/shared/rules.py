@@ -62,6 +62,7 @@ def check_work(
         check_code(rules, training)
     if training is not None and terms.work == "train":
         check_training(policy, rules, training)
+    # `terms.masks` are for a tally, and `training.masks` for an update. Either states the fewest clients in a sum.
     _check_terms(rules, terms, terms.masks or (None if training is None else training.masks))
     return rules
 
@@ -86,6 +87,8 @@ def check_program(rules: TaskPolicy, task: str, program: str, control: Collectio
 
 def check_code(rules: TaskPolicy, terms: RoundTerms) -> None:
     """Check that the policy names the Python code that the work would run: a user's strategy or a task's trainer."""
+    # This is the part of the strategy that runs on clients, if there is one. Its `code` is the SHA-256 of a user's
+    # file.
     client_side = terms.settings.strategy
     is_users = client_side is not None and (client_side.name == CUSTOM_STRATEGY or client_side.code is not None)
     if client_side is not None and is_users and client_side.code not in rules.strategies:
@@ -112,6 +115,7 @@ def check_own_order(rules: TaskPolicy, spec: TaskSpec) -> None:
     """Check that a policy does not rely on the order or the steps of a trainer that decides them itself."""
     if spec.trainer is None or not spec.trainer.has_own_order:
         return
+    # An unset `order` means a secret one at a site.
     relied = {"a secret order": rules.order in (None, "secret"), "min_steps": rules.min_steps > 1}
     if unenforced := [name for name, is_set in relied.items() if is_set]:
         raise WorkRefused(
@@ -137,6 +141,7 @@ def _check_terms(rules: TaskPolicy, terms: SiteTerms, masks: Masks | PeerMasks |
     """Check the kind of work, its cohort, and the masks of its tally. A round of devices does not name its clients."""
     if terms.work in ("columns", "tally") and "statistics" not in rules.shares:
         raise WorkRefused("shares does not have statistics", code="shares")
+    # `sites` is empty in a round of devices. Only masks can then enforce a minimum of clients.
     if not terms.sites and masks is None and rules.min_sites > 1:
         raise WorkRefused(
             "a round without masks does not say how many take part, which min_sites requires", code="cohort"
@@ -151,6 +156,7 @@ def _check_terms(rules: TaskPolicy, terms: SiteTerms, masks: Masks | PeerMasks |
 
 def check_training(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> None:
     """Check the terms of an update, for the most examples that they allow."""
+    # A learner, such as boosted trees, sends sums over the examples, and takes no training steps.
     if terms.learner is None:
         check_examples(rules, terms.settings, terms.max_examples)
     else:
@@ -206,6 +212,8 @@ def check_examples(
     if privacy is None:
         seen = min(examples, examples_trained(examples, settings.model_copy(update={"steps": steps})))
         if persons is not None:
+            # The rows of each person, in falling order. `seen` becomes the fewest people who have that many rows
+            # together.
             largest_first = np.sort(np.unique(persons, return_counts=True)[1])[::-1]
             seen = int(np.searchsorted(largest_first.cumsum(), seen)) + 1
     else:
@@ -227,6 +235,7 @@ def _count_visible_steps(settings: ClientSettings) -> int:
     FedProx's term and weight decay shrink all earlier steps.
     If they remove them entirely, the update is that of the last batch.
     """
+    # Each step multiplies the change so far by this factor. If it shrinks nothing, there is no limit.
     kept = abs(1 - settings.learning_rate * (settings.proximal_mu + settings.of_optimizer["weight_decay"]))
     # The step that lies k steps back has the weight kept^k, and these weights sum to 1 / (1 - kept).
     return round(1 / (1 - kept)) if kept < 1 else sys.maxsize
@@ -259,11 +268,13 @@ def charge_work(
     rules = policy.tasks[task]
     if spent.day == day and spent.today.get(task, 0) >= rules.rounds_per_day:
         raise WorkRefused(f"rounds_per_day is {rules.rounds_per_day:,}", code="rate")
+    # For each kind of DP-SGD step (sampling rate and noise), how many were taken. Epsilon is computed from all of them.
     steps = Counter(dict(spent.example_steps))
     if update is not None:
         terms, spec = update
         if (obstacle := find_dp_sgd_obstacle(spec, terms.settings)) is not None:
             raise WorkRefused(obstacle, code="noise")
+        # Examples that share data, such as overlapping windows, would make the epsilon of one example misleading.
         if policy.max_example_epsilon is not None and (shared := find_shared_data(spec, by_owners=True)) is not None:
             raise WorkRefused(shared, code="noise")
         if terms.settings.example_privacy is not None:
@@ -296,7 +307,8 @@ def choose_metrics_noise(policy: SitePolicy, terms: SiteTerms) -> float | None:
     """
     if terms.work != "evaluate" or not terms.wants_metrics:
         return None
-    # In a sum with exact tallies, this site's zeros would leave the other places to the other sites alone.
+    # A noisy tally has zeros in place of most counts. In a masked sum with exact tallies, those counts would come
+    # from the other sites only, and so could reveal a single site's.
     return get_metrics_noise(policy, terms.task) if terms.masks is None or terms.wants_noisy_tally else None
 
 
@@ -322,6 +334,7 @@ def _charge_client_epsilon(spent: Spent, terms: RoundTerms, cost: float, limit: 
 
     A keeper's noise covers only one update of a client in each round.
     """
+    # The first check gives better advice if even an unused budget is too small for one round.
     if (alone := compute_gaussian_epsilon(cost, delta)) > limit:
         raise WorkRefused(
             f"one round of this run costs epsilon {alone:.3g}, more than max_epsilon {limit:g}: "
@@ -329,6 +342,8 @@ def _charge_client_epsilon(spent: Spent, terms: RoundTerms, cost: float, limit: 
             code="budget",
         )
     sums = dict(spent.sums)
+    # Without a `noise_multiplier`, the client adds no noise, and relies on the keeper's. `sums` has the last round of
+    # each such run for which an update has left.
     if terms.masks is not None and terms.privacy is not None and terms.privacy.noise_multiplier is None:
         run = hash_keeper_run(terms.masks.nonce, terms.run_id)
         if terms.round <= sums.get(run, 0):

@@ -42,9 +42,12 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
     privacy = ticket.privacy
     if privacy is None:
         raise _make_refusal(f"the run adds no noise that hides a whole client, which max_epsilon requires: {REMEDY}")
+    # The ticket has a multiplier only if the client adds the noise itself.
     if privacy.noise_multiplier is None:
         _check_keeper(ticket, mask_keeper)
     fraction_bits = ticket.number_format.fraction_bits
+    # The sensitivity holds only for the clipped update. Each of these terms would send more, make a refusal depend on
+    # the data, or use a number format outside the supported range.
     uncovered = {
         "shared_moments": ticket.settings.shared_moments,
         "auxiliary tensors": ticket.settings.strategy is not None and bool(ticket.settings.strategy.further),
@@ -64,6 +67,7 @@ def _check_keeper(ticket: RoundTerms, mask_keeper: str | None) -> None:
     """Raise `WorkRefused` unless the noise comes from the pinned mask keeper, and is sure to reach the sum."""
     masks = ticket.masks
     form = ticket.number_format
+    # `masked_noise` is the standard deviation of the keeper's noise, in steps of the sum.
     if not isinstance(masks, Masks) or form.masked_noise is None:
         raise _make_refusal(f"the service adds the run's noise, which this client cannot check: {REMEDY}")
     if masks.keeper != mask_keeper:
@@ -71,6 +75,7 @@ def _check_keeper(ticket: RoundTerms, mask_keeper: str | None) -> None:
             "a mask keeper adds the run's noise, and this client has not pinned it: "
             "get its public key from the keeper's owner, and give it with mask_keeper"
         )
+    # The first version of the masks does not bind a seed to the width of the numbers (ADR 26).
     if masks.version != MASKS_VERSION or form.masked_bytes != NOISY_BYTES:
         raise _make_refusal(
             f"the run does not bind its seeds to numbers of {NOISY_BYTES} bytes, "
@@ -90,6 +95,7 @@ def compute_update_cost(ticket: RoundTerms, mask_keeper: str | None, parameters:
     privacy = check_trusted(ticket, mask_keeper)
     form = ticket.number_format
     own_multiplier = privacy.noise_multiplier
+    # With a multiplier of 1, the deviation is the sensitivity itself: the clip norm plus rounding, in steps.
     sensitivity = compute_noise_deviation(privacy.clip_norm, 1.0, form, parameters)
     sigma = (form.masked_noise or 0) if own_multiplier is None else own_multiplier * sensitivity
     if not MIN_SIGMA <= sigma <= MAX_SIGMA or sensitivity > MAX_SENSITIVITY:

@@ -95,6 +95,7 @@ class Turns:
         self._load = load
         self._deliver = deliver
         self._order = SecretOrder(store)
+        # The last program, after the values that identify it (`wanted` in `program_of`).
         self._program: tuple[object, Program] | None = None
         self._delivery = NO_FILES
 
@@ -106,9 +107,11 @@ class Turns:
         if self._program is None or self._program[0] != wanted:
             body = self._read(model.program)
             spec = parse_spec(self._read(model.spec))
+            # Owners approve code by the terms, so this raises if the program has another trainer or learner.
             check_named(spec, terms)
             spec = apply_thresholds(spec, terms.thresholds)
             self._program = None  # so that two copies of a trainer's files are never on the disk
+            # The lambda looks `_delivery` up at each call, so that it follows later orders.
             delivery = Delivery(lambda sha256: self._delivery.pieces(sha256), self._delivery.folder)
             self._program = wanted, self._load(body, spec, delivery)
         return on_usable_cores(self._program[1])
@@ -118,6 +121,7 @@ class Turns:
         rules.check_strategy_file(model.terms, None if model.strategy is None else model.strategy.sha256)
         code = b"" if model.strategy is None else self._read(model.strategy)
         states = ClientStates(self._store, order.site, order.terms.run_id)
+        # Among peers, a lost state is an error: two sums that differ only in one site's state would reveal that site.
         return StrategyStateFiles(
             states, model.terms.settings, model.last_update, code, may_begin_anew=order.peers is None
         )
@@ -154,11 +158,12 @@ class Turns:
 
         Raises:
             WorkRefused: there are too few examples for the policy.
-            UpdateRefused, StrategyInvalid, DataInvalid: see `make_update`.
+            UpdateRefused, StrategyInvalid, DataInvalid: training has failed or is late, or its update is not valid.
         """
         program = self.program_of(model)
         state_files = self.state_of(order, model)
         state = state_files.read(note)
+        # First, measure the model as it has arrived: exactly, or with noise.
         result = SiteResult()
         tested = 0
         if order.terms.wants_metrics and {"metrics", "own_metrics"} & set(allowed.shares):
@@ -171,6 +176,7 @@ class Turns:
                 )
             except ModelDiverged as error:
                 note(f"No metrics are shared: {error}")
+        # Other sites send noisy tallies, and all tallies in one masked sum need the same layout.
         if order.terms.wants_noisy_tally and result.tally is not None:
             metrics_noise = 0.0  # the exact tally is replaced by its right and wrong answers
         if metrics_noise is not None:
@@ -179,6 +185,7 @@ class Turns:
             )
         if order.terms.work == "evaluate":
             return TurnResult(SiteOutput(result=result), b"", state, tested=tested)
+        # Then choose the examples, check that they are enough for the policy, and train.
         x, y, persons, choices = draw_training_sample(
             model.terms, examples, allowed, program.spec, lambda: self._order.draws(model)
         )
@@ -192,6 +199,7 @@ class Turns:
         try:
             check_sample(x, len(examples.x))
             if program.spec.counts_own_data:
+                # Only the trainer's result says how many examples there are, so they are checked after training.
                 choices = replace(choices, accepted=partial(_accept_example_count, allowed, model.terms, note))
             elif model.terms.learner is not None:
                 rules.check_summed_examples(allowed, len(x), persons)
@@ -257,6 +265,7 @@ def _measure_with_noise(
             "No metrics are shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
         )
         return None
+    # The first row of each person.
     rows = slice(None) if examples.test_persons is None else np.unique(examples.test_persons, return_index=True)[1]
     x = as_array(examples.test_x)[rows]
     labels = examples.test_y[program.spec.y[0].name][rows]
@@ -285,6 +294,8 @@ def _measure_exactly(
     """
     # A round that trains starts from the model of the round before, and that is the one measured.
     x = after_round(examples.test_x, order.terms.round - (order.terms.work == "train"))
+    # The measurement is put off until the test set is known to be large enough. A trainer that counts its own data has
+    # to measure first, and the cache keeps it from doing so twice.
     measure = cache(
         lambda: tallies.tally_of(program, drop_auxiliary_tensors(base), x, examples.test_y, constant_box=constant_box)
     )
@@ -298,6 +309,8 @@ def _measure_exactly(
         return SiteResult(), 0
     tally = measure()
     metrics = tallies.metrics_of(program.spec, tally, only_defined=True, constant_box=constant_box)
+    # Test examples of classes that the task lacks were left out, but count as wrong answers. `factors` scale each
+    # metric from the measured examples to all of them.
     wrong = count_wrong(program.spec, omissions)
     factors = find_factors(program.spec, tallies.assess_tally(program.spec, tally), omissions) if wrong else {}
     own_metrics = {"examples": count + wrong, "metrics": correct_metrics(metrics, factors)}
