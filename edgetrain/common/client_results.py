@@ -56,6 +56,7 @@ def rank_clients(metric: str, results: Sequence[ClientResult]) -> ClientResults 
     kind = metric_of(metric)
     sign = -1 if kind.is_error else 1
     ranked = sorted(results, key=lambda result: (sign * result.value, -result.examples, result.client))
+    # Of the nine deciles, these are the first, the fifth and the ninth.
     p10, p50, p90 = quantiles([result.value for result in results], n=10, method="inclusive")[::4]
     return ClientResults(
         metric=metric,

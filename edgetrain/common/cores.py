@@ -39,6 +39,8 @@ def visible_cores() -> int:
 @cache
 def quota_cores(membership: Path = MEMBERSHIP, groups: Path = GROUPS) -> int | None:
     """Return the lowest quota of processor time among this process's control groups, or None if they have none."""
+    # Each item is [quota, period], or empty without a limit. cgroup version 2 has both in one file, and version 1 in
+    # two. Their ratio is a number of cores.
     quotas = (
         numbers_in(group / "cpu.max") or numbers_in(group / "cpu.cfs_quota_us", group / "cpu.cfs_period_us")
         for group in groups_of("cpu", membership, groups)

@@ -43,6 +43,7 @@ def train_site_alone(
 
     The model stays with the site, so it is trained without noise.
     """
+    # These terms say how the run has trained. They are not comparable if no known settings would be fair to one site.
     alone = order.terms.alone
     if alone is None or not alone.is_comparable or order.model is None or not len(examples.test_x):
         return None
@@ -80,6 +81,7 @@ def make_site_model(
     model = order.model
     if terms is None or terms.personal is None or model is None:
         return None
+    # In such a run, the statistics of layers such as BatchNormalization are not shared, so the site computes its own.
     if model.terms.norm_statistics == "local" and isinstance(program, TrainingProgram):
         shared = with_statistics_of(program, drop_auxiliary_tensors(shared), as_array(examples.x), examples.y)
     return make_personal_model(
@@ -107,7 +109,7 @@ def compare(
 ) -> SiteComparison | None:
     """Measure the models on the test set; None if a trainer finds no test examples.
 
-    `personal` is the site's own, if it has one.
+    `personal` is the site's own model, if it has one: the result of `make_site_model`, or a strategy's weights.
     """
 
     def measure(weights: Tensors) -> tuple[dict[str, float], int]:

@@ -86,6 +86,7 @@ class Courier:
         self._ledger = Ledger(store, clock)
         self._declaring = Declaring(store, self._ledger.spent)
         self._apis: dict[tuple[str | None, str | None], DeviceApi] = {}
+        # The last attempt with its order, so that `send` need not read it again.
         self._last: tuple[str, SiteOrder] | None = None
         #: The keys of the last program's files, and its description.
         self._program: tuple[tuple[str, str], TaskSpec] | None = None
@@ -99,6 +100,7 @@ class Courier:
         self._transfers.until = until
         if request.step == "ask":
             return self.ask(policy, request.run_id)
+        # `key` and `renew` are about the key for masks among peers, not about the site's identity.
         if request.step == "key":
             return Asked(key=peers.public_key(self._store))
         if request.step == "renew":
@@ -127,7 +129,7 @@ class Courier:
         self._declare(policy)
         try:
             ticket = self._call(policy, lambda api: api.site_work(run_id))
-        except WorkUnknown as unknown:
+        except WorkUnknown as unknown:  # this version of Edgetrain cannot read the ticket
             answer = SiteAnswer(run_id=unknown.run_id, ticket=unknown.ticket, result=SiteResult(refusal="version"))
             reason = f"run {unknown.run_id}: {unknown}"[:REFUSAL_CHARACTERS]
             self._ledger.refuse(policy, None, reason, SiteOutput(result=answer.result))
@@ -151,6 +153,7 @@ class Courier:
         else:
             self._downloads.store(layout.order(attempt), training.weights, encode_header(order))
         self._last = attempt, order
+        # The time limit for a job. After the deadline, it still has to write its notes and to end.
         seconds = int(min(ticket.seconds, limits.MAX_DEVICE_WAIT_SECONDS)) + limits.SITE_JOB_SLACK_SECONDS
         return Asked(attempt=attempt, compares=ticket.terms.alone is not None, seconds=seconds)
 
@@ -183,6 +186,7 @@ class Courier:
             output, update = found
             if output.result.refusal is not None:
                 raise WorkRefused("", code=output.result.refusal)
+            # Both calls raise if the result must not leave: its masks have covered another one, or a budget is spent.
             peers.use_masks(self._store, order, output)
             self._ledger.release(policy, order, self._spec_of(model), about, output)
         except WorkRefused as refusal:
@@ -190,6 +194,7 @@ class Courier:
             record = AuditRecord(
                 event="refused", policy=policy.sha256, about=about, output=refused, reason=str(refusal) or None
             )
+            # Work that has had access to the data is charged even though only a refusal leaves.
             output = self._withheld(policy, attempt, order, record, found and found[0]) or refused
             update = b""
         self._answer(policy, ticket, about, output, update)
@@ -233,6 +238,7 @@ class Courier:
         Unusable files and too few examples cost no epsilon:
         nothing was trained, and a repetition gives the same answer.
         """
+        # None means that there is a result. The worker writes the mark `begun` just before a model gets the examples.
         code = "failed" if output is None else output.result.refusal
         has_begun = code is None or (code == "failed" and self._store.find(layout.begun(attempt)) is not None)
         spec = self._spec_of(order.model) if has_begun else None
@@ -258,6 +264,8 @@ class Courier:
             model = make_model_order(
                 training, lambda file: self._copy(file, is_large=file in (training.program, ticket.first)), ticket.first
             )
+        # Both of the next steps may rename the result: by the context of the peers' masks, and by the policy. The
+        # ledger is asked only afterwards, because it knows results by their final names.
         order = peers.with_seeds(
             self._store, policy, make_order(ticket.ticket, policy.name or "", terms, model, deadline)
         )
@@ -295,7 +303,7 @@ class Courier:
     def _answer(
         self, policy: SitePolicy, ticket: str, about: AuditedWork, output: SiteOutput, update: bytes | ByteSource
     ) -> None:
-        """Send an output that is in the audit log, and record it if the API refuses."""
+        """Send an output that is in the audit log. If the API refuses it, add a record of that refusal."""
         sent = output.update
         offer = None
         if sent is not None:

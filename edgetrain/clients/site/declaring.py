@@ -21,7 +21,9 @@ def declaration_of(policy: SitePolicy, spent: Spent, key: str | None = None) -> 
     return SiteDeclaration(
         tasks={
             name: DeclaredTask(
+                # Masks among peers replace those for the keeper.
                 needs_keeper=rules.mask_keeper is not None and not policy.peers,
+                # Every masked sum has at least `MIN_MASKED` sites, so only a higher minimum is declared.
                 min_sites=rules.min_sites if rules.min_sites > MIN_MASKED else None,
                 min_steps=rules.min_steps,
                 metrics_noise=get_metrics_noise(policy, name),
@@ -52,6 +54,7 @@ class Declaring:
         again, but it is not stored as sent.
         """
         key = public_key(self._store) if policy.peers else None
+        # Only the spending of this budget is declared, so the ledger is not read without it.
         current = declaration_of(policy, Spent() if policy.max_example_epsilon is None else self._spent(), key)
         if current == self._offered and not again:
             return

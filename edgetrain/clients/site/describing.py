@@ -104,6 +104,7 @@ def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group
             for name, cells in columns.items()
             if plain(name) in asked
         }
+    # A column that this site lacks gives zeros, so that the tallies of all sites have the same layout.
     parts = (_counted(column, groups.get(plain(column.name), Groups(0, 0))) for column in question.columns)
     return np.array([rows, *(number for part in parts for number in part)], np.int64)
 
@@ -116,10 +117,12 @@ def _counted(asked: ColumnQuestion, groups: Groups) -> list[int]:
     """
     numbers = groups.numbers
     words = {plain(word): count for word, count in groups.words.items()}
+    # `digits` and `bins` are 0 if the question asks for no sums, or has no edges.
     _, digits, _, bins = asked.sizes
     sums = [0] * digits
     if digits and len(numbers):
         sums = encode_digits([compute_sum(numbers), compute_sum_of_products(numbers, numbers)]).tolist()
+    # All rows of a group fall into the bin of the group's mean.
     counts = np.bincount(np.searchsorted(asked.edges, groups.means, side="right"), groups.sizes, bins)[:bins]
     return [
         groups.values,
@@ -143,8 +146,9 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
     if options.person_column is not None:
         tables = _one_row_of_each(tables, options.person_column)
     first = tables[0]
-    ignored = files.places(tables[0])[1]
+    ignored = files.places(tables[0])[1]  # the positions of the ignored columns, including that of persons
     has_numbers = any(not first.numbers(place).words.any() for place in range(len(first.names)))
+    # A header is trusted without the owner's word only if it has no number, and stands above a column without words.
     if first.has_header and options.header is None and (any(map(is_number, first.names)) or not has_numbers):
         raise DataFileInvalid(
             f"{first.where}: the first row may be an example, and the names of the columns leave the site: expected "
@@ -169,10 +173,12 @@ def _one_row_of_each(tables: list[Table], column: str) -> list[Table]:
     The person's key selects the row, so that neither the first nor the last visit is preferred.
     """
     keys = np.concatenate([person_keys(table, column) for table in tables])
+    # In sorted order, each person has `rows` adjacent rows from `starts` on. The key modulo `rows` picks one of them.
     order = np.argsort(keys, kind="stable")
     different, starts, rows = np.unique(keys[order], return_index=True, return_counts=True)
     is_other = np.ones(len(keys), np.bool_)
     is_other[order[starts + different % rows]] = False
+    # One mask for each table.
     others = np.split(is_other, np.cumsum([*map(len, tables)])[:-1])
     kept = (table.drop_rows(dropped, "Further rows of a person") for table, dropped in zip(tables, others, strict=True))
     return [table for table in kept if len(table)]
@@ -189,12 +195,16 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
     survey = ColumnSurvey(name)
     for table, place in cells:
         survey.add(table, place)
+    # As in `groups.py`, no count may show fewer than `min_group` rows: too few values count as gaps, and too few gaps
+    # as values.
     if survey.values < min_group:
         return Described(SiteColumn(name=name, kind="empty"), Groups(0, survey.values + survey.gaps))
     gaps = survey.gaps if survey.gaps >= min_group else 0
     other = Described(SiteColumn(name=name, kind="other"), Groups(survey.values + survey.gaps - gaps, gaps))
     if not is_listed and (why := identifiers.by_name(name, survey.texts)):
         return other._replace(withheld=why)
+    # This is the encoding that an import would choose, or a sentence if it would leave the column out. With `is_kept`,
+    # it is asked again as for a column that the user insists on.
     proposal = survey.proposal()
     if is_listed and isinstance(proposal, str):
         proposal = replace(survey, is_kept=True).proposal()
@@ -207,8 +217,10 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
         seconds = np.concatenate(
             [read_seconds(table, place, DateRule(proposal.day_first, proposal.zone)) for table, place in cells]
         )
+        # Whether any date is written like 01/02/2024, for which the order of day and month matters.
         has_order = any(day_orders(distinct(table.columns[place])[0]) for table, place in cells)
         seconds = seconds[~np.isnan(seconds)]
+        # Dates are described in calendar years with a fraction. `seconds` count from `START`.
         groups = groups_of_numbers(START.year + seconds / YEAR, survey.gaps, min_group)
         parts = _parts_of_dates(seconds, groups, min_group) or (tuple(SPANS) if is_listed else ())
         parts = tuple(part for part in parts if part != TREND or is_listed or not survey.drops_year)
@@ -278,5 +290,6 @@ def _words(cells: Cells, min_group: int) -> Counter[str]:
     chosen = dict[str, str]()
     counts = Counter[str]()
     for text, count in (+spellings).most_common():
+        # The most frequent spelling comes first, and so names the word. The `+` above drops spellings without rows.
         counts[chosen.setdefault(plain(text), text if count >= min_group else plain(text))] += count
     return counts

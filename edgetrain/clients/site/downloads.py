@@ -41,7 +41,7 @@ class Downloads:
             return
         prefix = layout.parts(file.sha256)
         parts = StoredParts(self._store, prefix)
-        if len(parts) < file.size:
+        if len(parts) < file.size:  # the length counts bytes, not parts
             arrived = self._download_rest(file, prefix, len(parts))
             # Joining cannot be continued by a later call, so it begins only if there is time for all of it.
             if self._clock() + file.size / limits.JOINED_BYTES_A_SECOND > self._transfers.until:
@@ -65,6 +65,7 @@ class Downloads:
         try:
             for piece in self._transfers.download(file.url, file.size, offset):
                 buffer += piece
+                # The answer is longer than the file. The check in `store` then rejects the parts.
                 if offset + len(buffer) > file.size:
                     break
                 if len(buffer) >= limits.TRANSFER_PART_BYTES:
@@ -73,10 +74,12 @@ class Downloads:
                     self._store.put_once(part_key(prefix, offset), body)
                     offset += len(body)
             end = offset + len(buffer)
+            # A short answer that ends early may be a proxy's error page, which must not be kept as a part.
             if may_be_message(start, end, file.size):
                 buffer.clear()
             require_whole(end, TASK_FILE, file.size, file.sha256)
         finally:
+            # Also after an error, what has arrived is kept for the next call.
             if buffer:
                 self._store.put_once(part_key(prefix, offset), bytes(buffer))
         return end

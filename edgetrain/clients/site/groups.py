@@ -71,22 +71,29 @@ def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
     gaps = gaps if gaps >= min_group else 0
     ordered = np.sort(numbers + 0.0)  # -0 becomes 0
     first, end = _without_outliers(ordered, min_group)
-    # For each row, the position of the number that it counts as.
+    # `counted` has, for each row, the position of the number that it counts as, among the numbers without outliers.
+    # Outliers are clipped to the nearest end, and gaps that are too few for a group point at the median.
     median = np.full(rows - gaps - len(ordered), len(ordered) // 2)
     counted = np.sort(np.concatenate([np.arange(len(ordered)).clip(first, end - 1), median])) - first
     ordered = ordered[first:end]
+    # `different`, `counts` and `is_frequent` have an item for each distinct number. `which` and `is_rare` have one for
+    # each item of `ordered`.
     different, which, counts = np.unique(ordered, return_inverse=True, return_counts=True)
     is_frequent = counts >= min_group
     is_rare = ~is_frequent[which]
     frequent = different[is_frequent]
+    # Each frequent number is a group, with all rows that count as it.
     sizes = np.bincount(which[counted])[is_frequent]
     rare = ordered[is_rare]
     # For each row that counts as a rare number, the position of that number in `rare`.
     of_rare = (is_rare.cumsum() - 1)[counted[is_rare[counted]]]
     # The rare numbers are too few for a group, so each counts as the nearest frequent one.
     if len(frequent) and len(rare) < min_group:
+        # The distances have the shape [rare rows, frequent numbers].
         np.add.at(sizes, np.abs(rare[of_rare][:, None] - frequent).argmin(1), 1)
         return Groups(rows - gaps, gaps, {}, frequent, sizes, frequent)
+    # Otherwise the rare rows are cut into as many groups of nearly equal size as `min_group` allows. Group i has the
+    # rows `cuts[i]:cuts[i + 1]`, and its mean is that of `rare[starts[i]:ends[i]]`.
     count = len(of_rare) // min_group
     cuts = np.arange(count + 1) * len(of_rare) // count
     # Gaps and outliers fill a group, but its mean is that of `min_group` numbers that are there.
@@ -101,6 +108,7 @@ def _without_outliers(ordered: Numbers, min_group: int) -> tuple[int, int]:
 
     At each end, fewer than `min_group` numbers can be outliers.
     """
+    # The range is measured without the `few` numbers at each end, which are at most a quarter of all.
     few = min(min_group - 1, (len(ordered) - 1) // 4)
     low = ordered[few]
     high = ordered[-1 - few]
@@ -117,11 +125,14 @@ def _rounded_means(ordered: Numbers, starts: Counts, ends: Counts) -> Numbers:
     """
 
     def means(numbers: Numbers) -> Numbers:
+        # `reduceat` sums from each index to the next. The indices alternate between starts and ends, so every second
+        # sum is a slice's. The appended 0 lets an end lie behind the last number.
         sums: Numbers = np.add.reduceat(np.append(numbers, 0), np.c_[starts, ends].ravel())[::2]
         return sums / (ends - starts)
 
     low = ordered[starts]
     high = ordered[ends - 1]
+    # The largest power of two that is at most half the range.
     steps = np.ldexp(1.0, np.frexp(high / 2 - low / 2)[1] - 1)
     steps = np.where(means((ordered % 1 == 0).astype(np.float64)) > 1 / 2, np.maximum(steps, 1), steps)
     return np.where(low == high, low, np.round(means(ordered) / steps) * steps + 0.0)

@@ -71,6 +71,8 @@ def by_name(name: str, values: Collection[str]) -> str | None:
     """
     if all(plain(value) in (*ANSWERS, "0", "1") for value in values):
         return None
+    # The name is split at camelCase, digits and punctuation: `patientNo_2` gives "patient" and "no". `ID` matches names
+    # such as `patient_id` and `PassengerId`.
     words = re.findall(r"[^\W\d_]+", plain(re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name)))
     found = ID.fullmatch(name) or any(map(ANYWHERE.fullmatch, words)) or WHOLE_NAME.fullmatch(" ".join(words))
     return "its name is like that of names or identifiers" if found else None
@@ -95,7 +97,8 @@ def by_form(words: Collection[str]) -> str | None:
 def by_numbers(numbers: npt.NDArray[np.float64], min_group: int) -> str | None:
     """Return why a column with these numbers may identify people, or None.
 
-    A number with `min_group` rows would leave exactly.
+    Most of its different numbers must look like identifiers, and they must repeat. One with `min_group` rows is enough
+    for that, because it would be a group of its own, and so would leave the site unrounded.
     """
     different, rows = np.unique(numbers, return_counts=True)
     is_long = (different >= LONG) & (different % 1 == 0) & (different % ROUND != 0)

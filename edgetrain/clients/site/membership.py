@@ -23,12 +23,15 @@ from edgetrain.storage.base import ObjectStore, find_record
 def join(store: ObjectStore, http: Http, policy: SitePolicy, code: str, wake: str | None) -> None:
     """Enrol the site, unless it has joined. After an interruption, repeat the call.
 
+    `wake` is the ARN of the function by which the operator wakes the site. It is None for a server, which polls.
+
     Raises:
         SiteInvalid: the API refuses the code, or the code is for another name.
         ApiUnavailable: the API does not answer.
     """
     if has_joined(store):
         return
+    # A repeated call keeps the key of the first one, which the API may have enrolled already.
     store.put_once(layout.KEY_FILE, private_pem(new_key()))
     try:
         identity = enrol_key(
@@ -39,6 +42,7 @@ def join(store: ObjectStore, http: Http, policy: SitePolicy, code: str, wake: st
     AuditLog(store).append(
         AuditRecord(event="joined", policy=policy.sha256, reason=f"as {identity.name} at {identity.api}")
     )
+    # This comes last, because `has_joined` looks for it.
     store.put(layout.ENROLMENT, identity.model_dump_json().encode())
 
 

@@ -37,6 +37,8 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
     copied = _recorded(folder)
     present = {path.relative_to(folder).as_posix(): path.stat().st_size for path in folder.rglob("*") if path.is_file()}
     present.pop(RECORD, None)
+    # A file is kept if it was copied with the tag that its object has now, and still has the object's size. A tag
+    # changes with the object's content.
     kept = {
         name: listed.tag
         for name, listed in objects.items()
@@ -72,6 +74,7 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
     below = prefix if not prefix or prefix.endswith("/") else f"{prefix}/"
     found = [listed for listed in store.listing(prefix) if not listed.key.endswith("/")]
     objects = {listed.key.removeprefix(below): listed for listed in found if listed.key.startswith(below)}
+    # If nothing is below the prefix, it may be the key of a single object.
     objects = objects or {prefix.rpartition("/")[2]: listed for listed in found if listed.key == prefix}
     for name, listed in objects.items():
         parts = name.split("/")
@@ -96,6 +99,7 @@ def _recorded(folder: Path) -> dict[str, str]:
             raise DataFileInvalid(f"{folder} has files that are not copies of objects: expected a new or empty folder")
         return {}
     text = (folder / RECORD).read_text()
+    # `_record` ends with a newline, so a text without one was cut short.
     return dict(json.loads(text)) if text.endswith("\n") else {}
 
 
@@ -107,6 +111,7 @@ def _delete(folder: Path, names: set[str]) -> None:
     """Delete files, and the folders that are then empty."""
     for name in names:
         (folder / name).unlink()
+    # In reverse order, a folder comes after its subfolders.
     for path in sorted(folder.rglob("*/"), reverse=True):
         if path.is_dir() and not any(path.iterdir()):
             path.rmdir()

@@ -57,7 +57,8 @@ def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> Site
             "after a change of keys, the operator has to start a new run",
             code="masks",
         )
-    # An earlier release is not told of the local step, which sends nothing, and has to derive the same masks.
+    # The step that makes a personal model is left out of the context. It sends nothing, and a peer with an earlier
+    # release gets terms without it, but has to derive the same masks.
     terms = order.terms.model_copy(update={"alone": order.terms.alone and order.terms.alone.drop_local_step()})
     parts = [group, terms.model_dump(mode="json"), *_chosen(store, order.model)]
     context = hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
@@ -93,8 +94,10 @@ def use_masks(store: ObjectStore, order: SiteOrder, output: SiteOutput) -> None:
     ]
     key = layout.used_masks(order.peers.context)
     digest = hashlib.sha256(json.dumps(covered).encode()).hexdigest()
+    # The first result claims the masks. The same result may be sent again.
     if not store.put_once(key, digest.encode()).created and store.get(key) != digest.encode():
         raise _used()
+    # A later ticket continues from this update, and `_chosen` then needs its context.
     if update is not None and order.model is not None and order.model.terms.settings.has_state:
         store.put_once(layout.masked_update(update.sha256), order.peers.context.encode())
 

@@ -65,6 +65,8 @@ def budget_words(epsilon: float | None, specs: Iterable[TaskSpec | None], *, cou
 
 def describe_uncovered(policy: SitePolicy, shares: Iterable[str]) -> str | None:
     """Say which of these shares leave outside the policy's privacy budget; None if none do, or if it has no budget."""
+    # With a budget, a learner's sums are refused, so they never leave. Noisy metrics are charged to
+    # `max_example_epsilon`, but not to `max_epsilon`.
     uncovered = [share for share in shares if share != "sums" and (share != "noisy_metrics" or policy.max_epsilon)]
     if uncovered and (policy.max_epsilon or policy.max_example_epsilon):
         return f"The privacy budget does not cover what shares allows: {', '.join(uncovered)}"
@@ -73,6 +75,7 @@ def describe_uncovered(policy: SitePolicy, shares: Iterable[str]) -> str | None:
 
 def round_size(examples: float) -> int:
     """Return the next of ten round numbers in each power of ten, for `declared_examples`: 100, 120, 150, 200, ..."""
+    # The unit of the second digit, such as 10 for 345. `ROUND_SIZES` are multiples of it.
     unit = 10 ** max(len(str(math.ceil(examples))) - 2, 0)
     return int(next(step * unit for step in ROUND_SIZES if step * unit >= examples))
 
@@ -90,6 +93,7 @@ def keeper_words(keeper: str | None, invitation: Invitation | None) -> str:
     """Say who can remove the masks for this `mask_keeper`."""
     if keeper is None:
         return NO_KEEPER
+    # An invitation says something only about the keeper whose key it has.
     return KEEPERS[invitation.keeper_is_operators if invitation and invitation.mask_keeper == keeper else None]
 
 

@@ -45,7 +45,7 @@ OWN_READING: Final = (
     "# The code reads the files itself, and the rules count the items that it returns (docs/own_trainer.md)."
 )
 PERSONS: Final = '# person_column = "patient_id"  # if a person has several rows: the rules then count people'
-#: Level of a setting in the file -> the settings there.
+#: The number of parts in a setting's path -> the settings there. `tasks.NAME.shares` has three.
 LEVELS: Final[dict[int, type[Contract]]] = {1: SitePolicy, 3: TaskPolicy, 4: SiteData}
 #: Patterns of settings, in words.
 FORMS: Final = {
@@ -148,6 +148,7 @@ def first_policy(
         epsilon: the budget `max_example_epsilon`, if the owner wants one.
         sizes: the `declared_examples` of the tasks whose data could be counted.
     """
+    # A budget would not cover exact metrics or statistics.
     shares = ["metrics", "statistics"] if epsilon is None else ["noisy_metrics"]
     defaults = TaskPolicy()
     lines = [
@@ -172,6 +173,7 @@ def first_policy(
     ]
     for name, task in invitation.tasks.items():
         trainer = None if task.spec is None else task.spec.trainer
+        # A task's own code may read the files itself, and may make its own batches.
         reads = trainer is not None and trainer.reads
         has_own_order = trainer is not None and trainer.has_own_order
         sums = ["sums"] if epsilon is None and task.spec is not None and task.spec.learner is not None else []
@@ -220,6 +222,7 @@ def _trainer(task: InvitedTask, *, in_account: bool) -> list[str]:
             "# This task is Python code, which gets the data. "
             f"Read {trainer.file}, and check that `edgetrain tasks hash` prints this hash."
         ),
+        # The text comes from the operator. JSON's escapes keep a line break in it from ending the comment.
         *([f"# {json.dumps(describe_tunable(trainer.tunable))[1:-1]}."] if trainer.tunable else []),
         *(job if in_account else []),
         f'# trainers = ["{trainer.code}"]',
@@ -240,6 +243,7 @@ def _check_numbers(kind: type[Contract], settings: Any, prefix: str) -> None:
     """
     for name, value in settings.items() if isinstance(settings, dict) else ():
         annotation = kind.model_fields[name].annotation if name in kind.model_fields else None
+        # The field's type, and the members of a union such as `int | None`.
         types = {annotation, *get_args(annotation)}
         if isinstance(value, bool) and types & {int, float}:
             raise SiteInvalid(f"{prefix}{name} is {str(value).lower()}: expected a number")

@@ -51,6 +51,7 @@ def work_once(store: ObjectStore, courier: Courier, worker: Worker, policy: Site
     worker.work(policy, asked.attempt)
     courier.send(policy, asked.attempt)
     store.delete(list(store.versions(layout.UNSETTLED)))
+    # After a run's last evaluation, the site trains on its own data for a comparison. Nothing of that is sent.
     if asked.compares:
         worker.compare(policy, asked.attempt)
     return True

@@ -32,6 +32,7 @@ def copy_files(
     if {(file.sha256, file.size) for file in offered} != named:
         raise WorkRefused("the ticket has other files than its program's task.json names", code="task")
     days = (date.fromisoformat(today) - timedelta(days=ago) for ago in range(limits.SITE_FILES_DAYS if named else 0))
+    # SHA-256 -> the key of a copy from one of the last days.
     known = {key.rpartition("/")[2]: key for day in days for key in store.keys(layout.trainer_files(day.isoformat()))}
     copies = []
     for file in offered:

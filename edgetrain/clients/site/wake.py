@@ -31,6 +31,7 @@ class Waking:
         self._executions = executions
         self._per_day = per_day
         self._clock = clock
+        # The day, and the number of its last wake-up that this process knows of.
         self._counted = ("", 0)
 
     def wake(self, event: Mapping[str, Any]) -> None:
@@ -55,6 +56,7 @@ class Waking:
                 self._counted = day, number + 1
                 return True
             # Another process has taken that number. A listing begins with the newest one.
+            # Its key has `LAST_NUMBER` minus the number.
             number = layout.LAST_NUMBER - int(next(self._store.keys(f"{layout.WAKES}{day}/")).rpartition("/")[2])
         self._counted = day, number
         return False

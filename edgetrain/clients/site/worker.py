@@ -86,7 +86,9 @@ class Worker:
         self._clock = clock
         self._limited = limited
         self._turns = Turns(store, self._read, load, lambda model: delivery_of(store, model, running))
+        # The folders opened so far. In notes, their paths are replaced by the places that the policy names.
         self._opened: dict[Path, TaskPolicy] = {}
+        # The last examples, after the values that identify them (`wanted` in `_examples_of`).
         self._examples: tuple[object, ClientExamples] | None = None
 
     def work(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
@@ -102,12 +104,16 @@ class Worker:
         notes: list[str] = []
         with self._quietly(attempt, notes), self._limited(policy.cores):
             allowed = self._allowed(policy, order)
+            # The folder, and the hash of its files.
             opened = self._folder_of(order.terms.task, allowed)
+            # `is_done` says that a result is stored, but only the worker can check that it fits the current data.
             name = self._find_current(order, opened[1]) if order.is_done else None
             if name is None:
                 before = list_versions(opened[0])
                 base = base or self._read_earlier_weights(order)
                 output, update = self._output(policy, attempt, order, base, opened, min(until, order.deadline), notes)
+                # The data are opened again, which updates a bucket's copy. A result must not leave if the owner has
+                # deleted some of its data meanwhile.
                 check_nothing_removed(before, list_versions(self._folder_of(order.terms.task, allowed)[0]))
                 output = output.model_copy(update={"data": opened[1], "attempt": attempt})
                 # Outputs are written once. If the order's name is taken by a result of other data, this one gets a name
@@ -150,7 +156,7 @@ class Worker:
 
         In a run with `personal`, the site also makes its personal model. Raises as `work` does.
         """
-        order, last = read_order(self._store, attempt)
+        order, last = read_order(self._store, attempt)  # the weights are those of the run's last model
         notes = list[str]()
         comparison = None
         model = order.model
@@ -162,6 +168,8 @@ class Worker:
                 first = weights.decode(self._read(model.first))
                 shared = weights.decode(last)
                 state_files = self._turns.state_of(order, model)
+                # A site has its own model in two cases: a strategy keeps one (`personal`), or the run asks for further
+                # training on the site's data (`has_local_step`).
                 personal = state_files.own_model(program.spec, shared, state_files.read(notes.append))
                 has_local_step = order.terms.alone is not None and order.terms.alone.personal is not None
                 if personal is not None or has_local_step:
@@ -314,7 +322,10 @@ class Worker:
 
 
 def _order_of(columns: Sequence[str], run_id: str) -> str | None:
-    """Return the checksum by which a run compares its sites' columns; None if they have no names."""
+    """Return a checksum of the columns' names in their order, which a run compares between its sites.
+
+    It is None if the columns have no names.
+    """
     if all(name.isdigit() or not name for name in columns):
         return None
     return hashlib.sha256(json.dumps([run_id, *map(plain, columns)]).encode()).hexdigest()

@@ -76,6 +76,7 @@ def write_application(folder: Path) -> None:
     """
     files = read_application()
     files[SETTINGS] = _use_this_python(files[SETTINGS])
+    # An earlier update of this folder may have been interrupted.
     recover_folder(folder)
     with explain_write_errors(folder):
         obsolete = _list_unchanged_files(folder) - files.keys()
@@ -88,6 +89,7 @@ def write_application(folder: Path) -> None:
 
 def _remove_sourceless_parents(folder: Path, name: str) -> None:
     """Delete the folders of a deleted file that have no source without it."""
+    # From the innermost folder outwards, without `folder` itself.
     for parent in Path(name).parents[:-1]:
         path = folder / parent
         if path.is_dir() and all(entry.name in {"__pycache__", *OF_FILE_MANAGERS} for entry in path.iterdir()):
@@ -132,6 +134,7 @@ def _list_unchanged_files(folder: Path) -> frozenset[str]:
 def _list_copied_files(folder: Path) -> Iterator[tuple[str, Path]]:
     """Yield the name and path of all files in a copy except build results."""
     for parent, folders, files in os.walk(folder):
+        # Changing the list in place keeps `os.walk` out of these folders.
         folders[:] = sorted(set(folders) - GENERATED_FOLDERS)
         for file in sorted(files):
             path = Path(parent, file)

@@ -73,6 +73,7 @@ def _without_launchers(path: str) -> tuple[str, list[str]]:
     """Return `path` without this virtual environment's folder of programs, and that folder if it was in it."""
     folders = path.split(os.pathsep)
     own = str(LAUNCHERS)
+    # Outside a virtual environment, that folder may be the system's own, with a real `node`.
     if sys.prefix == sys.base_prefix or own not in folders:
         return path, []
     return os.pathsep.join(folder for folder in folders if folder != own), [own]

@@ -13,6 +13,7 @@ from edgetrain.errors import BuildFailed, NodeMissing
 LOCK: Final = "package-lock.json"
 #: npm writes this file at the end of an installation.
 INSTALLED: Final = Path("node_modules", ".package-lock.json")
+# How many lines of a failed npm's output the error quotes.
 LAST_LINES: Final = 12
 
 
@@ -62,7 +63,7 @@ def npm_command() -> tuple[list[str], dict[str, str]]:
     """Find npm next to the CDK's Node.js; return its command and its environment.
 
     Raises:
-        NodeMissing: see `run_npm`.
+        NodeMissing: there is no Node.js, or no npm.
     """
     environment = node_environment()
     command = command_of("npm", environment)

@@ -65,7 +65,7 @@ def make_importable() -> Path:
     """Make the application's package `training_jobs` importable, and return its folder.
 
     Raises:
-        UsageError: see `application_dir`.
+        UsageError: the cache cannot be written, or the project's stacks are too old for this package.
     """
     folder = application_dir()
     if str(folder) not in sys.path:

@@ -58,6 +58,7 @@ def read_files(application: Path, patterns: Iterable[str]) -> dict[str, bytes]:
 
 def read_application() -> dict[str, bytes]:
     """Return name -> content for all files of this installation's CDK application."""
+    # Only a wheel has the application's files in `PACKED`. A checkout has them at its top level.
     if not PACKED.is_dir():
         return read_files(CHECKOUT, read_application_patterns(CHECKOUT))
     files = (path for path in PACKED.rglob("*") if path.is_file() and "__pycache__" not in path.parts)
