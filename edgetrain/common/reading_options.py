@@ -128,5 +128,5 @@ def check_choices(options: ReadingOptions) -> None:
     """Raise `UsageError` if an option has a value that is not one of its choices. Only Python can pass such a value."""
     for name, choices in CHOICES.items():
         value = getattr(options, name)
-        if value and value not in choices:
+        if value not in (None, "", *choices):
             raise UsageError(f"{name} is {value!r}: expected {' or '.join(choices)}")

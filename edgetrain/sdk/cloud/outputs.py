@@ -214,7 +214,9 @@ def read_stacks(connection: "Connection") -> tuple[dict[str, str], dict[str, str
         }
         if "StateMachineArn" not in outputs:
             why = "has no edgetrain.cdk.FederatedTraining" if stacks else f"does not exist in {connection.place()}"
-            raise NotDeployed(f"stack {own_stack!r} {why}: expected the name of a deployed stack with this construct")
+            raise NotDeployed(
+                f"stack {own_stack!r} {why}", remedy="expected the name of a deployed stack with this construct"
+            )
     return {stack["StackName"]: stack["StackStatus"] for stack in stacks}, outputs
 
 

@@ -126,3 +126,9 @@ def test_options_that_are_not_given_add_nothing_to_a_data_sets_id():
 )
 def test_stored_settings_keep_their_bytes(stored):
     assert SiteData.model_validate(json.loads(stored)).model_dump_json() == stored
+
+
+@pytest.mark.parametrize("name", CHOICES)
+def test_false_is_no_choice(name):
+    with pytest.raises(UsageError, match=f"{name} is False: expected "):
+        Reading.from_options(ReadingOptions(**{name: False}))
