@@ -58,7 +58,7 @@ def start(
         decisions: A file for recording IAM's decisions (`localcloud.iam.composed.read_observations`).
         lambda_concurrency: The quota of concurrent executions. Default: that of the environment, or else AWS's usual
             one.
-        replayable: Passed on as the field of this name in `localcloud.settings.Settings`, which describes it.
+        replayable: Whether that file also gets the inputs of each decision, and every request to DynamoDB.
 
     Raises:
         UsageError: the environment's quota is not a number.

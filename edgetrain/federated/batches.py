@@ -11,6 +11,8 @@ def count_batches(run_input: RunInput, clients: int) -> int:
     several times as many, which take turns.
     """
     seconds = run_input.round_timeout_seconds
+    # Up to `MAX_BATCH_SECONDS`, one invocation can last the whole round. A longer round has a turn for each
+    # `BATCH_SECONDS`; `-(-a // b)` divides and rounds up.
     turns = -(-seconds // limits.BATCH_SECONDS) if seconds > limits.MAX_BATCH_SECONDS else 1
     return min(clients, turns * run_input.max_concurrency, limits.MAX_BATCHES)
 
@@ -19,6 +21,7 @@ def choose_concurrency(quota: int | None) -> int:
     """Return the default `max_concurrency` for an account's quota of concurrent executions, or for an unknown one."""
     if quota is None:
         return limits.DEFAULT_MAX_CONCURRENCY
+    # Some executions are left to the API and to the functions that run each minute.
     return max(1, min(limits.DEFAULT_MAX_CONCURRENCY, quota - limits.SPARE_EXECUTIONS))
 
 

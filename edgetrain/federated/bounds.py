@@ -30,12 +30,15 @@ def compute_value_bound(name: str, statistics: Collection[str], number_format: N
     They may change by as much as fits into the sums, after weighting by the number of examples.
     """
     if name in statistics:
+        # The sums take a statistic as a whole number of split units, and a rest. That whole number times the examples
+        # may be at most `MAX_WHOLE`, so that the sum over a cohort fits into int64.
         return MAX_WHOLE * compute_split_unit(number_format) / examples
     return number_format.max_abs_delta
 
 
 def list_local_statistics(spec: TaskSpec, norm_statistics: NormStatistics) -> tuple[str, ...]:
     """Return the names of the moving means and variances that stay with the clients. An update has zeros for them."""
+    # A name with `AUXILIARY` belongs to a strategy's additional tensors, and not to the model itself.
     return tuple(name for name in spec.statistics if AUXILIARY not in name) if norm_statistics == "local" else ()
 
 
@@ -74,6 +77,7 @@ def check_values(
     if not np.isfinite(part).all():
         raise UpdateNotFinite(f"{name} has NaN or an infinite value{advice}", client=client)
     furthest = part.flat[np.abs(part).argmax()]
+    # The advice names the smallest power of two that would allow the value.
     needed = 2.0 ** ceil(log2(abs(float(furthest))))
     if is_statistic:
         limit = "the room for a statistic; scale the data down, or give a larger max_abs_delta (--max-abs-delta)"

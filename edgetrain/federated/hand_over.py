@@ -51,6 +51,7 @@ def check_history_length(run_input: RunInput) -> None:
         ValueError: the message contains what was expected.
     """
     per_execution = count_rounds_per_execution(run_input)
+    # `-(-a // b)` divides and rounds up. The first execution needs no hand-over.
     hand_overs = -(-run_input.rounds // per_execution) - 1
     events = EVENTS_PER_RUN + per_execution * _count_round_events(run_input) + hand_overs * EVENTS_PER_HAND_OVER
     if events > limits.HISTORY_BUDGET:

@@ -197,6 +197,7 @@ def _parse_layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
     if len(shape) > limits.MAX_DIMENSIONS:  # their product would be an unbounded number
         raise ValueError(f"{name[:100]}: {len(shape)} dimensions, expected at most {limits.MAX_DIMENSIONS}")
     numbers = [*shape, begin, end]
+    # `type(...) is int` also refuses JSON's true and false, which `isinstance` would accept.
     if not isinstance(dtype, str) or not all(type(number) is int and 0 <= number < 2**63 for number in numbers):
         raise ValueError(f"{name[:100]}: invalid dtype, shape or offsets")
     if set(entry) != {"dtype", "shape", "data_offsets"}:

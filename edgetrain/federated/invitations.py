@@ -59,6 +59,7 @@ def is_invited(opened: OpenRound, client: str, now: float, pause: float) -> bool
     if now >= opened.opened_at + head_start:
         return True
     digest = hashlib.sha256(f"{opened.seed}/{opened.run_id}/{opened.round}/{client}".encode()).digest()
+    # Eight bytes of the hash are a uniform number below 2^64, so the factors before it are the chance to be drawn.
     return int.from_bytes(digest[:8]) < opened.share * max(1, pause / head_start) * 2**64
 
 
@@ -89,6 +90,7 @@ def find_reason_to_wait(availability: Availability) -> Reason | None:
     """Return what keeps a client from training now (low battery, a metered network, or a machine in use), or None."""
     if availability.battery is not None and availability.battery < MIN_BATTERY and not availability.charging:
         return "power"
+    # None means that the client does not know, which is no reason to wait.
     if availability.unmetered is False:
         return "network"
     return "idle" if availability.idle is False else None

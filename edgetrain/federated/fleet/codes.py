@@ -28,6 +28,7 @@ def secret_of(code: str) -> str:
         UsageError: the code is malformed.
     """
     secret, dash, rest = code.strip().upper().partition("-")
+    # A character of base32 has 5 bits. Both sizes are multiples of 5 bytes, so there is no padding.
     if not dash or len(secret) != SECRET_BYTES * 8 // 5 or len(rest) != FINGERPRINT_BYTES * 8 // 5:
         raise UsageError("the code is invalid: expected the output of `edgetrain devices enrol NAME`")
     return secret

@@ -52,6 +52,8 @@ def list_outside(
         key = (histogram.subject, histogram.name)
         is_trained = key in trained
         known = trained.get(key) or usual.get(key)
+        # There are three tests, and the first that finds something counts: values beyond the known range or in unknown
+        # categories; values far beyond that range; and, without a reference, values far from the task's mean.
         difference = None
         if known is not None and not only_far and histogram.name not in accepted:
             # A summary is outside for hours without a fault, such as brightness at night.
@@ -79,6 +81,7 @@ def _index_histograms(counts: Counts | None) -> dict[tuple[str, str], Histogram]
 
 def _list_covered_bins(today: Histogram, known: Histogram, reach: int) -> range:
     """Return today's bins that are within `reach` of the centre, or overlap the known range with its margin."""
+    # A column that is known only as categories has no range, so every bin counts as covered.
     if not known.bins:
         return range(-limits.MAX_BIN, limits.MAX_BIN + 1)
     low, high = compute_span(known)
@@ -91,6 +94,7 @@ def _list_covered_bins(today: Histogram, known: Histogram, reach: int) -> range:
 def _find_beyond(today: Histogram, covered: range, min_share: float) -> HistogramDifference | None:
     """Describe the values beyond the covered bins, or return None if their share is below `min_share`."""
     beyond = sum(count for index, count in today.bins.items() if index not in covered) / today.total
+    # Without a scale, the bins do not follow the column's deviation, and their numbers do not show what is far.
     if today.scale is None or beyond < min_share:
         return None
     bounds = compute_edge(today, covered.start), compute_edge(today, covered.stop)

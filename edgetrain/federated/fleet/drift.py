@@ -56,6 +56,7 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
     if watch.last_day and watch.drift and not has_changed(watch.drift) and watch.baseline_days < limits.BASELINE_DAYS:
         fields |= {"baseline": add_counts(watch.baseline, watch.last_day), "baseline_days": watch.baseline_days + 1}
     ended = watch.model_copy(update=fields)
+    # The day has ended. The rest extends each number's history of steps, and looks for faults and for changes.
     judged = _drop_silence(today)
     histories = {
         histogram.name: extend_history(
@@ -70,9 +71,11 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
         for histogram in known
         if max(histogram.bins.values(), default=0) >= RESTING_SHARE * histogram.total
     }
+    # For accepted and resting columns, only values far outside the training data are a fault.
     outside = list_outside(judged, reference, ended.baseline, {*watch.accepted, *resting})
     drift = _judge_days([ended], reference)
     if faults := _list_faults(outside, histories, resting):
+        # A fault takes the place of any state that the comparison of the days has found.
         drift = drift.model_copy(
             update={"state": faults[0].kind, "faults": faults, "outside": next(iter(outside), None)}
         )
@@ -105,6 +108,8 @@ def judge_fleet(watches: Mapping[str, Watch], reference: Counts | None) -> Fleet
         fleet_drift = fleet_drift.model_copy(
             update={"state": first.state, "faults": first.faults, "outside": first.outside}
         )
+    # One source can move the mean of a small fleet, so the mean counts only if it also changes without the sources that
+    # have changed.
     others = [watches[source] for source, drift in judged.items() if not has_changed(drift)]
     if 2 * len(changed) > len(judged) or (
         fleet_drift.state == "changed" and _judge_days(others, None).state == "changed"
@@ -124,6 +129,7 @@ def _drop_silence(day: Counts) -> Counts:
 
     Training data have little silence, but it is no fault.
     """
+    # `NONE` is the answer for input in which the model has found nothing, here no sound.
     silent = sum(one.categories.get(NONE, 0) for one in day.histograms if one.subject == "answer")
     if 2 * silent < day.answers:
         return day
@@ -147,6 +153,7 @@ def _judge_days(watches: Sequence[Watch], reference: Counts | None) -> Drift:
     days = [watch.last_day for watch in watches if watch.last_day]
     pairs = [(watch.last_day, watch.baseline) for watch in watches if watch.last_day and watch.baseline]
     threshold = limits.DRIFT_OF_FLEET if len(pairs) >= limits.MIN_FLEET_SOURCES else limits.DRIFT_OF_SOURCE
+    # The mean of enough sources varies less than one source, so it has the lower threshold above.
     from_baseline = _find_cause(pairs, threshold)
     from_reference = None
     if reference is not None and days:

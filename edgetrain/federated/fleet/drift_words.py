@@ -61,6 +61,7 @@ def _describe_faults(drift: Drift) -> str:
     if drift.outside is None:
         first = _describe_steps(faults[0])
     else:
+        # For numbers, `bounds` is the known range, so the faulty values are those that are not in it.
         values = ("not " if drift.outside.bounds else "") + _describe_values(drift.outside)
         share = f"{_format_share(drift.outside.distance)} of {drift.answers:,} answers"
         known = "that of its first days" if drift.outside.is_from_first_days else "the training data"
@@ -90,7 +91,9 @@ def _describe_values(difference: HistogramDifference) -> str:
         return "a rare value" if difference.category == RARE else str(difference.category)
     low, high = difference.bounds
     if difference.subject == "confidence":  # its bins are of logits
+        # This is the logistic function, in a form that cannot overflow.
         low, high = ((1 + math.tanh(logit / 2)) / 2 for logit in (low, high))
+    # Two significant digits of the range's width.
     decimals = 1 - math.floor(math.log10(high - low)) if 0 < high - low < math.inf else 4
     # Adding 0 turns -0.0 into 0.0.
     return f"between {round(low, decimals) + 0:,.12g} and {round(high, decimals) + 0:,.12g}"

@@ -57,6 +57,7 @@ def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: S
     assigned = None if rollout is None else version_for(rollout, row.device)
     reasons = _list_faults(row, rollout)
     reported_at = datetime.fromisoformat(row.reported_at)
+    # The device is behind if it is assigned a version, and runs another one or none.
     is_behind = assigned not in {None, report.version}
     drift, summary = _summarize_drift(source)
     if summary and source and source.drift and source.drift.is_faulty:
@@ -68,6 +69,7 @@ def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: S
         health = "silent"
     elif is_behind or report.version is None:
         health = "waiting"
+    # Refused input is always mentioned, even if there is too little of it to make the device unhealthy.
     if refused is not None:
         cause = describe_cause(refused.cause, refused.columns)
         reasons.append(f"it refused {refused.count:,} of {refused.total:,} recent inputs: {cause}")
@@ -129,6 +131,8 @@ def _summarize_drift(source: SourceRow | None) -> tuple[DriftState | None, str |
 
 def _list_version_faults(row: ReportRow, rollout: Rollout, assigned: int | None) -> list[str]:
     """Return why a version of this roll-out does not run. What concerned an earlier roll-out no longer counts."""
+    # `upgrade_for` is a version that the device cannot run, and `lacks` says why. Rows of earlier releases have no
+    # `lacks`.
     if assigned is not None and row.upgrade_for == assigned:
         if row.lacks == "onnxruntime":
             return [f"install onnxruntime on it: version {assigned} is an ONNX model"]
@@ -136,6 +140,7 @@ def _list_version_faults(row: ReportRow, rollout: Rollout, assigned: int | None)
             return [f"upgrade Edgetrain on it: version {assigned} {LACKS[row.lacks].format('it')}"]
         return [f"upgrade Edgetrain on it: it runs only detectors, and version {assigned} is not one"]
     failure = row.report.failure
+    # A roll-out's signed order gets a new sequence at each renewal. `has_order` accepts all of them.
     if failure is not None and rollout.has_order(failure.sequence):
         return [f"version {failure.version} failed: {failure.reason}"]
     return []

@@ -65,6 +65,7 @@ def add_counts(first: Counts | None, second: Counts) -> Counts:
         if known is not None:
             fields["bins"] = Counter(known.bins) + Counter(histogram.bins)
             fields["categories"] = Counter(known.categories) + Counter(histogram.categories)
+            # The blurs are treated as independent errors, so their squares add up.
             fields["blur"] = math.hypot(known.blur, histogram.blur)
             fields["steps"] = add_steps(known.steps, histogram.steps)
         sums[histogram.subject, histogram.name] = Histogram(**fields)
@@ -84,6 +85,7 @@ def rename_subject(counts: Counts, subject: Subject, renamed: Subject) -> tuple[
 def trim_counts(counts: Counts) -> Counts:
     """Return counts without the last histograms, as far as their JSON would exceed MAX_COUNTS_BYTES."""
     room = limits.MAX_COUNTS_BYTES - len(Counts(answers=counts.answers, histograms=()).model_dump_json())
+    # The additional byte is the comma between two histograms. `sizes` are running totals.
     sizes = accumulate(len(one.model_dump_json().encode()) + 1 for one in counts.histograms)
     return Counts(answers=counts.answers, histograms=counts.histograms[: sum(size <= room for size in sizes)])
 
@@ -98,6 +100,8 @@ def hide_small_groups(counts: Counts, min_group: int) -> Counts:
             update={
                 "bins": merge_bins(one.bins, min_group),
                 "categories": merge_categories(one.categories, min_group),
+                # `blur` is about how many values the merging may have moved past a bound: the size of the largest small
+                # group.
                 "blur": min_group - 1.0,
                 "steps": hide_few_steps(one.steps, one.total, min_group),
             }
@@ -152,6 +156,7 @@ def _average_bins(histograms: Sequence[Histogram], grid: Histogram) -> dict[int,
             if (histogram.centre, histogram.scale) == (grid.centre, grid.scale):
                 shares[index] += count / total
                 continue
+            # The bin's ends in units of the grid's bins. Its width must not be 0, because the count is divided by it.
             low, high = (locate_value(grid, compute_edge(histogram, place)) for place in (index, index + 1))
             high = max(high, math.nextafter(low, math.inf))
             for place in range(math.floor(low), math.ceil(high)):
@@ -199,11 +204,15 @@ def _compare_categories(pairs: Sequence[Pair], max_hidden: float, wildcards: fro
     """Return the smallest total variation that is possible, whichever categories the rare values have."""
     now, usual = (_average_categories(side) for side in zip(*pairs, strict=True))
     names = sorted({*now, *usual} - {RARE} - wildcards)
+    # `moved` is the larger of two lower bounds on the share that has changed its category. The first is what the named
+    # categories have gained, less all that `RARE` and the wildcards could have supplied. The second, for each
+    # direction, lets each single category hide at most `unseen` on the other side.
     free_now, free_usual = (math.fsum(side[name] for name in wildcards) for side in (now, usual))
     moved = sum(max(now[name] - usual[name], 0) for name in names) - usual[RARE] - free_usual
     for more, less, free in ((now, usual, free_usual), (usual, now, free_now)):
         unseen = min(less[RARE], max_hidden) + free
         moved = max(moved, sum(max(more[name] - less[name] - unseen, 0) for name in names))
+    # Chance moves each category by an amount in proportion to its standard deviation.
     means = ((now[name] + usual[name]) / 2 for name in names)
     chance = CHANCE * sum(math.sqrt(max(mean * (1 - mean), 0)) for mean in means)
     name = max(names, key=lambda name: abs(now[name] - usual[name]), default=RARE)

@@ -43,6 +43,7 @@ RENEWED_SECONDS = 120
 
 def draw_of(group: str, client: str) -> float:
     """Return a client's fixed number from 0 to 1 in a group."""
+    # The first six bytes of the hash are a uniform number below 2^48.
     return int.from_bytes(hashlib.sha256(f"{group}#{client}".encode()).digest()[:6]) / 2**48
 
 
@@ -78,6 +79,8 @@ class Group:
         """Return an upper bound of the number of clients, by the interval at which they would like to ask."""
         if not self.sample:
             return {}
+        # Each sampled row stands for `1 / sampling` clients. The root is the relative standard deviation of the
+        # estimated size, which is 0 if all clients are sampled.
         weight = (1 + DEVIATIONS * math.sqrt((1 - self.sampling) / len(self.sample))) / self.sampling
         return {every: count * weight for every, count in Counter(row.every for row in self.sample).items()}
 
@@ -90,6 +93,7 @@ class Group:
 
     def pause_for(self, rate: float) -> int:
         """Return the shortest pause, in whole seconds, that keeps the group within a rate."""
+        # Double `long` until it suffices, and then bisect. `short` is always too short, or 0.
         short = 0
         long = 1
         while self.rate(long) > rate:
@@ -132,6 +136,7 @@ class Census:
         """
         if self._clients is None:
             groups = [group for name, group in self._groups.items() if name != UNPACED]
+            # A client that polls for models is named `DEVICE/TASK`.
             known = {client.partition("/")[0] for group in groups if group.sampling == 1 for client in group.rows}
             self._clients = len(known) + sum(group.size for group in groups if group.sampling < 1)
         return self._clients
@@ -159,9 +164,12 @@ class Census:
         until = due + COUNTED_SECONDS
         known = self.group(name).rows.get(client)
         if known is not None:
+            # The stored row suffices if it lasts long enough, its interval is not longer, and it shows a sleep that is
+            # at least as long, or none if the client stays awake.
             has_sleep = known.sleep_seconds is None if sleep is None else sleep <= (known.sleep_seconds or 0)
             if known.until >= due + RENEWED_SECONDS and known.every <= every and has_sleep:
                 return None
+            # `Census` keeps each client's row with the latest `until`, so the new row must end later than the old one.
             until = max(until, known.until + 1)
         return Poller(
             group=name,
@@ -179,6 +187,7 @@ class Census:
         sampling = min(self._sampling(UNPACED), UNPACED_SAMPLING)
         if draw >= sampling:
             return None
+        # The row counts for `UNPACED_SECONDS`, in which it stands for `UNPACED_WEIGHT` requests.
         every = UNPACED_SECONDS / UNPACED_WEIGHT
         until = math.ceil(now + UNPACED_SECONDS)
         return Poller(group=UNPACED, client=request, draw=draw, sampling=sampling, every=every, until=until)
@@ -201,4 +210,5 @@ class Census:
             if rate > (part := left / (len(wanted) - served)):
                 return part
             left -= rate
+        # All groups can have the rate that they want.
         return math.inf

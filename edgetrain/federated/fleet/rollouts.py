@@ -58,6 +58,7 @@ def is_chosen(order: RolloutOrder, percent: int, device: str) -> bool:
 def compute_first_percent(order: RolloutOrder, device: str) -> int:
     """Return the smallest percentage at which a roll-out selects a device."""
     digest = hashlib.sha256(f"{order.task}/{order.sequence}/{device}".encode()).digest()
+    # The hash gives one of `PARTS` places, which is converted into a percentage from 1 to 100.
     return int.from_bytes(digest[:8]) % PARTS * 100 // PARTS + 1
 
 
@@ -69,6 +70,7 @@ def set_percent(rollout: Rollout, percent: int, candidates: Candidates, now: dat
 
 def count_chosen(rollout: Rollout, candidates: Candidates) -> Rollout:
     """Return a roll-out with the number of its selected devices, and of the failures that halt it."""
+    # The signed order gets a new sequence at each renewal. With the first one, the selection stays the same.
     order = rollout.first_order
     percent = rollout.percent
     chosen = sum(is_chosen(order, percent, device) for device in candidates.ids)
@@ -88,6 +90,8 @@ def version_for(rollout: Rollout, device: str) -> int | None:
 def find_lack(rollout: Rollout, device: str, headers: Mapping[str, str]) -> Lack | None:
     """Return what the device that sent these headers lacks to run its version, or None if it can run it."""
     version = version_for(rollout, device)
+    # The roll-out lists its versions that need some ability, and a device announces each of its abilities in a header
+    # (`software.py`).
     if version in (rollout.onnx_models or ()) and not has_headers(headers, RUNS_ONNX):
         return "onnxruntime"
     if version in (rollout.not_detectors or ()) and not has_headers(headers, RUNS_ANY_MODEL):

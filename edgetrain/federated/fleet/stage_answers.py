@@ -80,6 +80,8 @@ def judge_answers(previous: int | None, stages: Stages, evidence: Evidence, chos
     if chosen.isdisjoint({*evidence.new, *evidence.old}):
         return Verdict("wait", "none of its devices has shared counts (`device run --share-counts`)")
     new = _collect_counts(evidence.new, chosen, stages)
+    # `changed` has the classes that only one of the two versions has, which are not compared. They are named as in the
+    # histograms.
     changed = frozenset(map(shorten_name, stages.changed_classes or ()))
     answers = sum(_count_comparable(counts, changed) for counts in new.values())
     if answers < limits.MIN_STAGE_ANSWERS:
@@ -93,6 +95,7 @@ def judge_answers(previous: int | None, stages: Stages, evidence: Evidence, chos
     differences = [
         (difference, comparison) for comparison in comparisons if (difference := _find_difference(comparison, changed))
     ]
+    # A comparison with too few answers has no entry in `differences`. A small distance in any entry passes.
     if any(difference.distance < limits.STAGE_DISTANCE for difference, _ in differences):
         return Verdict("pass")
     for difference, comparison in differences:
@@ -116,6 +119,8 @@ def _compare_on_same_input(previous: int | None, new: Mapping[str, Counts], evid
     pairs = []
     faulty = 0
     for device, counts in new.items():
+        # During a stage, a device may also run the previous version, whose answers it counts under the subject
+        # `previous`.
         if answers := rename_subject(counts, "previous", "answer"):
             pairs.append((counts, Counts(answers=answers[0].total, histograms=answers)))
             drift = evidence.old[device].watch.drift if device in evidence.old else None
@@ -136,6 +141,7 @@ def _compare_with_sound_times(previous: int | None, new: Mapping[str, Counts], e
     if evidence.reference is not None:
         words = f"in the test of version {previous}" if previous else "in its test"
         by_device = _pair_by_device(words, new, dict.fromkeys(new, evidence.reference), evidence)
+        # The input is compared device by device, but the answers are pooled, because all have the same reference.
         comparisons.append(by_device._replace(pairs=[(_add_answers(new), evidence.reference)]))
     return comparisons
 
@@ -203,9 +209,11 @@ def _count_comparable(counts: Counts, changed: frozenset[str]) -> int:
 
     Hidden answers may be of the `changed` classes.
     """
+    # The histogram of answers without a name has the predicted classes.
     classes = [one.categories for one in counts.histograms if (one.subject, one.name) == ("answer", "")]
     shown = sum(count for one in classes for name, count in one.items() if name in changed)
     hidden = sum(one.get(RARE, 0) for one in classes)
+    # A hidden class has less than a share of `1 / MIN_PART_GROUPS`, which limits what each changed one can hide.
     return counts.answers - shown - min(hidden, len(changed) * counts.answers // limits.MIN_PART_GROUPS)
 
 

@@ -25,8 +25,10 @@ def parse_stage_plan(
             raise UsageError(f"{given} is for a roll-out in stages: add --stages 10,50,100")
         return None
     text = " ".join(map(str, stages)) if isinstance(stages, Iterable) and not isinstance(stages, str) else str(stages)
+    # Anything but a whole number becomes 0, and so is refused below.
     percents = [whole_of(part) or 0 for part in text.replace("%", " ").replace(",", " ").split()]
     valid = sorted({percent for percent in percents if 1 <= percent <= 100})
+    # The lists are equal only if the percentages are in range, distinct and increasing.
     if percents != valid or not 1 <= len(percents) <= limits.MAX_STAGES:
         raise UsageError(
             f"--stages is {stages!r}: expected up to {limits.MAX_STAGES} increasing percentages from 1 to 100, "

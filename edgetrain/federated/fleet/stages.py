@@ -26,6 +26,7 @@ OWN_FAULTS: Final = ("unreadable", "camera", "gaps")
 def is_check_due(stages: Stages, now: datetime) -> bool:
     """Return whether a running stage has to be judged now."""
     if stages.checked_at is None:
+        # A stage is first judged after its whole wait, and then `STAGE_CHECKS` times in each further wait.
         return _count_seconds(stages.began_at, now) >= stages.plan.wait_seconds
     return _count_seconds(stages.checked_at, now) >= stages.plan.wait_seconds / limits.STAGE_CHECKS
 
@@ -47,9 +48,11 @@ def advance_rollout(rollout: Rollout, stages: Stages, evidence: Evidence, now: d
     if outcome == "pass":
         if (following := stages.index + 1) == len(stages.plan.percents):
             return change(rollout, is_complete=True)
+        # A stage that was widened may already be beyond the next one's percentage.
         return begin(following, max(rollout.percent, stages.plan.percents[following]))
     if outcome == "wait":
         if (wider := _find_wider_percent(rollout, stages, evidence)) is not None:
+            # A wider percentage starts the same stage again, with a new wait.
             return begin(stages.index, wider)
         if not _is_overdue(stages):
             return change(rollout, waits_for=reason)
@@ -69,6 +72,7 @@ def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict
     running = [row for row in recent if row.device in chosen and row.report.version == order.version]
     others = [row for row in active if row.device not in chosen]
     refusals = _list_refusals(running)
+    # The share of refusing devices outside the stage shows how much refusal is not the new version's doing.
     usual = len(_list_refusals(others)) / max(len(others), 1)
     if len(refusals) / len(chosen) > usual + limits.STAGE_REFUSING_SHARE:
         cause = Counter(refusals).most_common(1)[0][0]
@@ -94,6 +98,7 @@ def _list_active(stages: Stages, evidence: Evidence) -> list[ReportRow]:
     return [
         row
         for row in evidence.reports
+        # `upgrade_for` is set if the device cannot run its version, and `own_model` if its owner has chosen another.
         if row.upgrade_for is None
         and "own_model" not in row.report.problems
         and _count_seconds(row.reported_at, began) <= limits.DEVICE_SILENT_SECONDS
@@ -124,6 +129,7 @@ def _find_wider_percent(rollout: Rollout, stages: Stages, evidence: Evidence) ->
         (percent for device, percent in first_percents.items() if device in sharing or not stages.plan.needs_counts),
         default=0,
     )
+    # This is 0 if a device that can give evidence is already selected, or if there is none.
     added = sum(rollout.percent < percent <= first for percent in first_percents.values())
     return first if 0 < added <= limits.MAX_ADDED_STAGE_DEVICES and first <= stages.plan.percents[-1] else None
 
@@ -133,6 +139,7 @@ def _is_overdue(stages: Stages) -> bool:
 
     It goes by the time of the previous check, so that the first check after an outage does not end the stage.
     """
+    # The second term is an idle device's longest pause, with its jitter.
     allowed = max(limits.STAGE_WAITS * stages.plan.wait_seconds, 1.25 * limits.MAX_SLEEP_SECONDS)
     return _count_seconds(stages.began_at, datetime.fromisoformat(stages.checked_at or stages.began_at)) >= allowed
 

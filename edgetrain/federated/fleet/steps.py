@@ -38,6 +38,7 @@ def add_steps(first: Steps | None, second: Steps | None) -> Steps | None:
     moves = first.moves + second.moves
     size = 0.0
     if moves:
+        # The geometric mean of both sizes, weighted by their moves.
         size = math.prod(one.size ** (one.moves / moves) for one in (first, second))
     return Steps(repeats=first.repeats + second.repeats, moves=moves, size=size)
 
@@ -46,6 +47,7 @@ def hide_few_steps(steps: Steps | None, total: int, min_group: int) -> Steps | N
     """Return the steps of `total` values without any count below `min_group`, also not by subtraction."""
     if steps is None:
         return None
+    # Each count becomes 0 or `total`, and so shows only whether the number has moved or stood still.
     if steps.moves >= min_group:
         return Steps(moves=total, size=_round_size(steps.size))
     if total >= min_group and _is_still(steps, total):
@@ -56,6 +58,7 @@ def hide_few_steps(steps: Steps | None, total: int, min_group: int) -> Steps | N
 def extend_history(history: StepHistory, steps: Steps, total: int) -> StepHistory:
     """Add a day of `total` values. Odd days become usual ones when they end, unless they were a fault."""
     size = _round_size(steps.size) if steps.moves >= MIN_MOVES else 0
+    # A day with a few moves is neither measured nor still. It ends a harmless streak, and is stored with the size 0.
     is_measured = size > 0 or _is_still(steps, total)
     if is_measured and _is_suspect(size, history.usual):
         return StepHistory(usual=history.usual, odd=(*history.odd, size)[-WEEK_DAYS:])

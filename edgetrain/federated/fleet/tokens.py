@@ -18,7 +18,8 @@ from edgetrain.federated.fleet.purposes import Purpose, new_id
 
 ALGORITHM: Final = "ES256"
 HEADER: Final = {"alg": ALGORITHM, "typ": "JWT"}
-#: Three parts in base64url without padding. The signature has 64 bytes, and only one spelling.
+#: Three parts in base64url without padding. The signature has 64 bytes, and only one spelling:
+#: 86 characters, of which the last has four unused bits. These are zero only in A, Q, g and w.
 SHAPE: Final = re.compile(r"[\w-]+\.[\w-]+\.[\w-]{85}[AQgw]", re.ASCII)
 #: Longest accepted token; a valid one has about 400.
 TOKEN_CHARACTERS: Final = 1_500
@@ -57,6 +58,7 @@ def new_token(key: PrivateKey, device: str, audience: str, now: float, purpose: 
         purpose: what the token may be used for. Without one it is valid for reading and changing.
     """
     start = int(now)
+    # The purpose is a prefix of the token's id, because older deployments would refuse a further claim.
     claims = Claims(iss=device, aud=audience, iat=start, exp=start + limits.DEVICE_TOKEN_SECONDS, jti=new_id(purpose))
     return jwt.encode(claims.model_dump(), key, ALGORITHM)
 

@@ -63,9 +63,11 @@ def add_part(
     # A device says when its day ends. The endpoint's day is ended here, after 24 hours.
     is_over = received.source == ENDPOINT and arrival - datetime.fromisoformat(began_at) >= timedelta(days=1)
     watch = advance_watch(row.watch, part.counts, reference, ends_day=part.ends_day or is_over)
+    # `advance_watch` empties `today` when it judges a day. It is also empty if there was nothing to judge.
     is_judged = watch.today is None and (part.counts or row.watch.today) is not None
     if part.counts and stage_began_at and arrival >= datetime.fromisoformat(stage_began_at):
         row = _add_to_stage(row, part.counts, stage_began_at)
+    # `day_began_at` becomes None while no day is in progress.
     times = {"day_began_at": watch.today and began_at, "judged_at": received_at if is_judged else row.judged_at}
     row = row.model_copy(update={"watch": watch, "added": added, "updated_at": received_at, **times})
     if (size := len(row.model_dump_json().encode())) > MAX_ROW_BYTES:
@@ -83,6 +85,7 @@ def _has_other_grid(watch: Watch, counts: Counts) -> bool:
 def _check_magnitudes(counts: Counts) -> None:
     """Raise `ValueError` for numbers that would overflow when the fleet is judged."""
     for one in counts.histograms:
+        # The width of all possible bins, and of one more on each side.
         width = compute_edge(one, limits.MAX_BIN + 2) - compute_edge(one, -limits.MAX_BIN - 1)
         if max(one.total, one.blur) > MAX_COUNT or not math.isfinite(width):
             raise ValueError(f"a histogram of the subject {one.subject} has too large counts or bounds")
@@ -92,6 +95,7 @@ def _check_magnitudes(counts: Counts) -> None:
 
 def _add_to_stage(row: WatchRow, counts: Counts, began_at: str) -> WatchRow:
     """Add the histograms of the answers to those of the stage that began at this time."""
+    # The subject `previous` has the previous version's answers to the same input.
     earlier = row.stage if row.stage_began_at == began_at else None
     stage = add_counts(earlier, select_subjects(counts, "answer", "previous"))
     return row.model_copy(update={"stage": stage, "stage_began_at": began_at})

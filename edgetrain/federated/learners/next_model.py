@@ -34,6 +34,7 @@ def make_learned_model(
     total = np.zeros(learner.sums, np.int64)
     addend = np.empty(learner.sums, "<i8")
     for partial in partials:
+        # A partial sum's file is only its int64 numbers, little-endian, so it is read into the array's bytes.
         partial.read_into(0, addend.data.cast("B"))
         total += addend
     step = Step(round_number, run.input.seed, run.min_group or 1)

@@ -13,7 +13,8 @@ from edgetrain.federated.headers import ByteSource, Header, check_tensors, read_
 
 #: The name of the only tensor in the update.
 MASKED: Final = "masked"
-#: The metadata field with the sealed seed, and the seed's size in bytes.
+#: The metadata field with the sealed (encrypted) seed, and its size in bytes: 65 of HPKE's one-time public key,
+#: 32 of the seed, and 16 of the authentication tag.
 SEED: Final = "mask_seed"
 SEALED_BYTES: Final = 113
 #: The field that takes its place if sites mask against each other.
@@ -29,6 +30,7 @@ def read_masked_header(source: ByteSource, masked_bytes: int, *, client: str, ha
     header = read_header(source, client=client)
     check_tensors(header, [TensorSpec(name=MASKED, shape=(masked_bytes,), dtype="uint8")], client=client)
     if has_seed:
+        # The result is not needed here: the call raises if the seed is malformed.
         read_sealed_seed(header, client=client)
     return header
 

@@ -42,6 +42,7 @@ def draw_mask(masks: Masks | PeerMasks, covered: MaskTarget, peers: PeerSeeds | 
         seed = secrets.token_bytes(SEED_BYTES)
         context = encode_context(masks, covered.run_id, covered.round, covered.client, covered.size, covered.noise)
         return DrawnMask(Mask((seed,)), seed=seal_seed(seed, masks.keeper, context))
+    # With masks against peers, `fewest` is the number of all sites, and this one needs a seed with each of the others.
     if peers is None or len(peers.added) + len(peers.subtracted) != masks.fewest - 1:
         raise WorkRefused("the work is masked against peers, and this client has no seeds for them", code="masks")
     return DrawnMask(derive_pairwise_mask(peers, covered.part), context=peers.context)

@@ -24,6 +24,7 @@ def choose_round_format(run: RunRecord, clients: Sequence[ClientData], privacy: 
         return chosen.model_copy(
             update={"masked_bytes": run.learner.count_masked_bytes(run_input.count_most_examples(clients))}
         )
+    # `where` is who adds the noise of a private round. With masks, the server's part is done by the mask keeper.
     if privacy is not None and privacy.where == "server":
         assert run.parameters is not None, "StartRun writes it for these runs"  # noqa: S101
         noise = ceil(compute_noise_deviation(privacy.clip_norm, privacy.noise_multiplier, chosen, run.parameters))

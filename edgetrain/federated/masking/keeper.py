@@ -88,6 +88,7 @@ class Keeper:
                 f"round {question.round} of {question.run_id}: {len(opened) - len(seeds)} seeds cannot be decrypted: "
                 "expected seeds for this keeper and this round"
             )
+        # The round is claimed only after all checks, so that a refused question does not use it up.
         row = _summarize_question(question)
         if not self._answered.claim(question, row):
             raise MasksRefused(
@@ -116,6 +117,7 @@ class Keeper:
 
         The last question's result is cached.
         """
+        # Only the fields of `MaskedRound` are kept, so that questions for different parts of a sum compare as equal.
         asked = MaskedRound(**{name: getattr(question, name) for name in MaskedRound.model_fields})
         if self._opened[0] != asked:
             # Earlier clients use the first context.

@@ -38,6 +38,7 @@ def pack_elements(numbers: UInt64, size: MaskedBytes) -> npt.NDArray[np.uint8]:
     whole = np.ascontiguousarray(numbers, "<u8")
     if size == 8:
         return whole.view(np.uint8)
+    # Of each number's four 16-bit words, the lower three are kept.
     words = whole.view("<u2")
     kept = np.empty(3 * len(numbers), "<u2")
     for place in range(3):
@@ -48,6 +49,7 @@ def pack_elements(numbers: UInt64, size: MaskedBytes) -> npt.NDArray[np.uint8]:
 def sign_extend(numbers: UInt64, size: MaskedBytes) -> Int64:
     """Return the signed integers that elements of the ring represent, in place."""
     if size == 6:
+        # The shift left puts bit 47 into the sign, and the signed shift right copies it into the upper 16 bits.
         numbers <<= np.uint64(16)
         numbers.view(np.int64)[:] >>= np.int64(16)
     return numbers.view(np.int64)

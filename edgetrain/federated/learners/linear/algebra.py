@@ -19,6 +19,7 @@ NOISE: Final = 1e-11
 def multiply(left: Float64, right: Float64) -> Float64:
     """Return `left.T @ right`."""
     total = np.zeros((left.shape[1], right.shape[1]))
+    # The outer products are added row by row, in a fixed order.
     for one, other in zip(left, right, strict=True):
         total += one[:, None] * other
     return total
@@ -28,8 +29,11 @@ def invert(matrix: Float64) -> Float64 | None:
     """Invert a symmetric matrix by Gauss-Jordan elimination. Return None if it is not clearly positive definite."""
     swept = matrix.copy()
     least = NOISE * np.abs(matrix).max()
+    # This is the sweep operator. It keeps the matrix symmetric, and ends with the negative inverse.
     for pivot in range(len(swept)):
         row = swept[pivot].copy()
+        # A pivot that is only rounding noise, or an entry far larger than any of the matrix, shows that the elimination
+        # has failed.
         if not row[pivot] > least or np.abs(row).max() > least / NOISE**2:
             return None
         scaled = row / row[pivot]
@@ -57,6 +61,9 @@ class RidgeSystem:
         while len(rest) and rest.diagonal().sum() > noise:
             index = len(self._normals)
             self._diagonal[index] = rest[0, 0]
+            # Each step reflects the rest of the first row onto its first entry. The sign of that entry is chosen so
+            # that the subtraction below does not cancel, and `normal` is scaled to a squared length of 2 (see
+            # `_reflect`).
             normal = rest[0, 1:].copy()
             rest = rest[1:, 1:]
             if length := np.sqrt((normal * normal).sum()):
@@ -78,6 +85,8 @@ class RidgeSystem:
         pivot_slope = np.zeros_like(penalty)
         freedom = np.zeros_like(penalty)
         row, row_slope, explained = np.zeros((3, len(penalty), self._right.shape[1]))
+        # One pass eliminates the tridiagonal system for all penalties at once. `_beside` has one more entry than the
+        # others. `freedom` is the trace of matrix / (matrix + penalty), and `explained` is right · x + penalty · |x|².
         for diagonal, beside, right in zip(self._diagonal, self._beside, self._right, strict=False):
             factor = beside / pivot
             row, row_slope = right - factor * row, factor * (row * pivot_slope / pivot - row_slope)
@@ -90,6 +99,8 @@ class RidgeSystem:
     def solve(self, penalties: Float64) -> Float64:
         """Return x, with one penalty for each column or for all."""
         size = len(self._right)
+        # The additional row, with x = 0 and the pivot 1, serves as both the row before the first (index -1) and the one
+        # after the last.
         x = np.vstack([self._right, np.zeros(self._right.shape[1])])
         pivots = np.ones_like(x)
         # Thomas's algorithm for a tridiagonal matrix: eliminate downwards, substitute upwards.
@@ -106,11 +117,14 @@ class RidgeSystem:
 
 
 def _reflect(columns: Float64, normal: Float64) -> None:
+    # With a `normal` of the squared length 2, I - normal · normalᵀ is a Householder reflection. It is applied in place.
     columns -= normal[:, None] * (normal[:, None] * columns).sum(0)
 
 
 def _reflect_both_sides(upper: Float64, normal: Float64) -> None:
     """Reflect a symmetric matrix's rows and columns. Only its upper triangle is read, and valid afterwards."""
+    # The first loop computes `image` = matrix · normal from the upper triangle, and so counts the diagonal twice. After
+    # the corrections, the reflected matrix is matrix - normal · imageᵀ - image · normalᵀ.
     image = np.zeros(len(upper))
     starts = range(0, len(upper), BLOCK)
     mask = np.triu(np.ones((BLOCK, BLOCK)))

@@ -16,7 +16,7 @@ from edgetrain.federated.learners.linear.algebra import RidgeSystem, multiply
 from edgetrain.federated.learners.linear.spectral import SpectralSystem
 from edgetrain.federated.learners.trees.arithmetic import compute_log
 
-#: The penalties that are tried, for features with a variance of 1.
+#: The penalties that are tried, for features with a variance of 1: from 2^-24 to 2^17.5, in steps of a factor √2.
 PENALTIES: Final = np.sqrt(np.ldexp(1.0, np.arange(-48, 36)))
 #: With fewer examples than features, the least penalty as a share of the mean eigenvalue.
 #: Copies of examples would choose none.
@@ -34,6 +34,7 @@ MIN_SPREAD: Final = 1e-3
 class Ridge:
     """A regression of centred targets on centred features, whose outputs are called scores."""
 
+    # [features, targets].
     kernel: Float64
     #: [targets, scores] and [scores, scores]; the latter holds only for columns with the same penalty.
     cross: Float64
@@ -46,6 +47,7 @@ class Ridge:
 
     def select_label(self, label: int) -> "Ridge":
         """Return the regression of two classes: that this label does not apply, and that it does."""
+        # The centred target "does not apply" is the negative of the label's own, so only signs change.
         signs = np.array([[1.0, -1.0], [-1.0, 1.0]])
         moments = signs * self.cross[label, label], signs * self.covariance[label, label]
         return Ridge(self.kernel[:, [label]] * signs[1], *moments, self.leverage[[label]], self.error, self.examples)
@@ -74,13 +76,17 @@ def fit_ridge(
     for floor in floors:
         scale = np.sqrt(feature_variances + floor)[:, None]
         system = make_system(covariance / scale / scale.T, cross / scale)
+        # `freedom` is [penalties, 1], and `explained` and `errors` are [penalties, targets]. The formula for `errors`
+        # is generalised cross-validation. The limit of 0.999 keeps its divisor above 0.
         freedom, explained = system.measure_fits(penalties)
         leverages = np.clip(freedom / max(examples - 1, 1), 0, 0.999)
         errors = np.maximum(variances - explained, 0) / np.square(1 - leverages)
         errors = errors.sum(1, keepdims=True) if is_joint else errors / np.where(variances > 0, variances, 1)
+        # `best` has the position of each target's penalty, or one position for all.
         best = errors.argmin(0)
         solution = system.solve(penalties[best])
         fitted = multiply(cross / scale, solution)
+        # The scores' covariance is solutionᵀ · covariance · solution, which the ridge equations turn into this.
         of_scores = fitted - penalties[best] * multiply(solution, solution)
         fits.append(Ridge(solution / scale, fitted, of_scores, leverages[best, 0], errors.min(0).sum(), examples))
     return min(fits, key=lambda fit: fit.error)
@@ -102,7 +108,10 @@ def calibrate(ridge: Ridge, shares: Float64, priors: Float64, *, is_series: bool
     if len(present) > 1:
         pairs = np.ix_(present, present)
         present_shares = shares[present]
+        # All classes share one penalty, and so one leverage.
         leverage = ridge.leverage[0]
+        # `means` is [classes, scores]: each class's mean score. `within` is the scores' covariance within classes. Both
+        # are converted to what left-out examples would get.
         means = ridge.cross[pairs] / present_shares[:, None]
         within = (ridge.covariance[pairs] - multiply(means, ridge.cross[pairs])) / np.square(1 - leverage)
         means = (means - leverage * (np.eye(len(present_shares)) - present_shares)) / (1 - leverage)
@@ -117,6 +126,7 @@ def calibrate(ridge: Ridge, shares: Float64, priors: Float64, *, is_series: bool
         kernel = multiply(ridge.kernel.T[present], mixing)
     kernels = np.zeros(ridge.kernel.shape)
     biases = np.full(len(shares), -compute_log(np.array(ridge.examples + 1)))
+    # Adding the same number to all logits changes no probability, so the present classes are centred at 0.
     kernels[:, present] = kernel - kernel.mean(1, keepdims=True)
     biases[present] = bias - bias.mean()
     return kernels, biases
@@ -130,6 +140,8 @@ def _discriminate(
     `drift` is a further error of new scores, as a share of the labels' variance.
     It lowers the confidence, and changes no prediction.
     """
+    # Two estimates are blended. The simple one treats the scores as `slope` times the centred labels plus equal noise
+    # of the variance `spread`, and so multiplies all scores by one `sharpness`.
     count = len(shares)
     labels = np.eye(len(shares)) - shares
     slope = min((shares * means.diagonal()).sum() / (shares * (1 - shares)).sum(), 1)
@@ -140,6 +152,8 @@ def _discriminate(
     spread = residual / (count - 1) + MIN_SPREAD * slope * slope
     sharpness = slope / spread
 
+    # The other is a full linear discriminant analysis. `full` is (within + floor)⁻¹ · meansᵀ, [scores, classes], and
+    # `trust` in it grows with the examples per class.
     floor = MIN_SPREAD * np.square(means).max(0) + variances * count / examples
     scale = np.sqrt(np.where(floor > 0, floor, 1))[:, None]
     full = RidgeSystem(within / scale / scale.T, means.T / scale).solve(np.ones(1)) / scale

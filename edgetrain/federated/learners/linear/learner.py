@@ -49,10 +49,12 @@ class LinearLearner(Learner):
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:
         self._spec = spec
         self._settings = RescaledLinear.model_validate(settings)
+        # A forecast's features end with some reference values, which the layer does not get (`relative.py`).
         features = spec.seen.size - REFERENCES if self._settings.is_relative else spec.seen.size
         targets = len(spec.labels)
         _check_task(spec, features)
         self._width = width = min(features, limits.MAX_SOLVED_FEATURES)
+        # The signs for folding are the same in every run, so that all clients and the server agree on them.
         self._signs = np.where(draw_uniform(Step(0, 0), "signs", features) < 1 / 2, -1.0, 1.0)
         self._digits = LONG if width <= MAX_LONG_FEATURES else SHORT
         #: Limbs and sums of: features by features; features by 1 and targets; 1 and targets, their squares,
@@ -62,6 +64,7 @@ class LinearLearner(Learner):
             ((self._digits + LONG) // 2, width * (1 + targets)),
             (LONG, 2 * (1 + targets)),
         )
+        # `_ends` gets the ends of the first two parts, and `sums` that of the third, which is the total length.
         *self._ends, self.sums = accumulate(limbs * count for limbs, count in self._shapes)
         self._class_weights = np.array(spec.class_weight if isinstance(spec.class_weight, tuple) else [1.0] * targets)
 
@@ -90,6 +93,8 @@ class LinearLearner(Learner):
             labels = outputs[rows]
             is_class = self._spec.kind == "classification"
             targets = roots * (labels == np.arange(len(self._spec.labels)) if is_class else labels)
+            # Each is a list of digits. `x` is [rows, width], and `y` and `squared` are [rows, 1 + targets]. The first
+            # column of `y` is the constant 1 times the root of the weight, so products with it are weighted sums.
             x = split_digits(features[rows], self._digits)
             y = split_digits(np.hstack([roots, targets]), LONG)
             squared = split_digits(np.hstack([weights[rows], targets]), LONG)
@@ -120,14 +125,17 @@ class LinearLearner(Learner):
     def compute_next_model(self, model: Model, total: Int64, step: Step) -> dict[str, Array]:  # noqa: ARG002
         """See `Learner.compute_next_model`. The model stays if no example has a weight."""
         of_features, of_both, of_labels = map(read_sums, self._split_parts(total))
+        # The first of the labels' sums is the total weight of all examples.
         if (weight := of_labels[0]) <= 0:
             return dict(model)
         with np.errstate(all="ignore"):  # false sums need not be those of any examples
             kernel, bias = self._solve(of_features / weight, of_both / weight, of_labels / weight, weight)
+            # Undo the folding: each feature gets the weights of its column, with its own sign.
             kernel = kernel[np.arange(len(self._signs)) % self._width] * self._signs[:, None]
             if self._spec.weights[1].size < len(bias):  # one logit for two classes
                 kernel = np.diff(kernel)
                 bias = np.diff(bias)
+            # The model multiplies the layer's output by `scale` and adds `offset`, so the layer must give the inverse.
             layer = kernel / self._settings.scale, (bias - self._settings.offset) / self._settings.scale
         return {one.name: to_float32(np.nan_to_num(new)) for one, new in zip(self._spec.weights, layer, strict=True)}
 
@@ -138,6 +146,7 @@ class LinearLearner(Learner):
         products = np.zeros((self._width, self._width))
         lower = np.tri(self._width, dtype=bool)
         products[lower] = products.T[lower] = of_features
+        # `centre` is [width, 1], the features' means, and `cross` is [width, targets].
         centre, cross = np.hsplit(of_both.reshape(self._width, -1), [1])
         _, squared_weight = of_labels.reshape(2, -1)[:, 0]
         means, squares = of_labels.reshape(2, -1)[:, 1:]
@@ -145,6 +154,8 @@ class LinearLearner(Learner):
         covariance = products - centre * centre.T
         cross = cross - centre * means
         kind = self._spec.kind
+        # Features whose variance is within the rounding errors of float64 or of the fixed-point step are left out, and
+        # get the weight 0.
         rounding = CONSTANT * products.diagonal() + np.square(compute_range(self._digits)[0]) * examples / weight
         used = np.flatnonzero(covariance.diagonal() > rounding)
         covariance = covariance[np.ix_(used, used)]
@@ -160,6 +171,7 @@ class LinearLearner(Learner):
             priors = np.ones(len(means)) if self._spec.class_weight == "balanced" else means * self._class_weights
             solved, bias = calibrate(ridge, means, priors, is_series=is_series)
         elif kind == "multilabel":
+            # Each label is calibrated as a task of two classes. The difference of their logits is the label's logit.
             pairs = np.stack([1 - means, means], 1)
             kernels, biases = zip(
                 *(
@@ -172,6 +184,7 @@ class LinearLearner(Learner):
             bias = np.hstack([*map(np.diff, biases)])
         kernel = np.zeros(cross.shape)
         kernel[used] = solved
+        # The regression was of centred features, so their means move into the bias.
         return kernel, bias - multiply(centre, kernel)[0]
 
 

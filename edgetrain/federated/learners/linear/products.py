@@ -21,6 +21,7 @@ MAX_LIMB: Final = 1 << (LIMB_BITS - 1)
 
 def compute_range(digits: int) -> tuple[float, float]:
     """Return the step and the largest magnitude of numbers with this many digits."""
+    # Half of the digits are behind the point, so 1 is the integer `unit`. A sign takes one of the other bits.
     unit = 1 << (DIGIT_BITS * digits // 2)
     return 1 / unit, unit / 2
 
@@ -40,6 +41,8 @@ def add_products(
     limbs: Int64, left: Sequence[Float64], right: Sequence[Float64], contract: Callable[[Float64, Float64], Float64]
 ) -> None:
     """Add the sums of products that `contract` forms over the rows. Up to 2^19 rows, float64 is exact in any order."""
+    # A digit's magnitude is at most 2^17, so 2^19 products add up to at most 2^53. The product of the digits i and j
+    # has the place i + j, and two places make a limb.
     for first, one in enumerate(left):
         for place, other in enumerate(right, first):
             if not (one.any() and other.any()):
@@ -56,6 +59,7 @@ def add_products(
 def carry(limbs: Int64) -> None:
     """Bring sums into their only form with small limbs, which does not depend on how they were added."""
     for index in range(len(limbs) - 1):
+        # Adding half of a limb's range rounds to the nearest multiple, so the rest is between -MAX_LIMB and MAX_LIMB.
         excess = (limbs[index] + MAX_LIMB) >> LIMB_BITS
         limbs[index] -= excess << LIMB_BITS
         limbs[index + 1] += excess
@@ -68,4 +72,5 @@ def read_sums(total: Int64) -> Float64:
     carry(limbs)
     for limb in limbs[::-1]:
         values = values * float(1 << LIMB_BITS) + limb
+    # Both factors had half of their digits behind the point. Together, that is one digit for each limb.
     return values / float(1 << (DIGIT_BITS * len(limbs)))

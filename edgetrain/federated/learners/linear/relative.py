@@ -25,6 +25,7 @@ def compress_change(change: Any, ops: Any = np) -> Any:
     Unlike a logarithm, a root has the same bits on every processor.
     """
     clipped = ops.minimum(ops.maximum(change, -MAX_CHANGE), MAX_CHANGE)
+    # This is the inverse of y · (|y| + 1), which `compute_forecast` applies.
     return clipped / (ops.sqrt(ops.abs(clipped) + 0.25) + 0.5)
 
 

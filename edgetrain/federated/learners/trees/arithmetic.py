@@ -73,6 +73,8 @@ def draw_uniform(step: Step, purpose: str, *shape: int) -> Float64:
 def sum_moments(x: Float32) -> Int64:
     """Return the count and the exact sums of x and x², for numbers of any scale: each exponent has separate sums."""
     fractions, exponents = np.frexp(x.astype(np.float64))
+    # Each number is `whole` · 2^(exponent - 24). The three rows sum `whole`, and the high and the low 24 bits of its
+    # square, which is split so that the sums do not overflow.
     whole = (fractions * 2**MANTISSA).astype(np.int64)
     sums = np.zeros((3, EXPONENTS), np.int64)
     for row, terms in zip(sums, (whole, *np.divmod(whole * whole, 2**MANTISSA)), strict=True):
@@ -84,6 +86,7 @@ def read_moments(total: Int64) -> tuple[float, float]:
     """Return the mean and the standard deviation from a total of `sum_moments`."""
     count = max(int(total[0]), 1)
     unit = 2 ** (MANTISSA - MIN_EXPONENT)
+    # Python's integers have no limit, so the sums of all exponents are shifted to one unit and added exactly.
     rows = [*enumerate(total[1:].reshape(3, EXPONENTS).T.tolist())]
     mean = Fraction(sum(plain << exponent for exponent, (plain, _, _) in rows), count * unit)
     square = Fraction(

@@ -32,19 +32,26 @@ def measure_excess(side: Int64, whole: Int64, squares: Int64, histogram: Array) 
     """
     if not len(histogram):
         return 0.0
+    # A row is a count, and then a gradient and a Hessian for each score. So these arrays are [divisions, scores].
+    # Adding 1 keeps the divisors above 0.
     hessian = np.maximum(side[:, 2::2], 0) + 1.0
     other = np.maximum(whole[:, 2::2] - side[:, 2::2], 0) + 1.0
     share = hessian / (hessian + other)
+    # `difference` is the side's gradient less its expected part of the leaf's. All sums are in steps of 1 / `UNIT`, so
+    # its square has one factor `UNIT` more than `squares`.
     difference = side[:, 1::2] - share * whole[:, 1::2]
     variance = float(UNIT) * np.maximum(squares, 1) * share * (1 - share)
     ratios = sum_in_order(difference * difference) / (sum_in_order(variance) + 1)
     counts = np.bincount(histogram)
     means = np.bincount(histogram, ratios)[counts > 0] / counts[counts > 0]
+    # `cumsum()[-1]` is a sum in a fixed order, which gives the same bits on every processor.
     return float(np.clip(means.cumsum()[-1] / len(means) - 1, 0, MAX_EXCESS))
 
 
 def measure_noise(by_leaf: Int64) -> Float64:
     """Return what a random split of each leaf gains on average."""
+    # A leaf's row is a count, and then the gradient, Hessian and squared gradient of each score. The result is the
+    # squared gradients over the Hessians.
     terms = np.maximum(by_leaf, 0).astype(np.float64)
     return np.asarray(UNIT * sum_in_order(terms[:, 3::3]) / (sum_in_order(terms[:, 2::3]) + 1))
 

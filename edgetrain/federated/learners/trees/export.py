@@ -44,12 +44,15 @@ def export_forest(forest: Forest, features: Sequence[Feature], inputs: int, obje
 
     It reaches the same leaves as the learner, and adds them in float32.
     """
+    # The graph reads only the features in `used`. `feature` has each node's position among them.
     used, feature = np.unique(forest.feature, return_inverse=True)
     graph = _Graph("input", (1, inputs))
     values, cases = _read_features(graph, [features[at] for at in used])
     turns, first_turn, threshold = map(graph.stored, _tabulate_splits(forest, features))
     features_of, left, nodes = map(graph.integers, (feature, forest.left, forest.roots))
     right = graph.integers(np.ones(nodes.shape))
+    # `nodes` is [trees]. A node's right child follows its left one, so each level adds 0 or 1 to `left`: 1 if the value
+    # is above the threshold, and otherwise what the table `turns` has for the feature's case.
     for _ in range(max(forest.measure_depth(), 1)):
         asked = graph.gather(features_of, nodes)
         compared = graph.gather(values, asked), graph.gather(threshold, nodes)
@@ -59,6 +62,7 @@ def export_forest(forest: Forest, features: Sequence[Feature], inputs: int, obje
     # Two classes have one score. A column of zeros before it makes the two logits that a network would have.
     first_class = (0, 0), (int(objective.is_binary), 0)
     leaves, bias = (graph.stored(np.pad(one, first_class)) for one in (forest.value, forest.bias[None]))
+    # `addends` is [trees, outputs]. The linear part appends a row for each of its terms.
     addends = graph.gather(leaves, nodes)
     if forest.linear is not None:
         weights = graph.stored(np.pad(forest.linear.weight, first_class))
@@ -84,6 +88,7 @@ def _compute_terms(graph: _Graph, part: LinearPart, features: Sequence[Feature])
     # A term is 0 unless its feature has a certain case. No feature has the constant term's.
     categories = np.array([one.categories for one in features])[part.feature]
     is_gap = (part.code == GAP) | (part.code > categories)
+    # This converts each term's code into its case, in which categories have the reverse order (`_read_features`).
     wanted = np.select(
         [part.code == CONSTANT, part.code == NUMBER, is_gap], [-1, 0, categories + 1], categories + 1 - part.code
     )
@@ -100,6 +105,8 @@ def _read_features(graph: _Graph, features: Sequence[Feature]) -> tuple[Tensor, 
     The cases are 0 for a number or an unknown word, then the categories from the last to the first, and then a gap.
     So the highest one whose input is set is the one that `encode_features` chooses.
     """
+    # Both are [features, most categories + 1]: the inputs that decide a feature's case, and the case that each stands
+    # for. Unused entries have the rank 0, and so no effect.
     places, ranks = np.zeros((2, len(features), max(feature.categories for feature in features) + 1), np.int32)
     for row, feature in enumerate(features):
         inputs = [*reversed(range(feature.input, feature.input + feature.categories))]
@@ -124,10 +131,12 @@ def _tabulate_splits(forest: Forest, features: Sequence[Feature]) -> tuple[Array
     turns = [0, 1, *[0] * forest.subsets.shape[1]]
     begins = np.where(forest.missing_right & (categories == 0), 0, 2)
     for node in np.flatnonzero((categories > 0) & (forest.left != np.arange(len(begins)))):
+        # The code of each case: an unknown word, the categories from the last to the first, and a gap.
         codes = np.array([0, *range(categories[node], 0, -1), categories[node] + 1])
         subset = forest.subset[node]
         begins[node] = len(turns)
         turns += (forest.subsets[subset, codes] if subset else codes > forest.threshold[node]).tolist()
+    # No value exceeds `MAX_FLOAT`, so only the table decides at a category's node.
     threshold = np.where(categories > 0, MAX_FLOAT, forest.threshold).astype(np.float32)
     # LiteRT reads subnormal numbers as 0, and 0 has to stay above a negative threshold.
     threshold = np.where(threshold < 0, np.minimum(threshold, -np.finfo(np.float32).tiny), threshold)

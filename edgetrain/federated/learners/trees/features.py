@@ -45,6 +45,8 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
     features = list[Feature]()
     begin = 0
     for column in table["columns"]:
+        # `scales` has the mean and deviation of each feature that the column gives. A category is one feature over all
+        # its inputs, a text has one for each bucket, and each part of a date but the year has two inputs.
         scale = column.get("mean") or 0.0, column.get("deviation", 1.0)
         scales = [scale]
         categories = len(column.get("values", ()))
@@ -59,6 +61,7 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
         elif column["kind"] == "text":
             scales = [scale] * column["buckets"]
         end = begin + (categories or len(scales))
+        # The input that marks a gap follows the column's other inputs.
         mark = end if column.get("gaps") else -1
         is_word = column["kind"] == "text"  # a gap is a text without words
         features += [
@@ -84,6 +87,7 @@ def encode_features(features: Sequence[Feature], x: Float32) -> Float32:
     for index, feature in special:
         if feature.categories:
             is_set = x[:, feature.input : feature.input + feature.categories] != 0
+            # The code is the position of the first set input, counted from 1, or 0 if none is set.
             values[:, index] = is_set.argmax(1) + is_set.any(1)
         if feature.mark >= 0:
             values[x[:, feature.mark] != 0, index] = feature.categories + 1 if feature.categories else np.nan

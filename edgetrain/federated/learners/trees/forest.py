@@ -94,6 +94,8 @@ class Forest:
             missing_right=is_within(forest.missing_right, 2),
             subsets=is_within(forest.subsets, 2),
         )
+        # Only a node that asks for a category may have a subset. This check indexes by `feature`, so it must come after
+        # the one above.
         require_valid(
             subset=bool(np.array([one.categories for one in features])[forest.feature[forest.subset > 0]].all())
         )
@@ -139,6 +141,8 @@ class Forest:
         present = self.count_nodes()[trees]
         if len(present) < len(sizes) or (present < sizes).any():
             return b""
+        # `nodes` lists the first `sizes` nodes of each tree, and `roots` has the root for each of them. Children are
+        # hashed relative to their roots, because a tree moves when earlier trees grow.
         roots = np.repeat(self.roots[trees], sizes)
         nodes = roots + np.arange(len(roots)) - np.repeat(sizes.cumsum() - sizes, sizes)
         children = self.left[nodes] - roots
@@ -155,6 +159,8 @@ class Forest:
         Also return the new position of each old node, followed by those of the leaves.
         """
         old = len(self.left)
+        # The new leaves are appended, and a stable sort by tree moves each to its tree's end. `order` has the old
+        # position for each new one, and `places` is its inverse.
         owners = np.concatenate([self.find_trees(np.arange(old)), trees])
         order = np.argsort(owners, kind="stable")
         places = np.empty(len(order), np.int32)
@@ -201,6 +207,7 @@ def read_tensors(
         if (
             tensor is None
             or (tensor.dtype, tensor.ndim) != (np.dtype(kind), len(axes))
+            # The first axis with a letter sets that letter's size in `known`, and all later ones must agree.
             or tuple(map(known.setdefault, axes, tensor.shape)) != tensor.shape
             or (kind == "float32" and np.count_nonzero(np.isfinite(tensor)) < tensor.size)
         ):

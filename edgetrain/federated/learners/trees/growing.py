@@ -116,7 +116,10 @@ class Grower:
 
     def grow(self, forest: Forest, plan: Plan, total: Int64, scale: Float32) -> Growth:
         """Return the forest after a round whose gradients were divided by `scale`."""
+        # The phases: choose the regularisation, find the splits, compute the steps of the leaves and of their new
+        # children, write both into a larger forest, and estimate each leaf's potential for the next plan.
         by_leaf, by_bin = plan.divide_sums(total, len(scale))
+        # Every example is in one leaf of each growing tree, so this is the row of all examples together.
         overall = np.maximum(by_leaf.sum(0) / len(plan.rounds_left), 1)
         # What a random split gains on average. It falls as the model fits, and so does the regularisation.
         noise = UNIT * float(sum_in_order(overall[3::3]) / sum_in_order(overall[2::3]))
@@ -135,11 +138,14 @@ class Grower:
         # All growing trees see the same gradients, so they share one step. Deeper ones get more of it.
         trees = forest.find_trees(plan.leaves)
         ages = np.square(np.minimum(self.settings.depth + 1 - plan.rounds_left, self.step.round - 1))
+        # `share` is [leaves, 1]. The growing trees are the forest's last, so they are indexed from the end.
         share = (ages / ages.sum())[trees - len(forest.roots), None]
         rate = self._choose_rate(overall[0]) * share * scale
         steps = newton.compute_steps(by_leaf[:, 1::3], by_leaf[:, 2::3])
         # If clients are missing, a leaf may have so few examples that its step would show their labels.
         steps *= by_leaf[:, :1] >= min(min_examples, self.step.min_group)
+        # `parent` and `sides` have a row for each new child, the left one first. The histograms cover only some scores,
+        # and for the others a child keeps its parent's step.
         parent = np.repeat(splits.leaf, 2)
         sides = splits.sides.reshape(-1, by_bin.shape[1])
         child_steps = steps[parent]
@@ -153,6 +159,7 @@ class Grower:
         before = forest.value[plan.leaves]
         grown.value[leaves] = to_float32(before + rate * steps)
         grown.value[children] = to_float32(before[parent] + rate[parent] * child_steps)
+        # The forest stores gains per example, and in units of the labels' deviation, so that rounds can be compared.
         relative = scale.astype(np.float64) / forest.deviation
         gain = splits.gain * (sum_in_order(relative * relative) / len(scale) / UNIT / overall[0])
         grown = _write_splits(grown, leaves[splits.leaf], children[::2], splits._replace(gain=gain))
@@ -179,6 +186,8 @@ class Grower:
         All histograms are searched at once, in flat arrays with one entry for each bin. A candidate split is a cut
         after a bin, and `left` and `right` are the sums on its two sides.
         """
+        # For each bin: its histogram, its position within that, its leaf and feature, and the first and last bin of its
+        # histogram.
         histogram, within = enumerate_repeats(plan.bins)
         leaf = enumerate_repeats(plan.histograms)[0][histogram]
         feature = plan.feature[histogram]
@@ -196,11 +205,13 @@ class Grower:
         # Missing numbers are in the last bin, and so on the right. They are also tried on the left.
         has_missing = has_gaps & (by_bin[:, 0].take(last) > 0)
         turned = np.flatnonzero(has_missing & (plan.edges < MAX_FLOAT))
+        # `place` has the bin of each candidate: first every bin once, and then the `turned` ones with gaps on the left.
         place = np.append(np.arange(len(within)), turned)
         left = np.concatenate([left, left[turned] + by_bin[last[turned]]])
         right = whole.take(place, 0) - left
         gain = newton.compute_gains(left) + newton.compute_gains(right) - newton.compute_gains(totals)[histogram[place]]
         filled = np.bincount(histogram[by_bin[:, 0] > 0], minlength=len(begins))
+        # `freedom` is a histogram's number of occupied categories beyond two, and 0 for numbers.
         freedom = is_category * np.maximum(filled[histogram] - 2, 0)
         if self.evidence is None:
             evidence = None
@@ -220,12 +231,14 @@ class Grower:
         # Gaps and categories that a leaf has not seen go with the majority.
         cut = place[best]
         right_is_larger = right[best, 0] > left[best, 0]
+        # `bins` and `goes_right` are [splits, codes]. A category goes right if it comes after the cut in `order`.
         bins = np.minimum(first[cut, None] + np.arange(codes), last[cut, None])
         goes_right = np.where(by_bin[bins, 0] > 0, np.argsort(order)[bins] > cut[:, None], right_is_larger[:, None])
         splits = Splits(
             leaf[cut],
             feature[cut],
             plan.edges[cut],
+            # This is `missing_right`. A candidate beyond the first `len(within)` is a turned one, whose gaps go left.
             np.where(has_missing[cut], best < len(within), right_is_larger) & ~is_category[cut],
             goes_right & is_category[cut, None],
             np.maximum(gain[best], 0),
@@ -259,6 +272,7 @@ class Grower:
         merit = gain - noise * self.unexplained * self.settings.min_gain - chance
         if doubt > LOW_DOUBT and self.step.round >= EXPLORING_ROUNDS:
             return np.asarray(merit)
+        # Only a root has all of the round's examples.
         is_root = by_leaf[:, 0] >= by_leaf[:, 0].max()
         may_explore = is_root[leaf] & (freedom <= MAX_EXPLORED_FREEDOM)
         # These merits are tiny but positive, and keep their order.
@@ -285,6 +299,8 @@ def _estimate_potential(
     histograms by it.
     """
     squares = np.maximum(by_leaf[:, 3::3], 1.0)
+    # A child inherits a share of its parent's squares: its share of the examples, or, for the scores that the
+    # histograms cover, its share of the Hessians and absolute gradients.
     shares = np.repeat(sides[:, :1] / np.maximum(by_leaf[parent, :1], 1), squares.shape[1], axis=1)
     size = np.maximum(sides[:, 2::2], 1) + np.abs(sides[:, 1::2].astype(np.float64))
     np.put_along_axis(shares, plan.scores[parent], size / np.repeat(size[::2] + size[1::2], 2, axis=0), 1)

@@ -36,12 +36,14 @@ def convert_cells(feature: Feature, edges: Float32, counts: Int64, min_group: in
         return None
     scale = abs(feature.deviation) or 1.0
     filled = np.flatnonzero(counts)
+    # `places` has the cells' bounds in units of the drift histograms' bins (`edgetrain.federated.fleet.histograms`).
     places = RESOLUTION * np.arcsinh((np.append(-MAX_FLOAT, edges.astype(np.float64)) - feature.mean) / scale)
     places = places.clip(-limits.MAX_BIN, limits.MAX_BIN)
     low = places[filled]
     high = places[filled + 1]
     counts = counts[filled]
     is_wide = high - low > MAX_CELL_BINS
+    # `[0, -1]` selects the two outermost occupied cells.
     if is_wide.all() or (is_wide & (counts > MAX_TAIL_GROUPS * min_group))[[0, -1]].any():
         return None
     middles = (low + high) / 2

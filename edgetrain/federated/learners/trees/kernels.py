@@ -25,6 +25,8 @@ class Kernels:
         `starts` has the trees' roots, or [trees, examples] the node at which each example continues.
         """
         forest = self.forest
+        # `take` indexes the flattened values, so `rows` has each example's offset. A leaf leads to itself, and the loop
+        # ends when all examples are in leaves.
         rows = np.arange(len(values)) * values.shape[1]
         nodes = spread_starts(starts, len(values))
         while ((left := forest.left.take(nodes)) != nodes).any():
@@ -43,10 +45,14 @@ class Kernels:
         by_leaf, by_bin = plan.divide_sums(sums, len(self.forest.bias))
         first_histogram = plan.histograms.cumsum() - plan.histograms
         first_bin = plan.bins.cumsum() - plan.bins
+        # `channels` is [leaves, a bin's sums]: the columns of `terms` that a leaf's bins get. These are the count, and
+        # then the gradient and the Hessian of each of its scores.
         channels = np.insert((3 * plan.scores[:, :, None] + [1, 2]).reshape(len(plan.leaves), -1), 0, 0, axis=1)
+        # One pass for each growing tree. `leaves` has each example's position among the plan's leaves.
         for leaves in plan.leaves.searchsorted(reached):
             for total, term in zip(by_leaf.T, terms.T, strict=True):
                 np.add.at(total, leaves, term)
+            # From here on, there is one entry for each pair of an example and a histogram of its leaf.
             rows, within = enumerate_repeats(plan.histograms[leaves])
             histogram = first_histogram[leaves][rows] + within
             feature = plan.feature[histogram]

@@ -121,10 +121,11 @@ class TreesLearner(StandaloneLearner):
         max_cells = quantiles.MAX_CELLS
         if any(one.is_word for one in self.features):  # each has a row of candidates in the model, too
             max_cells = max_cells // 4 if counted else quantiles.MIN_CELLS
+        # The grids get at most a third of the sums beyond `least`.
         return sums, min(quantiles.MIN_CELLS + (sums - least) // (3 * max(counted, 1)), max_cells)
 
     def make_initial_model(self) -> dict[str, Array]:
-        """See `StandaloneLearner`."""
+        """Return the tensors of a forest of one leaf, whose scores are 0."""
         forest = Forest.make_empty(self.features, self.objective.outputs)
         if self.settings.version > 1:
             forest = replace(forest, linear=LinearPart.make_empty(self.objective.outputs))
@@ -153,14 +154,15 @@ class TreesLearner(StandaloneLearner):
         return dict(shares)
 
     def infer(self, model: Model, x: Float32) -> Float32:
-        """See `StandaloneLearner`."""
+        """Return [examples, labels]: a logit for each class or label, or the numbers in their own units."""
         kernels = self.kernels(self.read_forest(model), self._is_category)
         walker = Walker(kernels, encode_features(self.features, x))
         scores = to_float32(self._compute_scores(walker, len(kernels.forest.roots)))
+        # Two classes have one score. A column of zeros before it makes the two logits that a network would have.
         return np.hstack([np.zeros_like(scores), scores]) if self.objective.is_binary else scores
 
     def export(self, model: Model) -> bytes:
-        """See `StandaloneLearner`."""
+        """Return the forest as a `model.tflite`."""
         from edgetrain.federated.learners.trees.export import export_forest  # here, because CloseRound has no LiteRT
 
         return export_forest(self.read_forest(model), self.features, self._inputs, self.objective)
@@ -183,11 +185,13 @@ class TreesLearner(StandaloneLearner):
         return infer
 
     def compute_sums(self, model: Model, batch: Batch, step: Step) -> BatchSums:
-        """See `Learner`. Examples with the weight 0 count nowhere."""
+        """Return a batch's sums for this round, and its mean loss. Examples with the weight 0 count nowhere."""
         forest = self.read_forest(model)
         objective = self.objective
         sums = np.zeros(self.sums, np.int64)
         labels, counts, rest = self._divide_sums(sums, step.round)
+        # There are three kinds of round. The first has neither terms nor a plan, one that learns the linear part has
+        # terms, and any other has a plan. The trees before `finished` no longer grow.
         linear_terms = self._read_terms(model, step, rest)
         plan = None if step.round == 1 or linear_terms else Plan.read(model, forest, len(self.features), len(rest))
         finished = len(forest.roots) - (0 if plan is None else len(plan.rounds_left))
@@ -229,6 +233,7 @@ class TreesLearner(StandaloneLearner):
         return BatchSums(sums, loss / len(y) if len(y) else None)
 
     def compute_next_model(self, model: Model, total: Int64, step: Step) -> dict[str, Array]:
+        # MAP
         """See `Learner`."""
         forest = self.read_forest(model)
         labels, counts, rest = self._divide_sums(total, step.round)
@@ -236,6 +241,7 @@ class TreesLearner(StandaloneLearner):
         # The plan and the terms stay in the model during each other's rounds.
         tensors = {name: tensor for name, tensor in model.items() if name.startswith(WORK) and step.round > 1}
         linear_terms = self._read_terms(model, step, rest)
+        # A forest is new if none of its trees has a split, so that all nodes are roots.
         is_new = step.round == 1 and len(forest.left) == len(forest.roots)
         if step.round == 1:
             forest, scales = self.objective.start(forest, labels, rest)
@@ -244,6 +250,7 @@ class TreesLearner(StandaloneLearner):
             if linear_terms is not None and counted.examples >= step.min_group:
                 forest = replace(forest, linear=self._start.solve(forest, linear_terms, rest, counted))
             tensors |= self._start.choose_terms(rest, counted).to_tensors(WORK + LINEAR)
+        # `counts` has no rows in a round that does not count, so the grid and the candidates then stay as they are.
         grid = grid.copy()
         candidates = candidates.copy()
         for row, feature in enumerate(self._counted[: len(counts)]):
@@ -260,6 +267,7 @@ class TreesLearner(StandaloneLearner):
         if growth is not None:  # otherwise the trees have not begun, or their plan waits for the next round
             planner = Planner(self.settings, self.features, candidates, step._replace(round=step.round + 1))
             room = len(self._divide_sums(total, step.round + 1)[2])
+            # The first plan starts `depth` trees at once, and each later one starts a single tree.
             forest, plan = planner.plan(growth, room, 1 if has_plan else self.settings.depth)
             tensors |= plan.to_tensors()
             if growth.evidence is not None:
@@ -268,10 +276,11 @@ class TreesLearner(StandaloneLearner):
         return forest.to_tensors() | tensors | {WORK + name: tensor for name, tensor in work.items()}
 
     def has_finished(self, model: Model, step: Step) -> bool:
-        """See `Learner`. Trees of version 2 have finished if none of those that grow has found a split."""
+        """Return whether further rounds are of no use: in version 2, if no growing tree has found a split."""
         if self.settings.version == 1 or step.round < EXPLORING_ROUNDS:
             return False
         forest = self.read_forest(model)
+        # The last `depth` trees are the growing ones. Without a split, each has only one node.
         return len(forest.left) - int(forest.roots[-self.settings.depth :][0]) <= self.settings.depth
 
     def _grow(self, model: Model, forest: Forest, scales: Scales, total: Int64, step: Step) -> tuple[Growth, Scales]:
@@ -296,7 +305,7 @@ class TreesLearner(StandaloneLearner):
         return Counted(int(labels[0]), step.min_group, {at: one for at, one in ranges.items() if one is not None})
 
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:
-        """See `Learner`. The grid counts a table's numbers, and only in some rounds."""
+        """Return the histograms of a table's number columns, or None if this round does not count on the grid."""
         if not self._is_counting(step.round):
             return None
         cells = zip(
@@ -344,6 +353,7 @@ class TreesLearner(StandaloneLearner):
         if step.round == 1:
             grid = quantiles.make_first_grid([self.features[at] for at in self._counted], self._cells)
             candidates = np.full((sizes["F"], sizes["C"]), MAX_FLOAT, np.float32)
+            # A bucket of a text has the single threshold 0, which asks whether it has any word.
             candidates[[one.is_word for one in self.features], 0] = 0
             return Scales(*(np.ones(sizes[axis], np.float32) for axis in "K1Y")), grid, candidates
         work = read_tensors(model, LAYOUT, sizes, WORK)

@@ -90,6 +90,7 @@ class LinearPart:
         limited -= self.centre[numbers, None]
         limited *= self.compute_factors()[numbers, None]
         limited[is_gap[numbers]] = 0
+        # Every row is first treated as a category's term. The next lines overwrite those of the three other kinds.
         terms[:] = terms == self.code[:, None].astype(np.float32)
         terms[numbers] = limited
         terms[self.code == GAP] = is_gap[self.code == GAP]

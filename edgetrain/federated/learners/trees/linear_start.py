@@ -84,6 +84,7 @@ class LinearStart:
         counts = [np.zeros(0, np.int64)]
         for index, feature in enumerate(self.features):
             if feature.categories:
+                # The code 0, an unknown word, gets no count and no term.
                 counts.append(np.bincount(values[:, index].astype(np.intp), minlength=feature.categories + 2)[1:])
             elif feature.mark >= 0:
                 counts.append(np.isnan(values[:, index]).sum(keepdims=True))
@@ -92,6 +93,8 @@ class LinearStart:
 
     def add_products(self, terms: LinearPart, values: Float32, targets: Float64, weights: Float64, sums: Int64) -> None:
         """Add the weighted products of all pairs among the terms and the `targets`."""
+        # `factors` is [terms + scores, examples]. Each gets the root of its weight, so that a product has the whole
+        # weight. The products are symmetric, and only the upper triangle is sent.
         factors = np.concatenate([terms.compute_terms(values), targets.T])
         factors *= UNIT * np.sqrt(weights)
         np.rint(np.clip(factors, -MAX_FACTOR, MAX_FACTOR, out=factors), out=factors)
@@ -132,6 +135,8 @@ class LinearStart:
 
     def solve(self, forest: Forest, terms: LinearPart, total: Int64, counted: Counted) -> LinearPart:
         """Return a forest's next linear part: the terms that rest on enough examples."""
+        # The phases: keep the terms that vary and have enough examples, scale them, fit the ridge regression, and
+        # convert its weights back. Rows and columns of `centred` are the `size` terms, and then the targets.
         size = len(terms.code)
         means, centred, hessian = self._read_products(total, size)
         variance = centred.diagonal()[:size] / hessian
@@ -140,6 +145,7 @@ class LinearStart:
         # One penalty suits numbers with a deviation of 1, and categories with the values 0 and 2.
         spread = np.sqrt(np.where(terms.code[kept] == NUMBER, variance[kept], 1 / 4))[:, None]
         categories = np.array([one.categories for one in self.features])[terms.feature[kept]]
+        # A group shares a penalty. Group 0 has all terms except those of columns with many categories.
         groups = np.where(categories > FEW_CATEGORIES, terms.feature[kept] + 1, 0)
         matrix = centred[np.ix_(kept, kept)] / (spread * spread.T)
         right = centred[kept, size:] / spread
@@ -153,6 +159,7 @@ class LinearStart:
             kept = kept[:0]
         else:
             weight[kept] = solved / spread
+        # The constant term's weight is the intercept: the targets' means, less what the other terms add on average.
         weight[0] = means[size:] - multiply(means[:size, None], weight)[0]
         weight = np.clip(np.clip(weight, -MAX_WEIGHT, MAX_WEIGHT) * forest.deviation, -MAX_BOUND, MAX_BOUND)
         return replace(terms, weight=to_float32(weight), gain=to_float32(gain)).select(np.append(0, kept))
@@ -163,6 +170,7 @@ class LinearStart:
         products = np.zeros((size, size))
         upper = np.triu_indices(size)
         products[upper] = products.T[upper] = self._divide_sums(total)[1][: len(upper[0])] / UNIT**2
+        # The first term is the constant 1, so row 0 has the weighted sum of each factor.
         weight = max(float(products[0, 0]), 1 / UNIT)
         means = products[0] / weight
         return means, products - weight * (means[:, None] * means), weight

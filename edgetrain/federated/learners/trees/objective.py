@@ -82,12 +82,17 @@ class Objective:
 
     def start(self, forest: Forest, labels: Int64, moments: Int64) -> tuple[Forest, Scales]:
         """Return the forest with its bias, and the first scales."""
+        # The first entry of `means` and `deviations` is that of the weights. For numbers, those of the residuals
+        # follow.
         means, deviations = np.array([*map(read_moments, moments[: self.first_sums].reshape(-1, MOMENTS))]).T
+        # `labels` is a total of `sum_labels`. A class without examples counts as half of one, to keep its logit finite.
         counts = np.maximum(labels[2:], 0.5)
         scale = np.ones(self.outputs)
         bias = forest.bias.astype(np.float64)
         is_new = not forest.deviation.any()
         class_scale = self._measure_classes(labels)
+        # For numbers, the bias moves by the mean residual. For classes and labels, a new forest starts from the logits
+        # of their frequencies, and a base version keeps its bias.
         if self.has_numbers:
             bias += means[1:]
             scale = np.where(deviations[1:] > 0, deviations[1:], np.where(bias == 0, 1, np.abs(bias)))
@@ -111,8 +116,11 @@ class Objective:
             return scales
         residual, weight, classes = (one.astype(np.float64) for one in scales)
         if self.has_numbers:
+            # `terms[3::3]` are the squared gradients, and `terms[2::3]` the Hessians, which for numbers are the
+            # weights. So the factor is the root mean square of the residuals in the current scale.
             residual *= np.sqrt(np.maximum(terms[3::3] / np.maximum(terms[2::3], 1), MIN_SCALE_CHANGE**2))
         weight *= max(labels[1] / labels[0] / UNIT, MIN_SCALE_CHANGE)
+        # The scale of the classes is the running mean over the rounds.
         return _make_scales(residual, weight, classes + (self._measure_classes(labels) - classes) / round_number)
 
     def measure_unexplained(self, forest: Forest, scales: Scales, terms: Float64) -> float:
@@ -120,6 +128,7 @@ class Objective:
         if self.has_numbers:
             left = sum_in_order(np.square(scales.residual_scale.astype(np.float64) / forest.deviation)) / self.outputs
         else:
+            # The Hessian p (1 - p) is a class's variance. Its mean now is compared with that of the bias alone.
             _, first, _ = self.differentiate(forest.bias[None].astype(np.float64), np.zeros((1, 1), np.float32))
             left = sum_in_order(terms[2::3]) / max(UNIT * terms[0] * sum_in_order(first[0]), 1)
         return float(np.clip(left, 0, 1))

@@ -17,6 +17,7 @@ from edgetrain.federated.learners.trees.forest import Forest, is_within, read_te
 #: The most bins of a number's histogram, and the most scores in any histogram. trees.c relies on the latter.
 MAX_BINS: Final = 16
 MAX_SCORES: Final = 3
+# Each tensor's type, and a letter for each of its axes: growing trees, leaves, a leaf's scores, histograms and bins.
 LAYOUT: Final = {
     "rounds_left": ("int32", "G"),
     "leaves": ("int32", "L"),

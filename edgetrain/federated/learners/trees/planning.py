@@ -36,6 +36,7 @@ RECENT_SPLITS: Final = 1000
 
 def count_leaves(depth: int) -> tuple[int, int]:
     """Return the most leaves of all growing trees, and the most of them that get histograms."""
+    # One tree of each age grows at a time. With each level, up to `MAX_SPLITS` of a tree's leaves become two.
     leaves = [1]
     for _ in range(depth - 1):
         leaves.append(leaves[-1] + min(leaves[-1], MAX_SPLITS))
@@ -57,6 +58,7 @@ class Planner:
         leaves = list_leaves(forest, self.settings.depth)
         outputs = len(forest.bias)
         potential = np.concatenate([growth.potential, np.tile(growth.overall, (new_trees, 1))])[leaves]
+        # A leaf's histograms have room for only `MAX_SCORES` scores, which are drawn by their squared potential.
         scores = self._draw_order("scores", potential * potential)[:, :MAX_SCORES]
         promise = sum_in_order(potential)
         trees = forest.find_trees(leaves)
@@ -66,6 +68,7 @@ class Planner:
         max_bins = (room - len(leaves) * count_terms(outputs)) // count_channels(outputs)
         owner, feature, bins, edges = self._choose_histograms(forest, leaves[chosen], promise[chosen], max_bins)
         histograms = np.bincount(chosen[owner], minlength=len(leaves))
+        # Of the growing trees, the oldest has one round left, and the newest `depth`.
         return forest, Plan(np.arange(self.settings.depth) + 1, leaves, scores, histograms, feature, bins, edges)
 
     def _choose_histograms(
@@ -78,6 +81,8 @@ class Planner:
         is_useful = (high > low) | has_gaps | (categories > 0)
         gains = np.sqrt(np.bincount(forest.feature, forest.gain, len(categories)))
         weights = 1 + FEATURE_FOCUS * len(gains) * gains / (gains.cumsum()[-1] or 1)
+        # Each leaf gets `column_share` of its useful features. From here on, the arrays have one entry for each
+        # histogram: `owner` is its leaf, and `rank` its position in that leaf's draw.
         owner, rank = enumerate_repeats(np.ceil(self.settings.column_share * is_useful.sum(1)).astype(np.int64))
         feature = self._draw_order("features", is_useful * weights)[owner, rank]
         low = low[owner, feature]
@@ -89,6 +94,7 @@ class Planner:
         # most of all in leaves that promise little.
         for size in range(MAX_BINS, MIN_BINS - 1, -1):
             cuts = np.minimum(available, size - 1 - has_gaps)
+            # A number has one more bin than cuts, and another for gaps. A category has one for each code.
             bins = np.where(categories > 0, categories + 2, cuts + 1 + has_gaps)
             if bins.sum() <= max_bins:
                 break
@@ -112,6 +118,8 @@ class Planner:
         levels = [leaves]
         while levels[-1].max(initial=-1) >= 0:
             levels.append(parents.take(levels[-1]))
+        # `paths` is [levels, leaves]: each leaf, then its ancestors, and -1 beyond the root. Going left at an ancestor
+        # lowers the leaf's `high` for that ancestor's feature, and going right raises its `low`.
         paths = np.array(levels)
         level, rows = (paths[1:] >= 0).nonzero()
         ancestors = paths[level + 1, rows]
@@ -152,10 +160,12 @@ class Planner:
         gains: Array = np.bincount(self._locate(forest, recent), forest.gain[recent], self.candidates.size).reshape(
             self.candidates.shape
         )
+        # `gains` is [features, candidates]. It is smoothed with the weights 1, 2, 1, so that neighbours profit, too.
         padded = np.zeros((len(gains), gains.shape[1] + 2))
         padded[:, 1:-1] = gains
         gains = padded[:, :-2] + 2.0 * gains + padded[:, 2:]
         shares = gains / np.maximum(gains.cumsum(1)[:, -1:], 1e-300)
+        # `below` is the running total of the flat candidates' weights. The cuts are evenly spaced in it.
         below = np.append(0, (1 + THRESHOLD_FOCUS * shares * self._candidate_counts[:, None]).cumsum())
         owner, within = enumerate_repeats(cuts)
         fraction = (within + draw_uniform(self.step, "thresholds", len(cuts))[owner]) / cuts[owner]

@@ -38,6 +38,8 @@ def is_counting(round_number: int) -> bool:
 
 def make_first_grid(features: Sequence[Feature], cells: int) -> Float32:
     """Return [features, cells]. Half of the edges cover all of float32, and the others are around the mean."""
+    # `places` is evenly spaced between -1 and 1. `wide` spreads it over all float32 numbers in their order, and `near`
+    # stretches it to distances from the mean, in deviations.
     places = np.arange(1 - cells // 4, cells // 4) / (cells // 4)
     wide = _from_ranks((places * _to_ranks(np.array([MAX_FLOAT], np.float32))).astype(np.int64))
     near = places / (1 - np.abs(places))
@@ -68,6 +70,8 @@ def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tu
     new = _find_candidates(low, high, below, running[edges.searchsorted(old)], step.min_group)
     thresholds = _sort_distinct(np.concatenate([old, new]))
     if len(thresholds) >= len(candidates):
+        # There are too many thresholds, so evenly spaced ones are kept. A threshold's rank blends its quantile in this
+        # round with its position among the earlier candidates, which have the weight `memory`.
         memory = 0.5 if step.round <= FIRST_COUNTS else 0.8
         ranks = (1 - memory) * np.append(0, below / below[-1])[high.searchsorted(thresholds, "right")]
         ranks += memory * old.searchsorted(thresholds, "right") / max(len(old), 1)
@@ -96,6 +100,8 @@ def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tup
     below = np.append(0, running)
     middles = np.arange(1, len(edges))
     half_widths = middles & -middles  # the lowest bit that is set
+    # Halving the grid repeatedly, the edge at position m divides the cells from m - h to m + h, with h the lowest set
+    # bit of m. It stays if that part has enough examples.
     in_part = below[np.minimum(middles + half_widths, len(edges))] - below[middles - half_widths]
     is_kept = np.append(in_part >= min_group, True)
     edges = edges[is_kept]
@@ -116,6 +122,8 @@ def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Flo
     counts = below[order]
     following = borders.searchsorted(counts)
     order = order[np.minimum(counts - borders[following - 1], borders[following] - counts) >= min_group]
+    # `select_cuts` keeps, in this order, the cuts that leave `min_group` examples between any two. A candidate lies
+    # midway between its cell and the next occupied one.
     cells = order[select_cuts(below[order].tolist(), float(below[-1]), min_group, below_old.tolist())]
     return to_float32((high[cells].astype(np.float64) + low[cells + 1]) / 2)
 
@@ -148,6 +156,7 @@ def _select_evenly(ranks: Array, count: int) -> Array:
     A frequent value gets both of its borders, and no more.
     """
     steps = subtract_previous(ranks)
+    # No step may be more than twice the mean spacing. Each cap lowers that mean, so it is repeated a few times.
     for _ in range(8):
         steps = np.minimum(steps, steps.cumsum()[-1] * 2 / count)
     spaced = (steps + np.append(steps[1:], steps.max())).cumsum()

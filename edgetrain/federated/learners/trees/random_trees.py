@@ -38,6 +38,7 @@ def add_random_trees(forest: Forest, values: Float32, targets: Float64, rng: np.
     # Nodes are numbered as in a heap: those of level d from 2^d on, and the children of n are 2n and 2n + 1.
     feature = np.zeros((TREES, 2 << DEPTH), np.int32)
     threshold = np.full(feature.shape, MAX_FLOAT, np.float32)
+    # There is one entry for each pair of a tree and an example. A pair drops out when its node is not split.
     tree, row = np.divmod(np.arange(TREES * len(values)), len(values))
     node = np.ones_like(row)
     for _ in range(DEPTH):
@@ -67,14 +68,18 @@ def _choose_splits(
     row = row[order]
     starts = sizes.cumsum() - sizes
     feature = varying[rng.integers(len(varying), size=(len(sizes), TRIES))]
+    # `feature` and `threshold` are [leaves, TRIES]. A threshold is midway between two random examples of the leaf.
     pairs = row[starts[:, None] + rng.integers(sizes[:, None], size=(2, len(sizes), TRIES))]
     threshold = (values[pairs, feature] / 2).sum(0)
+    # `is_right` is [rows, TRIES], with the rows sorted by leaf, so that `reduceat` sums over each leaf.
     is_right = values.take(row[:, None] * values.shape[1] + feature.repeat(sizes, 0)) > threshold.repeat(sizes, 0)
     right = np.add.reduceat(is_right, starts, dtype=np.intp)
     row_targets = targets[row]
     centred = row_targets - (np.add.reduceat(row_targets, starts) / sizes[:, None]).repeat(sizes, 0)
     squares = sum(np.square(np.add.reduceat(is_right * column[:, None], starts)) for column in centred.T)
     balance = right * (sizes[:, None] - right)
+    # This is the reduction of the squared error, divided by the leaf's size. Gains of the size of rounding errors do
+    # not count.
     gain = np.where(balance > 0, squares / np.maximum(balance, 1), 0)
     split_leaves = np.flatnonzero(gain.max(1) > 1e-12 * np.square(targets).mean())
     best = gain[split_leaves].argmax(1)
@@ -84,6 +89,7 @@ def _choose_splits(
 def _append_heaps(forest: Forest, feature: Array, threshold: Float32) -> Forest:
     """Return the forest with the trees whose splits are in these heaps [trees, nodes]."""
     is_split = threshold < MAX_FLOAT
+    # A node exists if its parent is split, or if it is the root. `places` numbers these nodes after the forest's.
     exists = is_split[:, np.arange(feature.shape[1]) // 2]
     exists[:, 1] = True
     places = (len(forest.left) + exists.cumsum().reshape(exists.shape) - 1).astype(np.int32)

@@ -36,6 +36,7 @@ class Walker:
             if cache["splits"].tobytes() == forest.hash_splits(first, cache["tree_sizes"]):
                 self._earlier = dict(enumerate(cache["positions"], first))
         sizes = forest.count_nodes()[first_growing:]
+        # The positions get the smallest unsigned type that holds them, to keep the cache small.
         self._positions = np.zeros((len(sizes), len(values)), np.min_scalar_type(sizes.max(initial=0)))
 
     def walk(self, trees: range, rows: slice, scores: Float64) -> Array:
