@@ -33,6 +33,7 @@ class Answered:
 
     def __init__(self, own: Path, watched: Path, disk: Disk, say: Callable[[str], None]) -> None:
         """Keep the progress of the `watched` folder in the task's folder `own`. Nothing is read before `load`."""
+        # Each watched folder has its own file, which is named by a hash of the folder's path.
         self._file = own / f"answered-{hashlib.sha256(os.fsencode(watched.resolve())).hexdigest()[:16]}.jsonl"
         self._watched = watched
         self._disk = disk
@@ -42,7 +43,7 @@ class Answered:
         self._has_failed = False
 
     def load(self, names: Collection[str]) -> dict[str, Progress]:
-        """Return the stored progress of the files with these names."""
+        """Return the stored progress of the files with these names, and rewrite the stored file with only these."""
         stored = self._file.read_bytes() if self._file.exists() else b""
         self._files = {name: one for name, one in filter(None, map(_parse_line, stored.splitlines())) if name in names}
         self._write(None)
@@ -62,7 +63,7 @@ class Answered:
         self._write(name if is_tidy else None)
 
     def _write(self, name: str | None) -> None:
-        """Append one file's line, or write all anew."""
+        """Append the line of the file `name`. With None, replace the stored file by the current lines of all files."""
         try:
             if name is None:
                 replace_file(self._disk, self._file, b"".join(map(self._line, self._files)))

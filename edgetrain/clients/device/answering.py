@@ -54,7 +54,7 @@ class Answerer:
         self._notes: set[str] = set()
         self._noted_at: dict[str, float] = {}
         self._is_cut_short = False
-        #: The number of lines, and of times that some input got no answer.
+        #: The number of answers given to `tell`, and of times that some input got no answer.
         self.answered = self.unanswered = 0
 
     def answer(self, given: Input) -> bool:
@@ -69,6 +69,8 @@ class Answerer:
         while (running := models.running) is not None:
             parts = given.read_parts(running.predictor) if isinstance(given, Chunk) else [given]
             remarks = self._answer_parts(running, parts, done)
+            # The cause "gaps" marks a place where a recording lacks readings. No input was refused there, so it is no
+            # reason to try the predecessor.
             refusals = [remark for remark in remarks if isinstance(remark, Refusal) and remark.cause != "gaps"]
             if refusals and models.running is running:
                 self._compare_with_predecessor(running, given, done, refusals)
@@ -117,6 +119,7 @@ class Answerer:
         refusals = [one for one in refusals if one.cause not in {"model_failed", "camera"}]
         # Report the most specific refusal: preferably one of readable input that names columns.
         refusal = min(refusals, key=lambda one: (one.cause == "unreadable", not one.columns), default=None)
+        # Only a `Chunk` can be read again by another version. Any other unreadable input stays unreadable.
         if refusal is None or (refusal.cause == "unreadable" and not isinstance(given, Chunk)):
             return
 
@@ -127,6 +130,8 @@ class Answerer:
                 _skip_answered(parts, done),
                 lambda part: previous.answer([part.image] if isinstance(part, InputImage) else part.inputs),
             )
+            # A version has a follower if it answers windows of a recording. The previous one is then better if it has
+            # fewer refusals.
             if find_follower(previous.predictor) or find_follower(running.predictor):
                 # A row that is taken may complete no window, and the two versions' windows may differ.
                 return sum(isinstance(one, Refusal) and one.cause != "gaps" for one in outcomes) < len(refusals)
@@ -155,6 +160,7 @@ class Answerer:
             try:
                 yield part, ask(part)
             except (PictureInvalid, InputInvalid, ModelDiverged) as error:
+                # For a single instance `half` is 0, which ends the halving.
                 if isinstance(part, Instances) and (half := len(part.numbers) // 2):
                     yield from self._try_parts(running, [part.part(0, half), part.part(half, len(part.numbers))], ask)
                 else:
@@ -163,6 +169,7 @@ class Answerer:
     def _tell_all(self, running: Running, part: InputImage | Instances, seen: Seen) -> None:
         """Pass on each instance's answer with its origin, print new notes, and count the answers for the health."""
         now = self._device.clock()
+        # `abs` lets a note through after the clock was set back, too.
         for outlier in seen.answers.outliers:
             if abs(now - self._noted_at.get(outlier.name, -math.inf)) >= OUTLIER_SECONDS:
                 remember_recent(self._noted_at, outlier.name, now, limits.MAX_REMEMBERED_NOTES)
@@ -190,6 +197,7 @@ class Answerer:
             self._tell({**origin, "time": moment, "version": seen.version, **model, **rows, **document})
             self.answered += 1
         follower = find_follower(running.predictor)
+        # The health compares answers with refused rows, so a window counts as the rows that it stands for.
         self._device.health.count(seen.version, len(origins) * (follower.rows_per_hop if follower else 1))
 
     def _choose_answers(
@@ -220,6 +228,7 @@ class Answerer:
                 if remark.cause != "gaps":  # they show in the health, but hold no input
                     self.unanswered += 1
                 self._device.health.count(running.version, refusal=remark)
+        # `groupby` merges equal messages that follow each other.
         for text, _ in groupby(one.text if isinstance(one, Notice) else str(one) for one in remarks):
             self._say(text)
 
@@ -228,6 +237,7 @@ def _locate_outlier(part: InputImage | Instances, named: str) -> str:
     """Return the place in its file of an instance that a predictor has `named` by its position in a part."""
     if isinstance(part, InputImage):
         return _name_place(part)
+    # Such a note has the instance's position in the part as its `amount`. Any other name already says where it is.
     example = find_note(named, "unnamed_example")
     return named if example is None else _name_place(part.part(example.amount, example.amount + 1))
 
@@ -253,6 +263,7 @@ def _skip_answered(parts: Iterable[Part], done: Collection[Place]) -> Iterator[P
             yield part
             continue
         end = 0
+        # Each run of consecutive unanswered instances, from `begin` up to `end`, is cut into batches.
         for is_done, numbers in groupby(part.places, skipped.__contains__):
             begin = end
             end = end + len([*numbers])
@@ -270,6 +281,7 @@ def _make_refusal(
         return classify_unanswered(f"{where}: {error}", error, interface)
     # A predictor knows the place of a table's row, but not that of an array's example or of an image.
     unnamed = find_note(read_message(error), "unnamed_input", "unnamed_example")
+    # Its message then begins with a stand-in such as "the input, row 0". `subject` is the rest of the sentence.
     message = str(error) if unnamed is None else where + unnamed.subject
     header = part.inputs.names if isinstance(part.inputs, Table) else None
     return classify_unanswered(

@@ -74,6 +74,7 @@ from edgetrain.inputs.registry import KINDS
 
 Reply = TypeVar("Reply", bound=Contract)
 JSON: Final = {"Content-Type": "application/json"}
+# The statuses of a request whose token is not accepted.
 REFUSED: Final = frozenset({401, 403})
 #: A token is replaced this long before it expires.
 SPARE_SECONDS: Final = limits.DEVICE_TOKEN_SECONDS / 5
@@ -81,6 +82,7 @@ SPARE_SECONDS: Final = limits.DEVICE_TOKEN_SECONDS / 5
 TRUSTED_SECONDS: Final = limits.DEVICE_CLOCK_SECONDS / 2
 #: The fields of a report that earlier deployments refuse, the newest first.
 LATER_REPORT_FIELDS: Final = ({"counts", "answered"}, {"problems", "refused"})
+# An `exclude` pattern of pydantic: the field `steps` of every histogram in a report. It is dropped first of all.
 STEPS_OF_COUNTS: Final = {"counts": {"counts": {"histograms": {"__all__": {"steps"}}}}}
 CONFLICT: Final = 409
 #: The API's error code if the same token has changed something before.
@@ -182,6 +184,7 @@ class DeviceApi:
             report_seconds=_read_seconds(reply, "x-report-seconds", 0) or None,
             stage=_read_stage(reply),
         )
+        # 304: the assignment still has this ETag. 404: the device has no version, and the error's message says why.
         if reply.status == 304:
             return told(None, etag)
         if reply.status == 404:
@@ -238,10 +241,12 @@ class DeviceApi:
             codes: the SHA-256 of each Python file that the owner allows to run here.
             shares_metrics: whether the owner allows metrics to be sent.
             every: the device's polling interval in seconds.
-            data_changed_at: when the device's files last changed, in seconds since the epoch.
+            data_changed_at: when the device's files last changed, in seconds since the epoch. A schedule uses it to
+                find out whether there are new data.
             declined: the cause of each ticket that the device has refused.
         """
         values = {name: json.dumps(value) for name, value in availability.model_dump(exclude_none=True).items()}
+        # The owner's permissions are sent as features too, next to those that this release supports.
         features = {*FEATURES, *(CODE + code for code in codes), *([METRICS, OMISSIONS] if shares_metrics else [])}
         query = urlencode({"task": task, **values, "features": ",".join(sorted(features))})
         headers = _describe_interval(every)
@@ -269,6 +274,7 @@ class DeviceApi:
 
     def send_update(self, ticket: Ticket, offer: UpdateOffer, update: bytes) -> None:
         """Offer and upload an update until it counts. The call can be repeated. Raises as `model` does."""
+        # The API stores the tally from the first offer, so the offers after each upload leave it out.
         offers = chain([offer], repeat(offer.model_copy(update={"tally": None})))
         self.transfers.upload(lambda size: self.offer(ticket, next(offers), size), MemorySource(update))
 
@@ -315,6 +321,7 @@ class DeviceApi:
         if isinstance(update, bytes) and 0 < len(update) <= limits.INLINE_UPDATE_BYTES:
             answer = answer.model_copy(update={"update": base64.b64encode(update).decode()})
         offer = partial(self._offer, "/device/site/answers", answer)
+        # An answer without an update is only posted. The argument None is the size of the upload's parts.
         if answer.offer is None:
             offer(None)
         else:
@@ -394,7 +401,10 @@ class DeviceApi:
         return token
 
     def _set_clock(self, reply: Answer) -> bool:
-        """Adopt the API's clock and return whether that makes a difference."""
+        """Adopt the time in an answer's `Date` header, and return whether it did.
+
+        Tokens carry the time, so a wrong clock gets them refused. A difference below `TRUSTED_SECONDS` is ignored.
+        """
         try:
             ahead = parsedate_to_datetime(reply.headers.get("date", "")).timestamp() - self._clock()
         except ValueError:

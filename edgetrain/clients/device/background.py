@@ -53,6 +53,7 @@ class Background:
 
     def __enter__(self) -> Self:
         self._thread = self._threads.start(self._name, self._work)
+        # After this the thread is within the `try` of `_work`, where the interrupt of `__exit__` is caught.
         self._started.wait()
         return self
 

@@ -65,6 +65,8 @@ class Camera(Source):
         self._allowed_at = self._needed_at = -math.inf
         self._decoding_seconds = self._answering_seconds = 0.0
         self._threads: list[threading.Thread] = []
+        # `_is_once`: the first `read` is also the last, so the camera is requested only once. `_has_all_arrived`: the
+        # receiving thread has ended. `_is_drained`: so has the decoding thread.
         self._is_once = self._has_all_arrived = self._is_drained = False
 
     def _receive(self) -> None:
@@ -74,9 +76,14 @@ class Camera(Source):
     # --- the model's thread
 
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
-        """See `Source`. It yields one image at most; if `is_last`, it waits for it."""
+        """Yield the problems since the last call, and then the newest decoded frame, if there is one.
+
+        The first call starts the threads. It waits `LOOK_SECONDS` at most, or with `is_last` until it has a frame or a
+        problem, or the stream has ended.
+        """
         with self._changed:
             self._interface = predictor.interface
+            # The model is waiting now, so the next frame may be decoded at once.
             self._needed_at = -math.inf
             self._start(is_once=is_last)
             if self._decoded is None:
@@ -90,16 +97,18 @@ class Camera(Source):
             self.has_ended = self._is_drained
             began = self._clock()
             if frame is not None:
+                # This frame will probably take as long to answer as the last one did.
                 self._needed_at = began + self._answering_seconds - LEAD * self._decoding_seconds
                 self._changed.notify_all()
         self._watched.check()
         yield from problems
         if frame is not None:
             yield frame
+            # The generator resumes here once the caller has answered the frame.
             self._answering_seconds = self._clock() - began
 
     def close(self) -> None:
-        """See `Source`."""
+        """Ask both threads to end, without waiting for them."""
         with self._changed:
             self._closed.set()
             self._changed.notify_all()
@@ -163,6 +172,7 @@ class Camera(Source):
         while (frame := self._take_newest()) is not None and self._interface is not None:
             began = self._clock()
             try:
+                # The image caches the result, so the model's thread does not have to decode it.
                 frame.image.example(self._interface)
             except PictureInvalid as error:
                 self._report(f"{self._name}: a frame was skipped: {error}")
@@ -208,6 +218,7 @@ class HttpCamera(Camera):
     def _receive(self) -> None:
         first_pause, longest_pause = RECONNECT_SECONDS
         pause = first_pause
+        # A slow request waits `READ_SECONDS` for bytes in place of `STALL_SECONDS`. A single one has no second try.
         is_slow = self._is_once
         while self._is_wanted():
             began = self._clock()
@@ -245,6 +256,7 @@ class HttpCamera(Camera):
                     last = self._clock()
                 if self._closed.is_set():
                     return
+                # The first image of an answer may take `READ_SECONDS`, and each later one `seconds`.
                 if self._clock() - last > (seconds if self._frames > before else READ_SECONDS):
                     raise ApiUnavailable("the camera sends data, but no complete JPEG or PNG: expected MJPEG")
         self._split(frames, b"", is_last=True)
@@ -274,6 +286,7 @@ class PipedCamera(Camera):
         frames = Frames()
         last = self._clock()
         start = b""
+        # `next_piece` returns None while the pipe is silent, and no bytes at its end.
         while not self._closed.is_set() and (piece := next_piece(self._stream)) != b"":
             start += (piece or b"")[: video.MARK_BYTES - len(start)]
             video.refuse_piped(start)

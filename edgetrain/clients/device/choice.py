@@ -27,7 +27,7 @@ class Choice:
     def parse(cls, text: str | None, *, keeps: bool = False) -> Self:
         """Parse `doubtful`, `all`, `none`, or a number n for each n-th image.
 
-        The default is `doubtful`, or `none` if the device `keeps`.
+        The default is `doubtful`, or `none` if the device `keeps` doubtful images for its owner (`--keep`).
 
         Raises:
             UsageError: it is none of these.

@@ -33,6 +33,7 @@ from edgetrain.models.runtime.own_data import OwnData
 from edgetrain.models.runtime.programs import Program
 from edgetrain.tasks.base import columns_of
 
+# The name of the one client to which the readers assign all examples.
 OWNER: Final = "device"
 #: Images are in memory twice while some are held out, or their folder is read again.
 COPIES: Final = 2
@@ -107,11 +108,14 @@ class DataFolder:
         self._say = say
         self._settings = settings or SiteData()
         self._words = as_in_a_policy if settings is None else format_as_setting
+        # The notes that were shown, as an ordered set.
         self._told = dict[str, None]()
         self._decoded = Decoded()
+        # The undivided examples with the task for which they were read, and those of `_divide_recordings`.
         self._read: tuple[TaskSpec, ClientExamples] | None = None
         self._divided: ClientExamples | None = None
         self._may_be_own = may_be_own
+        # Whether a trainer's own `read` has succeeded on these files.
         self._is_own = False
         self._cores = cores
         #: The files as they were last listed. `_versions` has those that were last read without an error.
@@ -167,8 +171,10 @@ class DataFolder:
         self._tell(read.notes)
         self._read = None
         self._is_own = True
+        # With `counts_own_data`, the number of examples is known only from the trainer's results.
         if not program.spec.counts_own_data:
             self._count = len(read.x)
+        # `numbers` has the positions of the training items if the reader has held others out by position.
         if not isinstance(read.x, OwnData) or read.x.numbers is None:  # nothing can be held out
             return read
         whole = replace(read.x, numbers=None)  # whether some items are held out depends on the run
@@ -178,12 +184,14 @@ class DataFolder:
     def examples(self, spec: TaskSpec, least_tests: int | None = None) -> ClientExamples:
         """Return the examples in the program's format.
 
-        With `least_tests`, a folder without a test set holds out one of at least this size.
+        With `least_tests`, a folder without a test set holds out its share of the examples, but only if that gives at
+        least this many. None means that the run needs no test set.
 
         Raises:
             DataFileInvalid: a file belongs to another task.
         """
         read = self._read[1] if self._read and self._read[0] == spec else self._keep(self._folder, spec)
+        # The baseline kinds are arrays, images and tables. The others, such as logs and sound, are cut from recordings.
         if least_tests is not None and not len(read.test_x) and not find_kind(spec).is_baseline:
             return self._divide_recordings(read, spec, least_tests)
         return self._for_run(
@@ -226,6 +234,7 @@ class DataFolder:
                 OWNER, len(read.x), (image.astype(np.float32).tobytes() for image in read.x)
             )
         else:
+            # Inputs that a later version of the task has added are left out, so that the same rows stay held out.
             x = columns.drop_added(read.x) if columns and isinstance(read.x, np.ndarray) else read.x
             held = hold_out.mark_tests(OWNER, x, read.persons)
         if not held.all() and (divided := read.split_off_test(held)).test_people >= least_tests:
@@ -258,6 +267,8 @@ class DataFolder:
         self._decoded.begin_reading()
         read = read_opened_examples(folder, spec, self._settings, self._words)
         self._decoded.forget_unused()
+        # Nothing was held out here, so this test set is the folder's own. A share that the owner has chosen would have
+        # no effect.
         if len(read.test_x) and self._settings.test_share not in (0, SiteData().test_share):
             with for_the_owner(self._words):
                 raise own_test_set()
@@ -273,6 +284,7 @@ class DataFolder:
 
     def _check_room(self, folder: Folder, spec: TaskSpec) -> None:
         """Refuse images before they are decoded, if the system would end the program for them."""
+        # `spec.x.size` is the number of values in one image, and each is counted as a byte.
         most = usable_memory() // (COPIES * spec.x.size)
         if (spec.kind == "detection" or _has_class_folders(folder, spec)) and len(folder.image_files) > most:
             raise DataFileInvalid(

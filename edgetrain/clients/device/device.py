@@ -109,12 +109,15 @@ class Device:
         self._choice = choice
         self._say = say
         self.clock = clock
+        # Both are reported. In spite of its name, the first counts all answered instances, also rows and windows.
         self._image_count = self._errors = 0
         #: The state that the API knows from the last report. None makes the next report due at once.
         self._reported: tuple[object, ...] | None = None
         #: Why the last poll's version was not installed.
         self._obstacle: DeviceProblem | None = None
+        # `_kept_at` is when an image was last queued for the API. It has nothing to do with the keeper.
         self._reported_at = self._kept_at = 0.0
+        # The API's reason for giving this device no version, at the last poll.
         self._refusal = ""
         #: The seconds that the API requested at the last poll, or 0.
         self.requested_pause = 0.0
@@ -172,7 +175,9 @@ class Device:
         return None
 
     def predict(self, inputs: Inputs, cut_for: Running | None = None) -> Seen | None:
-        """Answer rows, arrays or images; return None while no version runs. For `cut_for` see `Models.predict`.
+        """Answer rows, arrays or images; return None while no version runs.
+
+        `cut_for` is the version for which windows were cut. It answers them, even if another has just replaced it.
 
         Raises:
             InputInvalid: an instance is invalid.
@@ -182,6 +187,7 @@ class Device:
         try:
             answer = None if running is None else self.models.predict(inputs, running)
         except ModelDiverged:
+            # `Answerer` halves a failing batch down to single instances, so only these count, each of them once.
             self._errors += len(inputs) == 1
             raise
         if running is None or answer is None:
@@ -258,6 +264,7 @@ class Device:
         if detections is None:
             return seen
         now = self.clock()
+        # With `abs`, a clock that was set back does not prolong the pause.
         if abs(now - self._kept_at) >= self._choice.pause and self._choice.takes(self._image_count, seen.doubtful):
             self._kept_at = now
             self._queue_image(body, seen)
@@ -319,6 +326,7 @@ class Device:
 
     def send_news(self) -> None:
         """Report a changed state and send queued images, without a poll. Raises as `sync` does."""
+        # With an infinite interval, no report is due merely because the last one is old.
         self._report(math.inf)
         self._send()
 
@@ -398,6 +406,7 @@ class Device:
 def _can_keep_windows(predictor: Predictor) -> bool:
     """Return whether a model's answer for a window of a recording is one class, which an owner can correct."""
     interface = predictor.interface
+    # A model with `steps` gives a class for each step of an example, and not one for all of it.
     return interface.kind == "classification" and not interface.steps and find_follower(predictor) is not None
 
 

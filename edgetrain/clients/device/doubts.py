@@ -47,8 +47,9 @@ class Doubts:
             answers = predictor.predict(inputs, words=as_flag, count=True)
             return answers, _below(DOUBTFUL_SCORE, answers)
         min_score = predictor.detector.min_score
+        # One prediction with a lower threshold also finds the doubtful detections just below `min_score`.
         wider = predictor.predict(inputs, min_score=lowest_doubtful(min_score, self.score), count=True)
-        # A box never suppresses one with a higher score, so these are the detections that `least` gives.
+        # A box never suppresses one with a higher score, so these are the detections that `min_score` gives.
         reported = tuple(
             tuple(detection for detection in in_image if detection.score >= min_score)
             for in_image in wider.detections or ()

@@ -40,7 +40,10 @@ def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
 def enrol_key(
     http: Http, address: str, code: str, key: PrivateKey, wake: str | None = None, *, is_site: bool = False
 ) -> Identity:
-    """Enrol a key, and check that the API is the one that made the code. Raises as `join` does."""
+    """Enrol a key, and check that the API is the one that made the code. Raises as `join` does.
+
+    `wake` is the function that wakes a site. With `is_site`, a refusal has the advice for a site's owner.
+    """
     enrolment = enrol(http, address, secret_of(code), key, wake, is_site=is_site)
     if not is_publisher(code, read_public(enrolment.publisher_key)):
         raise ApiRefused(

@@ -136,6 +136,8 @@ class CameraUrl:
         if "digest" in challenge.lower():
             return [HTTPDigestAuth(unquote(user), unquote(password))]
         ways = [HTTPBasicAuth(unquote_to_bytes(user), unquote_to_bytes(password))]
+        # If the account has characters beyond ASCII, and all exist in Latin-1, it is also tried as text, which
+        # `requests` encodes as Latin-1.
         if "\x7f" < max(unquote(self._account), default="") <= "\xff":
             ways.append(HTTPBasicAuth(unquote(user), unquote(password)))
         return ways

@@ -37,12 +37,15 @@ def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, na
                 if target.tell() > file.size:
                     break
             end = target.tell()
+            # A short, incomplete answer may be a proxy's message. It is dropped, so that no later attempt continues
+            # after it.
             if may_be_message(start, end, file.size):
                 target.truncate(start)
             disk.sync(target)
     except OSError:
         disk.remove(unfinished)
         raise
+    # Nothing usable has arrived, so no empty file is left behind. `require_whole` then raises the error.
     if file.size and not unfinished.stat().st_size:
         disk.remove(unfinished)
     require_whole(end, name, file.size, file.sha256)

@@ -84,6 +84,7 @@ class Files(Source):
         self._excluded = {folder.resolve() for folder in excluded}
         self._clock = clock
         self._options = options or {}
+        # By a file's name: its state when it was last read.
         self._seen: dict[str, Progress] = {}
         #: The texts, each with the time at which its last change was seen.
         self._growing: dict[str, tuple[GrowingFile, float]] = {}
@@ -94,7 +95,10 @@ class Files(Source):
         self.ends_by_itself = not is_watched
 
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
-        """See `Source`."""
+        """Look at the files once, and yield what is new in them, in the order of their names.
+
+        `is_last` means that no further call follows.
+        """
         check_options(predictor, self._options)
         files = {self._path.name: self._path}
         if self._path.is_dir():
@@ -121,6 +125,8 @@ class Files(Source):
         faults = list[DataFileInvalid]()
         problems = dict[str, Input]()
         endings = self._endings
+        # The default endings are extended by those of the version's kind of input, such as sound. A camera's folder has
+        # other `endings`, and keeps them.
         if endings == ENDINGS:
             endings |= {*find_served_kind(predictor.interface).endings} - {".txt"}
         for path in files_below(self._path, excluded=self._excluded, faults=faults):
@@ -145,6 +151,7 @@ class Files(Source):
         status = path.stat()
         before = self._seen.get(name)
         now = Progress(status.st_mtime_ns, status.st_size)
+        # The first two fields are the time of change and the size.
         is_new = before is None or before[:2] != now[:2]
         if is_new:
             self._seen[name] = now
@@ -154,6 +161,7 @@ class Files(Source):
                 yield from self._read(predictor, name, path, before, is_last=is_finished)
             except InputInvalid as error:
                 yield error
+        # A file that is read whole is done here. The rest is for one that is followed while it grows.
         if name not in self._growing:
             if is_new:
                 self._record(name, now)
@@ -188,10 +196,13 @@ class Files(Source):
             if (size := path.stat().st_size) > limits.PHOTOGRAPH_BYTES:
                 raise InputInvalid(f"{name} has {size:,} bytes: expected at most {limits.PHOTOGRAPH_BYTES:,}")
             yield InputImage(name, TrustedImage(path.read_bytes()))
+        # The baseline kinds are arrays, images and tables. Each instance is a chunk, so a bad one is refused alone.
         elif ending == ".json" and find_served_kind(predictor.interface).is_baseline:
             for row, instance in enumerate(read_json_instances(path)):
                 yield Chunk(partial(self._read_instance, name, row, instance), predictor)
         elif ending in JSON_LINES_ENDINGS or (ending not in WHOLE_ENDINGS and _can_follow(predictor, path, origin)):
+            # Binary content is expected if the version takes recordings such as sound, or if the user names the text's
+            # encoding.
             if not (follows_bytes(predictor) or self._reading.encoding) and _is_binary_file(path):
                 yield from self._skip_binary(name)
                 return

@@ -26,7 +26,7 @@ from edgetrain.inputs.images.structure import (
 
 #: After a JPEG's first marker comes one of a header: rubbish rarely has both.
 START: Final = re.compile(rb"\xff\xd8\xff[\xc0-\xcf\xdb\xdd\xe0-\xff]|" + re.escape(SIGNATURES[PNG]))
-#: The segments JFIF and EXIF, and a table of quantisation.
+#: The segments JFIF and EXIF, and a table of quantisation. Bytes with one of these were really meant as an image.
 HEADER: Final = re.compile(rb"\xff(?:\xe0..JFIF|\xe1..Exif|\xdb\0[\x43\x84])", re.DOTALL)
 START_BYTES: Final = len(SIGNATURES[PNG])
 #: The number of images in a file of the Multi-Picture Format, in both byte orders.
@@ -67,10 +67,13 @@ class Frames:
         self._at = 0
         #: Where the search for the next image resumes if this one is torn.
         self._resume_at = 1
+        # `_has_size`: the segment with a JPEG's dimensions has arrived, or a PNG's first chunk. `_in_scan`: `_at` is in
+        # a JPEG's compressed data, whose length is not declared.
         self._has_size = self._in_scan = False
         #: The bytes that were skipped since the last segment, and whether a segment was one that only an image has.
         self._strays = 0
         self._has_header = False
+        # The images that the file declares, including itself, and its complete segments or chunks so far.
         self._image_count = 1
         self._parts = 0
 
@@ -103,9 +106,11 @@ class Frames:
         """Skip to the next image, if there is one. Yield an error once if the gap becomes too long."""
         start = START.search(self._bytes)
         if start is None:
+            # The last bytes stay, because they may begin a signature that the next piece completes.
             skipped = max(len(self._bytes) - START_BYTES, 0)
         else:
             skipped = start.start()
+            # The first part follows the 8 bytes of a PNG's signature, or the 2 of a JPEG's first marker.
             self._at = START_BYTES if start[0] == SIGNATURES[PNG] else 2
         del self._bytes[:skipped]
         yield from self._widen_gap(skipped)
@@ -154,6 +159,7 @@ class Frames:
             if self._in_scan:
                 found = MARKER_IN_SCAN.search(data, self._at)
                 if found is None:
+                    # The last byte is searched again, because it may be the first of a marker's two.
                     self._at = max(self._at, len(data) - 1)
                     return False
                 self._at = found.start()
@@ -163,12 +169,14 @@ class Frames:
             if len(data) < at + 2:
                 return False
             marker = data[at + 1]
+            # A marker is 0xFF and a byte other than 0. Decoders skip a few other bytes between segments.
             if data[at] != 0xFF or not marker:
                 self._strays += 1
                 if self._strays > STRAY_BYTES:
                     raise TornError
                 self._at += 1 + (data[at] == 0xFF)
                 continue
+            # Any number of 0xFF may precede a marker. The last of them is its first byte.
             if marker == 0xFF and (padding := PADDING.match(data, at)):
                 self._at = padding.end() - 1
                 continue
@@ -177,8 +185,10 @@ class Frames:
             if marker == END_OF_IMAGE and self._has_size:
                 self._at += 2
                 return True
+            # These markers have no length, and do not belong here. One of them begins the next image.
             if marker in STANDALONE:
                 raise TornError
+            # The marker is followed by the segment's length in 2 bytes, which counts these but not the marker.
             end = at + 2 + int.from_bytes(data[at + 2 : at + 4])
             self._has_header = self._has_header or HEADER.match(data, at) is not None
             if len(data) < max(end, at + 4):

@@ -49,11 +49,15 @@ class GrowingFile:
         self._offset = 0
         self._head = b""
         self._tail = b""
+        # `has_grown`: bytes were appended after a first read. `_has_told`: `settle` has reported an incomplete line.
         self.has_grown = self._has_told = False
 
     @property
     def progress(self) -> Progress:
-        """Return how far the file has been read."""
+        """Return how far the file has been read, with a digest of both ends of that part.
+
+        The time and the size are 0, which marks a partly answered file. `Files` sets them once nothing waits.
+        """
         return Progress(0, 0, self._offset, hashlib.sha256(self._drop_header(self._head) + self._tail).hexdigest()[:32])
 
     @property
@@ -72,7 +76,10 @@ class GrowingFile:
         return self._reader.cutting.lacks_windows
 
     def read(self, predictor: Predictor, *, is_last: bool) -> Iterator[Input]:
-        """See `Source`. A last line without a line end waits, unless `is_last`."""
+        """Yield the input in the bytes that were appended since the last call.
+
+        A last line without a line end waits, unless `is_last`.
+        """
         with self._path.open("rb") as file:
             if self._before is not None:
                 self._continue(predictor, file, self._before)
@@ -115,6 +122,7 @@ class GrowingFile:
             self._reader.skip(predictor, piece)
         if self.progress.digest != before.digest:
             self._begin()
+        # A size is stored only once the whole file was answered, including a last line without a line end.
         elif before.size:
             self._reader.count_rest_as_answered(predictor)
         elif is_forecaster(predictor):  # a meter may pause within a line for longer than a restart takes
@@ -127,6 +135,7 @@ class GrowingFile:
         return head[HEADER_BYTES:] if self._is_binary else head
 
     def _take(self, file: BinaryIO, count: int) -> bytes:
+        """Read up to `count` bytes, and update the offset and the remembered ends of what was read."""
         piece = file.read(count)
         self._offset += len(piece)
         self._head = (self._head + piece)[:KNOWN_BYTES]

@@ -31,7 +31,8 @@ def classify_disk_error(error: OSError) -> DeviceProblem:
 class HealthMonitor:
     """The health of one task. One thread may count while another reads.
 
-    A serious refusal is stored in `folder`, so that it is still reported after a restart.
+    Refusals are *serious* if they reach `limits.DEVICE_REFUSED_SHARE` of the input. They are then stored in `folder`,
+    so that they are still reported after a restart.
     """
 
     def __init__(self, folder: Path, disk: Disk) -> None:

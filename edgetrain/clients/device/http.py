@@ -68,7 +68,7 @@ class UrllibHttp:
         return self._pools(url)
 
     def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Answer:
-        """See `Http`.
+        """Send one request and return the whole answer, whatever its status.
         The body is sent as a file, in blocks, so that `CONNECT_SECONDS` limits each block and not the whole body.
         """
         length = {} if body is None else {"Content-Length": str(len(body))}
@@ -82,7 +82,7 @@ class UrllibHttp:
         return Answer(reply.status, {name.lower(): value for name, value in reply.headers.items()}, reply.data)
 
     def pieces(self, url: str, start: int = 0) -> Iterator[bytes]:
-        """See `Http`. A presigned URL is a secret, so no error message contains it."""
+        """Download a file from byte `start` on. A presigned URL is a secret, so no error message contains it."""
         headers = {"Range": f"bytes={start}-"} if start else {}
         try:
             reply = self._choose_pool(url).request("GET", url, headers=headers, preload_content=False, redirect=False)
@@ -94,6 +94,7 @@ class UrllibHttp:
                     raise ApiUnavailable(
                         f"{_host(url)} returned a web page instead of a file: the network may require a sign-in"
                     )
+                # The number of leading bytes that the caller already has, and that are skipped.
                 known = 0 if is_rest else start  # a proxy may ignore the range
                 for piece in reply.stream(PIECE_BYTES):
                     if len(piece) > known:

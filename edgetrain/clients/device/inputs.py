@@ -19,6 +19,7 @@ from edgetrain.models.inference.predictor import Predictor
 STANDARD_INPUT: Final = "-"
 #: Seconds between two looks at a folder without new files, and the longest that a source waits for input.
 LOOK_SECONDS: Final = 1.0
+# Where an instance is in its file: the number of its line or row, or the times of its window.
 Place = int | Span
 
 
@@ -70,6 +71,7 @@ class Notice:
     text: str
 
 
+# What `Answerer` answers or reports. A `Chunk` consists of such parts.
 Part = InputImage | Instances | Notice | InputInvalid
 
 

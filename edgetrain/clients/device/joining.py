@@ -123,6 +123,7 @@ class Participant:
         """
         self._data.refresh()
         terms = self._terms
+        # A policy may declare an approximate number of examples, which is sent in place of the exact one.
         examples = min(terms.rules.declared_examples or len(self._data), limits.DEFAULT_MAX_EXAMPLES)
         if terms.policy.max_epsilon:  # the limit would not cover the true number
             examples = HIDDEN_EXAMPLES
@@ -132,6 +133,7 @@ class Participant:
             self._say_once(f"training is paused: this machine is not {lacking}")
             return self._pauses.follow_request(limits.DEVICE_POLL_SECONDS)
         # Neither a policy nor a limit on epsilon allows for telling when the examples have changed.
+        # `terms.home` is None if the owner has no policy file.
         shares_change_time = terms.home is None and terms.policy.max_epsilon is None
         answer = self._api.next_task(
             terms.task,
@@ -150,6 +152,7 @@ class Participant:
             )
             return self._pauses.follow_request(answer.seconds)
         offered = OfferedTicket(answer.ticket.ticket, answer.ticket.deadline)
+        # The API has offered a ticket again that this device has refused. Its work is not tried a second time.
         if offered in self._declined:
             return self._pauses.follow_request(answer.ticket.heartbeat_seconds)
         began = self._clock()
@@ -168,6 +171,7 @@ class Participant:
         self._tell(done)
         for note in done.notes:
             self._say(note)
+        # Here `is_last` means that the privacy limit is reached, and not that the run ends.
         if done.is_last:
             self._is_spent = True
             self._say("the privacy limit leaves no room for another round of this run: this device stops training")

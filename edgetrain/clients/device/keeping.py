@@ -161,11 +161,13 @@ class Keeper:
 
         Failures are as in `offer`.
         """
+        # `window` has exactly one instance.
         x = np.asarray(window.inputs)[0]
         if not self._windows.choose(follower, window.file, window.numbers[0], x):
             return
         with self._report_obstacles("windows"):
             self._folder.mkdir(exist_ok=True)
+            # A recording without columns, such as sound, is labelled by its folder. A log has its class in a column.
             if follower.form is None:
                 folder = self._make_class_folders(labels)[label]
                 name = labels[label]
@@ -173,6 +175,7 @@ class Keeper:
                 folder = self._folder
                 name = _name_class_in_cell(label, labels, label_column)
             body = follower.write_example(x, (label_column, name))
+            # The window's start, as a number or a date. Some file systems allow no colon in a name.
             start = str(window.spans[0][0]).replace(":", "")
             tag = follower.tag_example(label_column)
             self._store(folder / _new_name(f"-{tag}at-{start}{follower.ending}"), body, {})
@@ -218,6 +221,7 @@ class Keeper:
         image = self._make_class_folders(labels)[label] / _new_name()
         # An image with more than 8 bits a channel is kept as it is, because a JPEG would lose its lower bits.
         if media_type(body) != JPEG and read_pixels(OwnImage(body)).dtype == np.float32:
+            # `media_type` recognises only JPEG and PNG, so any other such image is taken for a TIFF.
             self._store(image.with_suffix(".png" if media_type(body) else ".tif"), body, {})
         else:
             self._store(image, scale(body), {})
@@ -234,6 +238,7 @@ class Keeper:
         """
         files = {**labels, image: body}
         self._require_room(sum(map(len, files.values())))
+        # The mark keeps `device train` from using this folder. It is renewed here, because the folder may be new.
         mark(self._folder, self._disk)
         drafts = {self._folder / f"{DRAFT}{file.name}{UNFINISHED}": file for file in files}
         try:
@@ -243,6 +248,7 @@ class Keeper:
                 self._disk.replace(draft, file)
                 self._disk.sync_folder(file.parent)
         except OSError:
+            # Once the image has its name, all files are in place, and a failure of the last sync is ignored.
             if not image.exists():
                 for path in (image.with_suffix(".txt"), *drafts):
                     self._disk.remove(path)
@@ -290,6 +296,7 @@ def name_class_folders(labels: Sequence[str]) -> list[str]:
         UsageError: neither is possible.
     """
     classes = Classes(labels)
+    # A folder with a name such as `test` would be read as a split of the data, and not as a class.
     splits = splits_among_classes(labels)
     names = []
     for number, label in enumerate(labels):

@@ -30,6 +30,7 @@ class KeptWindows:
 
         Distances are in the recording's own time, however fast it is read.
         """
+        # Windows are numbered by hops. Kept ones do not overlap, and begin at least `DEVICE_KEEP_SECONDS` apart.
         distance = math.ceil(max(limits.DEVICE_KEEP_SECONDS, follower.window_seconds) / follower.hop_seconds)
         if recording in self._latest and 0 < number - self._latest[recording] < distance:
             return False

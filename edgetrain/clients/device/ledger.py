@@ -91,8 +91,10 @@ class DeviceLedger(Ledger):
         super().__init__(DurableFolder(terms.home or folder))
         self._folder = folder
         self._terms = terms
+        # `terms.home` is the folder of the policy's file. Without such a file it is None, and every program may run.
         self.checks_programs = terms.home is not None
         self._home = None if terms.home is None else str(terms.home.resolve())
+        # The device's key in `Spent.parts`. `_place` replaces it by the stored one, if there is one.
         self._name = secrets.token_hex(8)
 
     def spent(self) -> Spent:
@@ -144,6 +146,7 @@ class DeviceLedger(Ledger):
         policy = self._terms.policy
         amounts = []
         if policy.max_epsilon is not None:
+            # A part is a pair: the device's cost, and its number of updates.
             updates = len(self._earlier) + spent.parts[self._name][1]
             amounts.append(
                 f"epsilon {compute_gaussian_epsilon(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta "
@@ -164,11 +167,14 @@ class DeviceLedger(Ledger):
         cost = compute_update_cost(terms, self._terms.rules.mask_keeper, spec.parameters)
         policy = self._terms.policy
         alone, total = (compute_gaussian_epsilon(cost + before, policy.delta) for before in (0, self.spent().cost))
+        # `alone` is the epsilon of this update by itself, and `total` that of all spending with it.
         return alone <= (policy.max_epsilon or 0) < total
 
     def _charge(
         self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, output: SiteOutput | None, spent: Spent
     ) -> Spent:
+        # Several devices may share a log. So what the base class adds to its totals is also added to this device's
+        # part, and counts as an update if it has a cost.
         charged = super()._charge(policy, order, spec, output, spent)
         cost, updates = spent.parts[self._name]
         part = cost + (charged.cost - spent.cost), updates + (charged.cost > spent.cost)
@@ -179,7 +185,11 @@ class DeviceLedger(Ledger):
         if earlier := self._earlier:
             sums = [one.keeper_sum.rsplit("/", 2) for one in earlier if one.keeper_sum]
             rounds = [(hash_keeper_run(nonce, run), int(number)) for nonce, run, number in sums]
+            # They form a separate part, named by the first update's hash. `including` adds only what the totals lack of
+            # a part, so this may be repeated.
             spent = spent.including(earlier[0].update_sha256[:16], self._only_earlier, rounds)
+        # Without `ledger.json` the device begins with an empty part. It takes the log's steps of DP-SGD that belong to
+        # no device.
         if place is None:
             return spent.including(self._name, (0.0, 0), ()).assigning_steps(self._name)
         home = self._folder if place.home is None else Path(place.home)

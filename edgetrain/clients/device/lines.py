@@ -77,7 +77,9 @@ class Lines:
         self._records = Records(self._file, self._reading)
         self.cutting = Cutting(origin)
         self._decoder: codecs.IncrementalDecoder | None = None
+        #: The first bytes, until there are enough to choose the decoder.
         self._beginning = b""
+        #: The unfinished last line, and the number of lines before it.
         self._rest = ""
         self._number = 0
         self._after_return = False
@@ -104,6 +106,7 @@ class Lines:
     def read(self, predictor: Predictor, piece: bytes, *, is_last: bool = False) -> Iterator[Input]:
         """Yield the instances in the lines that `piece` completes, and an error for each line that is not one."""
         lines = self._complete(piece, is_last=is_last)
+        # The first of these lines was answered by `flush` before it had its line end. A line is (number, text).
         if lines and self._early is not None:
             if lines[0][1] == self._early:
                 del lines[0]
@@ -129,6 +132,7 @@ class Lines:
 
     def _remember_rest(self) -> None:
         """Do not answer the unfinished last line when it gets its line end, unless it has grown."""
+        # A table's line that was not accepted as its header has to be read again when it is complete.
         lacks_header = self._is_json is False and not self._records.has_begun
         self._early = self._rest if self._rest.strip() and not lacks_header else None
 
@@ -138,6 +142,8 @@ class Lines:
         Only what shows the format and the ends of rows and windows is parsed.
         """
         lines = self._complete(piece, is_last=False)
+        # Lines of JSON are independent, unless they are cut into windows. Otherwise they are parsed only to advance the
+        # state.
         if not self._is_json or find_follower(predictor) is not None:
             for _ in self._cut(predictor, lines, is_last=False):
                 continue
@@ -213,6 +219,7 @@ class Lines:
             return
         first = next((line for _, line in lines if line.strip()), None)
         form = find_form(predictor)
+        # `form` has the columns that the version reads. A version without one takes no table, so the text must be JSON.
         if self._is_json is None and first is not None:
             self._is_json = form is None or first.lstrip().startswith(("{", "["))
         if self._is_json and form is not None and find_follower(predictor) is not None:
@@ -234,6 +241,7 @@ class Lines:
             with suppress(JsonInvalid):  # `_instance` names it
                 if isinstance(row := parse_json(line), dict):
                     rows[number] = row
+        # All keys so far, in the order of their first appearance, each with the value None.
         self._gaps = dict.fromkeys([*dict.fromkeys(chain(self._gaps, *rows.values()))][:MAX_KEYS])
         for are_objects, group in groupby(lines, lambda line: line[0] in rows):
             if are_objects:
@@ -257,6 +265,7 @@ class Lines:
             return lines
         form = find_form(predictor)
         reading = self._reading if form is None else form.adapt_reading(self._reading)
+        # This restores the file's bytes. The expected column names and words help to recognise the code page.
         body = text.encode(errors="surrogateescape")
         decoded, _ = decode_known(body, self._file, reading.encoding, (*reading.names, *reading.words))
         return [(number, line) for (number, _), line in zip(lines, decoded.split("\n"), strict=False)]

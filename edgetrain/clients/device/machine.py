@@ -78,6 +78,7 @@ class Machine:
         """
         now = self._times()
         if (seconds := now.elapsed - self._seen.elapsed) > 0:
+            # The first four fields are the user and system times of this process and of its children.
             busy = (sum(now[:4]) - sum(self._seen[:4])) / seconds
             kept = math.exp(-seconds / LOAD_SECONDS)
             self._own_load = kept * self._own_load + (1 - kept) * busy

@@ -140,6 +140,7 @@ class Models:
         """
         version = offer.manifest.version
         running = self.running
+        # The version runs already, but without its reference for drift detection: download that, and load it again.
         if running is not None and running.release == offer.release and self.releases.lacks_reference(offer.release):
             self.releases.fetch(offer, download)
             with self._lock:
@@ -150,6 +151,7 @@ class Models:
                 self._remember(**followed)
                 self._sweep()
                 return None
+        # From here on another release replaces the running one: download it, test it, switch, and remove the rest.
         self._refuse_lost_version(order, offer)
         # A return to the fallback must work on a full disk. Any other version runs only after the state is stored.
         change = self._remember if offer.release == self.state.fallback else self._change
@@ -194,6 +196,8 @@ class Models:
         version = offer.manifest.version
         if before is None:
             return None
+        # The device gets the order's new version, so a rollback would go to `order.previous`. If that is the present
+        # fallback and not the running version, it stays.
         if version == order.version and order.previous is not None:
             is_needed = kept is not None and _parse_version(kept) == order.previous != before.version
             return kept if is_needed else before.release
@@ -205,6 +209,8 @@ class Models:
 
         A model may crash the whole program, so each start of the test is counted on the disk first. After
         `limits.DEVICE_TRIAL_STARTS` of them the version is refused.
+
+        `change` stores that count. It is `_change`, or `_remember` if a full disk must not prevent the test.
         """
         testing = self.state.testing
         starts = testing.starts + 1 if testing is not None and testing.release == release else 1
@@ -214,6 +220,7 @@ class Models:
         return self._load(self.releases.path(release), golden)
 
     def _sweep(self, *, keeps_download: bool = False) -> None:
+        """Remove the releases that the state does not name, and an unfinished download unless `keeps_download`."""
         with self._lock:
             state = self.state
             tested = None if state.testing is None else state.testing.release
@@ -245,6 +252,8 @@ class Models:
             answer = running.answer(inputs)
         except ModelDiverged as failure:
             error = failure.__cause__
+            # Only single instances count, because the caller halves a failing batch. A lack of memory always counts
+            # against the version; another error only if the fallback does not share it.
             if len(inputs) == 1 and (isinstance(error, MemoryError) or not self._fails_fallback_too(inputs)):
                 # The reason is sent to the API, and the messages of other models may describe their input.
                 self._record_error(running, type(error).__name__ if running.predictor.detector is None else str(error))
@@ -326,6 +335,7 @@ class Models:
         """Load the version that ran when the program ended."""
         state = self.state
         trial = state.trial
+        # `close` resets `starts`, so it counts the starts in a row that have not ended regularly.
         if trial is not None and trial.starts >= limits.DEVICE_TRIAL_STARTS and state.fallback is not None:
             self._fall_back(CRASHED)
         elif state.running is not None:
@@ -366,6 +376,7 @@ class Models:
         """
         state = self.state
         changes: dict[str, Any] = {}
+        # A failure names the order that was followed. `sequence` is 0 if there was none yet.
         if reason is not None and state.running is not None and state.sequence:
             changes["failure"] = self._describe_failure(_parse_version(state.running), state.sequence, reason)
         if state.fallback is not None:
@@ -399,6 +410,7 @@ class Models:
 
 
 def _parse_version(release: str) -> int:
+    """Return the version's number, with which the name of a release begins: `000012-HASH`."""
     return int(release.partition("-")[0])
 
 

@@ -106,6 +106,7 @@ def select_device_files(manifest: Manifest) -> tuple[FileEntry, ...]:
 
 
 def _check_memory(manifest: Manifest, memory: int) -> None:
+    # The memory that the version needs, in MiB. A version that names none is accepted.
     needed = manifest.lineage.get(DEVICE_MEMORY)
     if isinstance(needed, int) and needed * limits.MIB > memory:
         raise ReleaseRefused(

@@ -52,6 +52,7 @@ class OwnModel:
             ) from error
         if manifest.task != task:
             raise UsageError(f"--model {folder} is a version of task {manifest.task}: expected --task {manifest.task}")
+        # This keeps LiteRT's line about XNNPACK, which it prints for the first model, out of the log.
         skip_greeting()
         predictor = load_tested(folder, manifest.golden, delegate=delegate)
         self.running = Running(manifest.version, str(folder), predictor, Doubts.read(manifest))
@@ -98,6 +99,8 @@ class OwnPredictor(Predictor):
         if (spec := self.spec) is None:
             raise ProgramInvalid(f"{folder} has a detector: expected a version with a {keys.SPEC_FILE}")
         self._weights = own
+        # The weights answer in one of three ways: as a learner's own model such as a forest, which is exported anew;
+        # put into the version's `model.tflite`; or through the training program.
         self._program = None if program is None else TrainingProgram(program, spec)
         if spec.is_standalone:
             self.model = FrozenModel(StandaloneProgram(spec).learner.export(own))

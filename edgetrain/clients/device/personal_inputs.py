@@ -57,6 +57,7 @@ def identify_labelled(data: DataFolder, spec: TaskSpec) -> Keys:
     read = data.examples(spec)
     label = spec.y[0].name
     parts = (read.x, read.y), (read.test_x, read.test_y)
+    # The keys are 64-bit integers that wrap around. With the factor, input and label do not enter the sum alike.
     return np.concatenate([hash_rows(as_array(x)) + hash_rows(y[label]) * np.uint64(3) for x, y in parts])
 
 
@@ -65,6 +66,7 @@ def count_changes(before: Keys, now: Keys) -> int:
 
     A corrected example is both, and so counts once. Copies of an example count separately.
     """
+    # Count how often each distinct key occurs on each side. The smaller of the two counts is the unchanged examples.
     kinds, places = np.unique(np.concatenate([before, now]), return_inverse=True)
     counts_before, counts_now = (np.bincount(part, minlength=len(kinds)) for part in np.split(places, [len(before)]))
     return max(len(before), len(now)) - int(np.minimum(counts_before, counts_now).sum())
@@ -88,6 +90,7 @@ def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, 
         return as_new
     y = read.y
     if is_seen.any():  # a round without metrics has trained on them
+        # They join the training examples. If those have weights and the test set has none, each gets the weight 1.
         moved = {SAMPLE_WEIGHT: np.ones((len(test_x), *spec.steps), np.float32), **read.test_y}
         x = np.concatenate([x, test_x[is_seen]])
         y = {name: np.concatenate([values, moved[name][is_seen]]) for name, values in y.items()}

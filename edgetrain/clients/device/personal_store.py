@@ -57,6 +57,7 @@ class PersonalStore:
         self._versions = own / "versions"
         self._disk = disk
         self._say = say
+        # The last release, its record, and its personal model; None in the last place if that failed to load.
         self._loaded: tuple[str, PersonalRecord, Predictor | None] | None = None
         self._has_failed = False
 
@@ -146,6 +147,9 @@ class PersonalStore:
         self, release: str, choice: Choice, summary: str, examples: Keys, own: bytes | None, program: str | None
     ) -> None:
         """Replace a release's record and its `own` weights, after checking that they can be loaded.
+
+        `choice`, `summary` and `examples` go into the record. `own` is None if the shared model was chosen. `program`
+        is the SHA-256 of the training program in the release's folder, if that has to answer.
 
         Raises:
             OSError: the disk is full or broken. The earlier record stays.

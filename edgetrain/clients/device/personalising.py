@@ -117,6 +117,7 @@ class Personaliser:
                 looked_for = running
                 began = time.thread_time()
                 self.look(sleep)
+                # Only this thread's processor time is measured, so the pauses within a look do not delay the next one.
                 due = self._clock() + max(self._options.seconds, (time.thread_time() - began) / MAX_TIME_SHARE)
             sleep(CHECK_SECONDS)
 
@@ -155,6 +156,7 @@ class Personaliser:
             return
         with self._count_attempt(release), libraries_limited_to(self._options.cores):
             try:
+                # `versions` are those of the data's files, and not of the model. There are none in an empty folder.
                 data = self._open_data() if versions else None
                 examples = np.empty(0, np.uint64) if data is None else personal_inputs.identify_labelled(data, spec)
             except DataFileInvalid:
@@ -208,6 +210,7 @@ class Personaliser:
         self._say_once(f"{about}: making a personal model")
         self._tell_notes(data.examples(spec).notes)
         shared = weights.decode(self._store.read_file(release, files[keys.WEIGHTS_FILE].sha256))
+        # A learner's own model, such as a forest, has no training program.
         program = None if spec.is_standalone else files[keys.PROGRAM_FILE].sha256
         body = b"" if program is None else self._store.read_file(release, program)
         divided = personal_inputs.divide_examples(data, spec, TrainedExamples(self._training, self._disk), manifest)
@@ -250,6 +253,7 @@ class Personaliser:
             files[name] = entry
         if missing := [entry for entry in files.values() if not _has_file(folder, entry)]:
             self._require_room(sum(entry.size for entry in missing), release)
+            # Without an ETag the API always answers in full, with the URLs of the files.
             offered = self._api.model(manifest.task, "").model
             if offered is None or offered.version != manifest.version or not files.keys() <= offered.files.keys():
                 raise ApiUnavailable("the API no longer offers this version's weights")
@@ -262,6 +266,7 @@ class Personaliser:
     def _require_room(self, size: int, release: str) -> None:
         """Raise `UsageError` unless the disk can take these bytes, and then still the next version."""
         version = self._models.releases.path(release)
+        # The next version is assumed to be as large as this one.
         needed = size + sum(file.stat().st_size for file in version.iterdir())
         if (free := shutil.disk_usage(version).free) < needed:
             raise UsageError(
@@ -295,6 +300,7 @@ class Personaliser:
         if is_in_round(self._training):
             return "a round needs the cores"
         wanted = self._options.only_when
+        # Only the battery's state is used, so any number of examples will do.
         lacking = self._machine.lacks(wanted, self._machine.availability(examples=1)) if wanted else None
         return None if lacking is None else f"this machine is not {lacking}"
 

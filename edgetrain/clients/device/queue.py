@@ -77,6 +77,7 @@ class Queue:
             try:
                 replace_file(self._disk, self._folder / name, body)
             except OSError:
+                # Each failed write drops one image: the oldest, before another try, or the new one if no other is left.
                 waiting = self._list_files()
                 self.dropped += 1
                 if not waiting:

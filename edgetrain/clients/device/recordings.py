@@ -28,6 +28,7 @@ from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.predictor import Predictor
 
+# A cache with each version's follower. An entry goes when its predictor is no longer used.
 _FOLLOWERS: Final = WeakKeyDictionary[Predictor, Follower]()
 
 
@@ -120,6 +121,8 @@ class Cutting:
                 batch = cutter.finish() if piece is None else cutter.feed(piece)
         except (InputInvalid, DataFileInvalid) as error:
             return self._refuse(predictor, piece, error)
+        # Windows that `flush` has already returned are left out, but are counted, so that the later ones keep their
+        # numbers.
         is_new = [span not in self._early for span in batch.spans]
         if not all(is_new):
             self._count += is_new.count(False)
@@ -153,6 +156,7 @@ class Cutting:
             return [error if isinstance(error, InputInvalid) else InputInvalid(str(error))]
         missing = [name for name in form.columns.names if plain(name) not in map(plain, piece.names)]
         refusal = Refusal(str(error), "missing_columns" if missing else "invalid_values", missing)
+        # The device's health counts refusals by rows.
         return [refusal for _ in piece.lines]
 
 

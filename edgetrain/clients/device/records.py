@@ -58,6 +58,8 @@ class Records:
     def read(self, form: Form, lines: Sequence[Line], *, is_last: bool) -> Iterator[Part]:
         """Yield the rows that these new lines complete, an error for each damaged row, and the reader's notices."""
         reading = form.request(self._reading)
+        # Another version reads now, so look for its header in the lines that were passed over. Only the layout is taken
+        # from that reading: its rows and errors are discarded.
         if self._layout is None and self._passed and form is not self._passed_by:
             again = Records(self._file, self._reading)
             list(again.read(form, self._passed, is_last=False))
@@ -66,6 +68,7 @@ class Records:
             self._pending = [*(again._pending if again._layout is None else ()), *self._pending]
         self._pending = [*self._pending, *lines]
         if self._layout is None:
+            # The lines are already decoded, so the user's encoding must not be applied again.
             yield from self._find_header(form, replace(reading, encoding=None), is_last=is_last)
         if (layout := self._layout) is None:
             return
@@ -98,6 +101,7 @@ class Records:
             self._passed = [*self._passed, *passed][:MAX_HEAD_LINES]
             self._passed_by = form
             for number, line in passed:
+                # Comments, and the line in which Excel names the separator, are passed over without a refusal.
                 if line.strip() and not line.lstrip('"').startswith(("#", "sep=")):
                     yield Refusal(
                         f"{self._file}, line {number} is not a header: expected the columns {listed(names)}",
@@ -106,6 +110,8 @@ class Records:
                     )
             self._pending = self._pending[-1:] if keeps_last_line else []
         elif any(line.strip() for _, line in self._pending[layout.begin :]):
+            # If lines were passed over, find the layout again with empty lines in their place, so that `begin`, the
+            # last line before the rows, is a line number of the file.
             layout = (layout if first == 1 else self._try_layout(reading, names, first - 1)) or layout
             yield from (Notice(f"{remark}: {what}") for remark, what in layout.notes)
             # The sheet would keep the first lines in memory.
@@ -140,6 +146,7 @@ class Records:
                     return
                 if is_quote_open or (count > 1 and len(cells) != width):
                     raise DataFileInvalid(f"{self._file}, line {ahead[0][0]} has a quote that is not closed")
+                # A row is the number of its last line, and its cells.
                 row = ahead[count - 1][0], self._put_in_order(layout, cells)
                 if len(cells) != width or count > 1:
                     # Called for its error: the reader decides whether such a row is acceptable.
@@ -171,6 +178,7 @@ class Records:
 
 def _split_row(lines: Sequence[Line], separator: str) -> tuple[list[str], int]:
     """Return the cells of the first row, and how many lines it has: more than there are if its quote is open."""
+    # The added empty line is consumed only if the quote is still open after the last real one.
     count, cells = next(split_rows(chain((f"{line}\n" for _, line in lines), ["\n"]), separator))
     return cells, count
 

@@ -85,6 +85,7 @@ class Runner:
         #: The death of one of these ends `run`.
         self.threads = WatchedThreads(self.stop)
         self._clock = clock
+        # The end of the pause that the API has requested: no poll is made before it.
         self._poll_at = -math.inf
         self._answerer = Answerer(device, tell, say, self._stopped.is_set)
 
@@ -155,6 +156,7 @@ class Runner:
             raise InputInvalid("some of the input was not answered: see the messages above")
 
     def _close(self) -> None:
+        # Called for its side effect: it stores serious refusals, so that the next start reports them.
         self._device.sum_up_refusals()
         if self._source is not None:
             self._source.close()

@@ -80,6 +80,7 @@ class Scenes:
 
     def has_all(self, sights: Sights) -> bool:
         """Return whether each of the sights is the same as one in a kept image."""
+        # [sights, known sights]: whether two boxes are at the same place. Only such pairs have their pixels compared.
         near = overlaps(sights["box"], self._known["box"]) >= SAME_PLACE
         # For patterns with variance 1, half the mean squared difference is 1 minus their correlation.
         return all(
@@ -104,5 +105,6 @@ class Scenes:
 
 def _patterns(pixels: npt.NDArray[np.uint8]) -> npt.NDArray[np.float32]:
     """Return the pixels of each sight without its brightness and contrast, which change with the daylight."""
+    # [sights, 3 * SIDE * SIDE]. `NOISE` in the divisor keeps the noise of a plain surface from being amplified.
     centred = pixels - pixels.mean(1, np.float32, keepdims=True)
     return np.asarray(centred / np.hypot(centred.std(1, keepdims=True), NOISE), np.float32)

@@ -38,6 +38,7 @@ class Shadow:
         if self._saved_seconds <= 0:
             return counts
         try:
+            # `answer` returns the version, its answers, and the doubtful detections.
             answered = previous.answer(inputs)[1].counts
         except (InputInvalid, ModelDiverged):  # it may need other columns or windows: the stage has further comparisons
             answered = None

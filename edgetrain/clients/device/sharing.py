@@ -18,6 +18,7 @@ class Sharing:
 
     def __init__(self, terms: Terms) -> None:
         """Raise `UsageError` if the owner's other options or its policy forbid it."""
+        # `terms.home` is the folder of the policy's file. Without such a file it is None, and there is no audit log.
         if terms.home is not None and "counts" not in terms.rules.shares:
             raise UsageError(
                 f'--share-counts is given, but the policy does not allow it: add "counts" to tasks.{terms.task}.shares'

@@ -55,7 +55,7 @@ class StandardInput(Source):
         self._frame = 0
 
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
-        """See `Source`. If `is_last`, it waits for the end of the input."""
+        """Yield the input in the pipe's next piece, if one arrives within a moment; if `is_last`, in all to its end."""
         check_options(predictor, self._origin.options)
         while not self.has_ended and ((piece := next_piece(self._stream)) is not None or is_last):
             if piece is not None:
@@ -72,6 +72,7 @@ class StandardInput(Source):
             piece = self._start = self._start + piece
             video.refuse_piped(piece, "--input")
             marks = IMAGE_MARKS + (PART_MARKS if predictor.interface.takes == "pictures" else ())
+            # These few bytes may still become one of the marks, so wait for more.
             if not self.has_ended and any(mark.startswith(piece) for mark in marks):
                 return
             self._has_images = piece.startswith(marks)

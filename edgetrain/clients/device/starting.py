@@ -194,7 +194,7 @@ def create_personaliser(
 
 
 def _keeper(keep: KeepOptions, task_folder: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:
-    """Create the folder for doubtful images, and lock it until `locks` ends. `own` is the task's folder."""
+    """Create the folder for doubtful images, and lock it until `locks` ends."""
     disk = Disk()
     try:
         keep.folder.mkdir(parents=True, exist_ok=True)
@@ -304,6 +304,8 @@ def open_training(
             examples,
             terms,
             only_when=only_when,
+            # `device run` passes its interval for new versions, which may be long. Requests for work are at least as
+            # frequent as those of an awake device.
             every=every and min(every, limits.IDLE_PAUSE_SECONDS),
             cores=cores,
             tell=count,
@@ -325,7 +327,9 @@ def _cores_used(terms: Terms, cores: int | None) -> str:
 
 
 def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], None]) -> DataFolder:
+    # An allowed trainer may read the files itself, unless its source has shown that it takes arrays.
     may_be_own = bool(terms.rules.trainers) and not terms.takes_arrays
+    # `terms.home` is None without a policy's file, which is the only place for settings on reading.
     settings = None if terms.home is None else terms.rules.read
     return DataFolder(data, say, settings, may_be_own=may_be_own, cores=usable_cores(cores, terms.policy.cores))
 

@@ -54,6 +54,8 @@ class StateFile:
         self._files = [folder / name for name in STATE_FILES]
         self._folder = folder
         self._disk = disk
+        # A mark with a newer order than the file's wins: its groups are the order's number and its SHA-256. The ETag is
+        # cleared, so that the API sends its full answer again.
         self.state = self._stored = self._read()
         for mark in self._list_marks():
             if int(mark[1]) > self.state.sequence:

@@ -72,6 +72,7 @@ class Terms:
         """
         shares = tuple(share for share in self.rules.shares if share in ("metrics", "loss"))
         least = 1 if is_masked and self.home is None else self.rules.min_group
+        # Unless the policy says otherwise, the run's seed decides the order of a device's examples. A site's is secret.
         return self.rules.model_copy(update={"shares": shares, "min_group": least, "order": self.rules.order or "seed"})
 
     def explain_refusal(self, refusal: WorkRefused) -> str:
@@ -113,6 +114,7 @@ def terms_of_options(
     if test_recent is not None and test_recent < MIN_GROUP:
         raise UsageError(f"--test-recent is {test_recent}: expected at least {MIN_GROUP} examples")
     try:
+        # The minimums and the daily limit are set so that they never refuse a round.
         rules = TaskPolicy(
             strategies=codes,
             trainers=codes,

@@ -41,6 +41,7 @@ class TrainedExamples:
         self._disk = disk
         #: Whether the device has had rounds that are not recorded, as under an earlier release.
         self.has_unknown_past = not self._file.exists() and any((folder / "files").glob("*"))
+        # What `add` has last recorded: the files, the task and the number of examples. The same are not hashed again.
         self._added: object = None
 
     def add(self, x: Array, ticket: Ticket, data_sha256: str) -> None:
@@ -57,6 +58,8 @@ class TrainedExamples:
         keys = np.setdiff1d(present, known["key"])
         new = np.empty(len(keys), ENTRY)
         new["key"] = keys
+        # The time at which the ticket was received is its deadline minus its seconds. With an unknown past, the time 0
+        # makes the examples count as seen by every version.
         new["since"] = 0 if self.has_unknown_past else _parse_time(ticket.deadline) - ticket.seconds
         with suppress(OSError):  # a gap in the record only favours the shared model (ADR 18)
             if len(new):

@@ -159,6 +159,7 @@ class Trainer:
         #: The last run of whose unmasked sums the owner was told.
         self._warned_of = ""
         self._folder = folder / "training" / terms.task
+        # The folder of the audit log. `terms.home` is that of the policy's file, and None if there is no such file.
         self._home = terms.home or folder
         self._store = DurableFolder(self._folder)
         self._files = KeptFiles(self._folder / "files", Disk(), api.transfers.download)
@@ -166,6 +167,8 @@ class Trainer:
         self._trained = TrainedExamples(self._folder, Disk())
         #: The files of the current ticket, by their SHA-256.
         self._named: dict[str, TaskFile] = {}
+        # The shared code asks for files by their hash: `delivery` for those that a trainer names, and the first
+        # function of `Turns` for the others. Both are served from the current ticket's files.
         delivery = Delivery(
             lambda sha256: self._files.pieces(self._named.get(sha256) or undelivered(sha256)),
             self._folder / layout.RUNNING,
@@ -175,6 +178,7 @@ class Trainer:
             lambda file: self._files.read(self._named[file.sha256]),
             load,
             lambda _: delivery,
+            # A device's tally for a detector also has the counts of its baseline, which the service expects.
             constant_box=True,
         )
         has_budget = terms.policy.max_epsilon is not None or terms.policy.max_example_epsilon is not None
@@ -225,6 +229,7 @@ class Trainer:
         """Do a ticket's work, and turn the expected errors into the state and reason of its outcome."""
         done = Contribution(ticket.run_id, ticket.round, is_evaluation=ticket.is_evaluation)
         terms = self._convert_ticket(ticket)
+        # The description for the audit log. The random id tells this attempt from others with the same ticket.
         about = describe_work(secrets.token_hex(16), terms, ticket, None)
         try:
             self._check(ticket, terms)
@@ -270,6 +275,7 @@ class Trainer:
     def _convert_ticket(self, ticket: Ticket) -> SiteTerms:
         """Return a ticket's work as a site would get it, without the request for metrics if the owner shares none."""
         asked = ticket.measuring if self.terms.shares_metrics else None
+        # Iterating over a pydantic model gives the names and values of its fields.
         terms = {name: value for name, value in asked or () if name in SiteTerms.model_fields}
         work = "evaluate" if ticket.is_evaluation else "train"
         return SiteTerms.model_validate(
@@ -286,6 +292,8 @@ class Trainer:
         if (lack := find_reason_to_decline(ticket.requires)) is not None:
             raise TicketDeclined(lack)
         if self.terms.home is None:
+            # Without a policy's file, no program needs approval, and there are no control files that could pause the
+            # work.
             rules.check_work(self.terms.policy, terms, ticket, None, ())
         else:
             control = set(DurableFolder(self.terms.home).keys(layout.CONTROL))
@@ -295,7 +303,14 @@ class Trainer:
     def _work(
         self, ticket: Ticket, terms: SiteTerms, about: AuditedWork, beats: Heartbeats, done: Contribution
     ) -> None:
-        """Make the ticket's result unless it is stored, charge it, and send it."""
+        """Make the ticket's result unless it is stored, charge it, and send it.
+
+        In order, it chooses the owner's rules for this work, downloads the files, reads the examples with a test set if
+        one is needed, gets the result through `_release_result`, and sends it. `done` is filled in along the way.
+
+        `terms` is the work as a site would get it, whereas `self.terms` is what the owner allows. `about` describes
+        the work for the audit log.
+        """
         began = self._clock()
         model = make_model_order(ticket, _by_hash)
         # A learner's update consists of sums over the examples. It counts as masked only if those sums are, and also
@@ -324,11 +339,13 @@ class Trainer:
             examples = self._data.examples(spec, least_tests)
         if asked is not None and allowed.test_recent is not None:
             examples = examples.keep_recent_tests(allowed.test_recent, allowed.min_group)
+        # If the trainer counts its own data, their number is known only afterwards, so any test set is worth a try.
         can_measure = asked is not None and examples.test_people >= (1 if spec.counts_own_data else allowed.min_group)
         if ticket.is_evaluation and not can_measure:
             raise TicketDeclined("this device has no test set whose metrics it shares")
         terms = terms.model_copy(update={"wants_metrics": terms.wants_metrics and can_measure})
         order = make_order(ticket.ticket, ticket.client, terms, model, until)
+        # The name of the stored result then changes with the policy and the files, so an outdated one is never reused.
         order = bind_to_data(bind_to_policy(order, self.terms.policy), self._data.sha256)
 
         def take_turn() -> tuple[SiteOutput, bytes]:
@@ -337,6 +354,7 @@ class Trainer:
                 done.num_examples = 0
             else:
                 done.num_examples = min(len(examples.x), ticket.max_examples)
+            # If the task can have personal models, note these examples, so that such a model is not tested on them.
             if not ticket.is_evaluation and find_personal_obstacle(spec) is None:
                 self._trained.add(as_array(examples.x), ticket, self._data.sha256)
             output, update, state, done.num_examples, done.tested = self._turns.take(
@@ -362,6 +380,7 @@ class Trainer:
         try:
             output, update = self._release_result(order, spec, about, take_turn, done)
         except UpdateLate as error:
+            # If a refused heartbeat has ended the training, that refusal is the real reason.
             raise beats.refused or error from None
         finally:
             with usable(self._home):
@@ -391,6 +410,7 @@ class Trainer:
         policy = self.terms.policy
         if self._ledger is not None:
             with usable(self._home):
+                # This only checks that the budgets have room, before any work is done. `release` below charges them.
                 self._ledger.admit(policy, order, spec, self._store)
         try:
             if result is None:
@@ -410,6 +430,8 @@ class Trainer:
             reason = refusal or "failed: the training has ended without an update"
             record = AuditRecord(event="refused", policy=policy.sha256, about=about, reason=reason)
             with usable(self._home):
+                # A failure may depend on the data, so it is charged, as is a result that is held back. A refusal by the
+                # rules before there is a result does not count as begun.
                 has_begun = refusal is None or result is not None
                 self._ledger.withhold(policy, order, spec, record, has_begun=has_begun, result=result and result[0])
             if refusal is None:
@@ -426,6 +448,7 @@ class Trainer:
         spec = self._turns.program_of(model).spec
         base = weights.decode_as_views(self._files.read(ticket.weights))
         if ticket.strategy is not None:
+            # Only to cache it now, while a failed download is still retried.
             self._files.read(ticket.strategy)
         return spec, base
 
@@ -441,6 +464,7 @@ class Trainer:
 
     def _send(self, ticket: Ticket, output: SiteOutput, update: bytes, can_measure: bool, done: Contribution) -> None:
         """Send a result. After a lost answer all steps are repeated: the API knows which are done."""
+        # The result of an evaluation has only a tally.
         if output.update is None:
             self._api.send_evaluation(ticket, output.result.tally)
             return

@@ -43,6 +43,8 @@ class Transfers:
         """Yield a file of `size` bytes from byte `start` on. The caller checks its size and its hash."""
         report = self._progress("downloaded", size)
         done = start
+        # A broken connection is opened again if it has brought any bytes. `TransferUnfinished` is a kind of
+        # `ApiUnavailable`, and must not be retried.
         while done < size:
             before = done
             try:
@@ -106,6 +108,8 @@ class Transfers:
                 breaks += 1
                 self.put(part.url, part.headers, body)
             report(part.offset + part.size)
+            # One break is tolerated, and one more for every `SHRINK` parts. Beyond that, stop here: `upload` then asks
+            # the API for the rest in smaller parts.
             if breaks > 1 + number / SHRINK and self._part_bytes > limits.MIN_PART_BYTES:
                 self._part_bytes = max(self._part_bytes // 2, limits.MIN_PART_BYTES)
                 return

@@ -31,6 +31,7 @@ STORE_SECONDS: Final = 60
 MAX_VERSIONS: Final = 2
 #: Without a network, older parts are dropped.
 MAX_WAITING_PARTS: Final = 14
+# The states of drift that are no cause for a warning.
 USUAL: Final = ("learning", "steady")
 
 
@@ -111,6 +112,8 @@ class Watcher:
             tracked.answered += counts.answers
             tracked.latest = latest = add_counts(tracked.latest, counts)
             if latest.answers >= limits.MIN_COUNTED_ANSWERS:
+                # Without a baseline of earlier days, the last day is compared with. Of the two days that end below, the
+                # first has the earlier answers, and the second only the latest.
                 is_told = "outside" in self._told.get(running.version, ())
                 if not is_told and find_outside(
                     latest, tracked.reference, tracked.watch.baseline or tracked.watch.last_day
@@ -215,6 +218,7 @@ class Watcher:
             tracked = None
             state.waiting = [part for part in state.waiting if part.version != number]
         if tracked is None:
+            # A new version continues the columns' histories of the version that was used last.
             watch = Watch(version=number, histories=newest.watch.histories if newest else {})
             tracked = VersionCounts(release=running.release, reference=reference, watch=watch)
             if left_out := running.predictor.monitor.left_out:
@@ -268,6 +272,7 @@ class Watcher:
         if sharing is not None and tracked.unsent is not None and tracked.unsent.answers >= sharing.min_answers:
             counts = trim_counts(hide_small_groups(tracked.unsent, sharing.min_group))
             tracked.unsent = None
+        # If earlier parts have left a day open, a part is made even without counts, to tell the API that it has ended.
         if counts is not None or (ends_day and tracked.has_open_day):
             part = CountsPart(id=secrets.token_hex(16), version=tracked.watch.version, counts=counts, ends_day=ends_day)
             self._state.waiting = [*self._state.waiting, part][-MAX_WAITING_PARTS:]

@@ -31,6 +31,7 @@ class AuditLog:
 
     def spent(self) -> Spent:
         """Return the totals of the newest record."""
+        # `_newest` is a record and its SHA-256. It is read again only if another process has written the next one.
         if self._newest is None or self._store.find(layout.record(self._newest[0].number + 1)) is not None:
             self._newest = next(self._read(), None)
         return Spent() if self._newest is None else self._newest[0].spent
@@ -43,7 +44,7 @@ class AuditLog:
         """
         is_current = self._newest is None
         if is_current:
-            self.spent()
+            self.spent()  # called to load `_newest`
         while True:
             number = 0
             digest = None
@@ -99,9 +100,11 @@ class AuditLog:
             raise _make_chain_error(later)
 
     def _read(self, keys: Iterable[str] | None = None) -> Iterator[tuple[AuditRecord, str]]:
+        # The keys count down (`layout.record`), so a listing in their order begins with the newest record.
         for key in self._store.keys(layout.AUDIT) if keys is None else keys:
             if key.endswith(".json"):  # in a folder, a record has another name until it is complete
                 record, digest = read_digested(self._store, key, AuditRecord)
+                # The checksum protects the totals of the newest record, which has no successor with its hash.
                 if record.checksum not in (None, record.spent.checksum):
                     raise DataInvalid(f"record {record.number} of the audit log was changed: restore {key}")
                 yield record, digest

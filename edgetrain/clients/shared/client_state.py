@@ -49,6 +49,7 @@ class StrategyStateFiles:
         """Store the state that goes with an update."""
         if self.settings.has_state:
             self.states.keep(round_number, update.body, update.state, self.last)
+            # Until an update of this run has counted, the states of old runs are cleared from a folder.
             if self.last is None and isinstance(self.states.store, DurableFolder):
                 _delete_old_states(self.states.store, self.states.run_id)
 
@@ -63,11 +64,12 @@ class StrategyStateFiles:
 
 
 def _delete_old_states(store: DurableFolder, current_run: str) -> None:
-    """Delete the states of all runs but the latest. The client's own models belong to its owner, and stay."""
+    """Delete the states of all but the most recent runs. The client's own models belong to its owner, and stay."""
     runs: dict[str, list[StoredVersion]] = {}
     for version in sorted(store.versions(keys.STATES_PREFIX), key=lambda version: version.stored_at, reverse=True):
         match = keys.CLIENT_STATE.match(version.key)
         if match is not None and match["run"] != current_run and "/" not in version.key[match.end() :]:
             runs.setdefault(match["run"], []).append(version)
+    # `runs` is ordered from the newest. The current run takes one of the `RUNS_WITH_STATE` places.
     store.delete([version for states in [*runs.values()][limits.RUNS_WITH_STATE - 1 :] for version in states])
     store.remove_empty_folders(keys.STATES_PREFIX)

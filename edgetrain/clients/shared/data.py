@@ -43,6 +43,7 @@ SETTING_BY_OPTION: Final[Mapping[str, str]] = {
 
 def format_as_setting(name: str, value: str) -> str:
     """Return an option as a site's policy has it: `totals = "skip"`."""
+    # Some options name a format, which a policy chooses with the one setting `format`.
     if name in list_owner_formats():
         return f'format = "{name}"'
     if name in SETTING_BY_OPTION or name not in SiteData.model_fields:
@@ -150,6 +151,7 @@ def _list_given_settings(options: SiteData) -> list[str]:
 def _check_settings(chosen: FileFormat, options: SiteData) -> None:
     for name in _list_given_settings(options):
         if name not in {*ALWAYS, *chosen.policy_settings}:
+            # If several kinds of input share the format, its name would not say which of them lacks the setting.
             data = chosen.contents if len(list_readers(chosen.name)) > 1 else f"data in the format {chosen.name}"
             raise DataFileInvalid(f"{name} is set, but {data} have no such setting: remove it")
 
