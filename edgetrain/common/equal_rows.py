@@ -22,6 +22,7 @@ MIN_COMMON_COUNT: Final = 20
 MIN_COMMON_SHARE: Final = 0.05
 #: All inputs are common if their values allow at most this many combinations for each example.
 MAX_COMBINATIONS: Final = 2
+# Rows are hashed in blocks of about this many numbers, which bounds the temporary copies.
 NUMBERS_AT_ONCE: Final = 1 << 17
 
 
@@ -35,6 +36,8 @@ def hash_rows(x: Rows) -> Keys:
     step = max(1, NUMBERS_AT_ONCE // max(1, width))
     for begin in range(0, len(x), step):
         bits = np.ascontiguousarray(x[begin : begin + step], np.float32).view(np.uint32)
+        # The XOR copies the upper half of each float into its lower half, which is all zeros for small whole numbers.
+        # The shapes are [rows, width] @ [width].
         hashes[begin : begin + step] = (bits ^ (bits >> 16)).reshape(len(bits), width) @ _make_factors(width)
     return hashes
 

@@ -16,6 +16,7 @@ def collect_rarely() -> None:
     Only a program's entry point calls this, never a library function.
     """
     gc.set_threshold(*THRESHOLDS)
+    # The collector ignores frozen objects.
     atexit.register(gc.freeze)
 
 

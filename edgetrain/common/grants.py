@@ -20,6 +20,7 @@ class Objects:
     """
 
     reads: tuple[str, ...] = ()
+    # Keys of which a particular S3 version may be read.
     reads_versions: tuple[str, ...] = ()
     #: Prefixes that may be listed in addition to those that may be read.
     lists: tuple[str, ...] = ()
@@ -33,7 +34,7 @@ class Objects:
     tells_missing: bool = True
 
     def patterns(self) -> set[str]:
-        """Return all key patterns."""
+        """Return the patterns of all keys that may be read, written or deleted. Listed prefixes are not included."""
         return {
             *self.reads,
             *self.reads_versions,
@@ -56,6 +57,7 @@ class Rows:
 class Access:
     """All grants of one role."""
 
+    # The grants on DataBucket, RunsBucket and ModelsBucket.
     data: Objects = field(default_factory=Objects)
     runs: Objects = field(default_factory=Objects)
     models: Objects = field(default_factory=Objects)

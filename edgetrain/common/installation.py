@@ -64,6 +64,7 @@ def unsupported_versions(libraries: Iterable[str]) -> Iterator[Unsupported]:
             version = metadata.version(library)
         except metadata.PackageNotFoundError:
             continue
+        # Pairs of a comparison and a version. The reverse order puts `>=` before `<` in the message.
         bounds = sorted(re.findall(r"([<>=]+)([\d.]+)", ranges[library]), reverse=True)
         if not all(COMPARISONS[sign](_release(version), _release(bound)) for sign, bound in bounds):
             wanted = library + ",".join(map("".join, bounds))

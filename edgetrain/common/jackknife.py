@@ -39,10 +39,16 @@ def compute_client_interval(
 
 
 def compute_margin(score: Callable[[Array], float], clients: Array, max_groups: int = 100) -> float:
-    """Return half the width of the 95 % interval, without bounds. See `compute_client_interval` for the arguments."""
+    """Return half the width of the 95 % interval, without bounds.
+
+    `score` takes a mask of rows, and `clients` has the client of each row. More than `max_groups` clients are left out
+    in groups.
+    """
+    # Each row gets its client's number, counted from 0. Beyond `max_groups`, the numbers start again.
     groups = np.unique(clients, return_inverse=True)[1] % max_groups
     freedom = int(groups.max())
     others = [score(groups != group) for group in range(freedom + 1)]
+    # `np.var` divides by n, so this root is the standard error in the module's docstring.
     return compute_t_quantile(freedom) * math.sqrt(freedom * np.var(others))
 
 

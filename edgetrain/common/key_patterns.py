@@ -16,26 +16,34 @@ GLOBALS: Final = "runs/*/globals/*.safetensors"
 INITIAL: Final = "runs/*/globals/00000.safetensors"
 COHORT: Final = "runs/*/rounds/*/cohort.json"
 PRIVACY: Final = "runs/*/rounds/*/privacy.json"
+# How a round's clients are divided among the invocations of TrainClient.
 BATCHES: Final = "runs/*/rounds/*/batches.json"
 UPDATES: Final = "runs/*/rounds/*/updates/*.safetensors"
 UPDATE_PARTS: Final = "uploads/*"
 TALLIES: Final = "runs/*/rounds/*/tallies/*.json"
 SEALED: Final = "runs/*/rounds/*/sealed.json"
+# The sums of a round's tiles.
 PARTIALS: Final = "runs/*/rounds/*/partials/*"
+# The arrays of a strategy's state after a round.
 STATE: Final = "runs/*/rounds/*/state/*.f64"
+# The mask keeper's answer, which unmasks a round's sum.
 MASKS: Final = "runs/*/rounds/*/masks.bin"
+# The last counted update of each client, if clients keep state.
 COUNTED: Final = "runs/*/rounds/*/counted.json"
 CLOSED: Final = "runs/*/rounds/*/closed.json"
 EVALUATED: Final = "runs/*/rounds/*/evaluated.json"
 REPORTED: Final = "runs/*/rounds/*/reported.json"
 QUALITY: Final = "runs/*/rounds/*/quality.json"
+# Histograms of the rows that clients have trained on, and those with which a published model's use is compared.
 TRAINING_COUNTS: Final = "runs/*/rounds/*/training_counts.json"
 RUN_REFERENCES: Final = "runs/*/rounds/*/reference.json"
+# The statistics of layers such as BatchNormalization, computed on the test set.
 STATISTICS: Final = "runs/*/rounds/*/statistics.safetensors"
 NOISE_SEEDS: Final = "runs/*/noise/seed"
 DELETIONS: Final = "runs/*/deletions/*"
 REPORTS: Final = "runs/*/reports/*.html"
 INTERIM_REPORTS: Final = keys.interim_report("*", "*")
+# The records of central trainings.
 TRAINING_FILES: Final = f"{keys.TRAININGS_PREFIX}*"
 TRAINING: Final = keys.training_file("*", keys.TRAINING_FILE)
 SCORED: Final = keys.training_file("*", keys.SCORED_FILE)
@@ -77,7 +85,7 @@ MANIFESTS: Final = f"models/*/{keys.MANIFEST_FILE}"
 DETECTORS: Final = f"models/*/{keys.DETECTOR_FILE}"
 VERSION_SPECS: Final = f"models/*/{keys.SPEC_FILE}"
 ONNX_SPECS: Final = f"models/*/{keys.ONNX_SPEC_FILE}"
-#: What says which input a version takes, and what it answers.
+#: The files that say which input a version takes, and what it answers.
 INTERFACES: Final = (MANIFESTS, ONNX_SPECS, VERSION_SPECS, DETECTORS)
 VERSION_WEIGHTS: Final = f"models/*/{keys.WEIGHTS_FILE}"
 VERSION_PROGRAMS: Final = f"models/*/{keys.PROGRAM_FILE}"

@@ -28,6 +28,7 @@ SCHEMA_VERSION: Final = 3
 IDENTIFIER: Final = b"TFL3"
 #: LiteRT reads constants in place, with vector instructions.
 ALIGNMENT: Final = 16
+# Quantised weights go from -127 to 127, so that 0 is in the middle.
 INT8_LEVELS: Final = 127
 #: The scale of a channel whose weights are all 0: LiteRT refuses a scale of 0.
 MIN_SCALE: Final = 1e-12

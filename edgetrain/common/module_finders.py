@@ -32,6 +32,7 @@ class TaskFinder(MetaPathFinder):
         """Put this finder before those of other tasks, and forget these modules if a task has imported them."""
         others = [finder for finder in sys.meta_path if isinstance(finder, TaskFinder) and finder is not self]
         sys.meta_path[:] = [*(finder for finder in sys.meta_path if not isinstance(finder, TaskFinder)), self, *others]
+        # Whole packages are forgotten, by their top-level names, so that the next import finds this task's own.
         if stale := _FOUND & {name.partition(".")[0] for name in modules}:
             for name in [name for name in sys.modules if name.partition(".")[0] in stale]:
                 del sys.modules[name]

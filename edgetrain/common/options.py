@@ -107,6 +107,7 @@ def list_texts(given: Sequence[str] | str | None) -> tuple[str, ...]:
 
 def suggest_keyword(name: str, known: Collection[str]) -> str | None:
     """Return a question with the known keyword that a program may have meant, such as `label_column` for `label`."""
+    # A hint is given only if this call has the keyword that it is about.
     if name in FOREIGN_HINTS:
         needed, hint = FOREIGN_HINTS[name]
         return hint if needed in known else None

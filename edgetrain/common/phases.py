@@ -41,6 +41,7 @@ LINE_FACTOR: Final = 4
 THREAD: Final = "edgetrain-phases"
 #: The attribute that `on_standard_error` sets.
 MARK: Final = "is_on_standard_error"
+# Moves a terminal's cursor to the start of the line, and erases the line.
 CLEAR: Final = "\r\x1b[K"
 
 
@@ -69,11 +70,13 @@ class Display:
         self._lock = threading.RLock()
         self._drawn = ""
         is_watched = getattr(note, MARK, False) and sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
+        # True if one line is redrawn on a terminal, and False if lines are written as to a log.
         self.is_live = is_watched and os.isatty(STANDARD_ERROR)
 
     def tick(self) -> None:
         """Show the build's phase, if it is time for that."""
         if (phase := self.phase) is not None:
+            # The mark lets a command such as `edgetrain up` leave the line out. `keep_code` in `show` preserves it.
             work = mark_routine(f"Building {self._task}")
             self.show(work, f"phase {PHASES.index(phase) + 1} of {len(PHASES)}, {phase}")
 
@@ -88,6 +91,7 @@ class Display:
                 with outside() as terminal:
                     width = os.get_terminal_size(terminal).columns or len(text) + 1
                     if text != self._drawn:
+                        # The text is cut, because `CLEAR` could not erase a line that has wrapped.
                         os.write(terminal, f"{CLEAR}{text[: width - 1]}".encode())
                 self._drawn = text
             elif seconds >= LINE_FACTOR * self.last:
@@ -151,6 +155,7 @@ def shown(
         task: The name of the task that is built.
         is_continued: The block only executes a task's file, and its time counts for the build that follows.
     """
+    # A nested block reports to the display that is already open.
     if note is None or _CURRENT.display is not None:
         yield note or (lambda _: None)
         return

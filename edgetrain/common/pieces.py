@@ -27,6 +27,7 @@ class Pieces:
 
     def __init__(self, buffers: Iterable[bytes | memoryview]) -> None:
         self._buffers = tuple(memoryview(buffer).cast("B") for buffer in buffers if len(buffer))
+        # The offset of each buffer, followed by the total length.
         self._starts = tuple(accumulate(map(len, self._buffers), initial=0))
 
     def __iter__(self) -> Iterator[memoryview]:

@@ -54,7 +54,7 @@ def _pool_by(proxy: str | None, **settings: Any) -> "PoolManager":
 
 
 def urlopen(request: Request, timeout: float) -> Any:
-    """Open a URL as `urllib.request.urlopen` does, but do not send requests for this machine to the proxy."""
+    """Open a URL as `urllib.request.urlopen` does, but without a proxy if `proxy_for` returns none."""
     direct = [] if proxy_for(request.full_url) else [ProxyHandler({})]
     return build_opener(*direct).open(request, timeout=timeout)
 

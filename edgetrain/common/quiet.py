@@ -72,5 +72,6 @@ def _redirect(descriptor: int) -> int:
 
 
 def _restore(before: int) -> None:
+    # Both copies are closed: the new one of the replaced file, and `before`, which has served its purpose.
     os.close(_redirect(before))
     os.close(before)

@@ -42,7 +42,7 @@ class Notes:
 
     @contextmanager
     def counting(self, title: str) -> Iterator[Counter]:  # noqa: ARG002
-        """See `Reporter`."""
+        """Yield a counter that does nothing."""
         yield lambda _done, _total: None
 
 
@@ -51,7 +51,7 @@ class Bars:
 
     @on_standard_error
     def note(self, text: str) -> None:
-        """See `Reporter`."""
+        """Write a note above any progress bar. A `Detail` is only for verbose output, and is dropped."""
         from tqdm import tqdm
 
         if isinstance(text, Detail):
@@ -60,7 +60,7 @@ class Bars:
 
     @contextmanager
     def counting(self, title: str) -> Iterator[Counter]:
-        """See `Reporter`."""
+        """Show a progress bar during the block, and yield the function that updates it."""
         from tqdm import tqdm
 
         is_watched = sys.stderr.isatty() or "ipykernel" in sys.modules
@@ -103,7 +103,7 @@ class _Reworded:
         self._reporter = reporter
 
     def counting(self, title: str) -> AbstractContextManager[Counter]:
-        """See `Reporter`."""
+        """Show the other reporter's progress bar. Its title is not reworded."""
         return self._reporter.counting(title)
 
 

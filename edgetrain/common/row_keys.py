@@ -7,10 +7,13 @@ text. So numbers are padded with zeros, and are subtracted from a large one if t
 
 from typing import Final
 
+# The partition of the runs' own rows.
 DYNAMO_RUNS: Final = "RUNS"
 #: The partition of the tasks' privacy budgets; the sort key is the task.
 DYNAMO_PRIVACY: Final = "PRIVACY"
+# The sort key of the row in `dynamo_round` whose presence says that the round is sealed.
 DYNAMO_SEAL: Final = "SEAL"
+# In `dynamo_model`, this and a version's number are the sort key of a row that names the version's run.
 DYNAMO_VERSION: Final = "VERSION#"
 #: The partition of the index of runs, and its row which says that the runs of earlier versions have been added.
 DYNAMO_RUN_INDEX: Final = "RUN-INDEX"
@@ -54,10 +57,12 @@ def dynamo_client(run_id: str, client: str) -> str:
 
 
 def dynamo_receipt(round_number: int) -> str:
+    """Return the sort key of a client's receipt for a round, in the partition `dynamo_client`."""
     return f"ROUND#{round_number:05d}#RECEIPT"
 
 
 def dynamo_refusal(round_number: int) -> str:
+    """Return the sort key of the row that says why a client's update of a round was refused."""
     return f"ROUND#{round_number:05d}#REFUSAL"
 
 
@@ -124,6 +129,7 @@ def dynamo_person(person: str) -> str:
 
 
 def dynamo_model(task: str) -> str:
+    """Return the partition of the numbers that a task's versions have taken."""
     return f"MODEL#{task}"
 
 
@@ -149,6 +155,7 @@ DYNAMO_NAMES_PROGRESS: Final = ("DEVICE-NAMES-PROGRESS", "PROGRESS")
 #: releases write `DYNAMO_NAMES_PROGRESS`.
 DYNAMO_FLEET_MEMBERS: Final = "FLEET-MEMBERS"
 DYNAMO_FLEETS_PROGRESS: Final = (DYNAMO_NAMES_PROGRESS[0], "FLEETS")
+# The partition of enrolment codes; the sort key is the code's SHA-256.
 DYNAMO_ENROLMENTS: Final = "ENROLMENTS"
 #: The record of changes through the API, newest first.
 DYNAMO_CHANGES: Final = "CHANGES"
@@ -230,6 +237,7 @@ def dynamo_newest_code(name: str, *, is_site: bool) -> str:
 
 
 def dynamo_report(device: str, task: str) -> str:
+    """Return the sort key of a device's latest report on a task, in the partition `DYNAMO_REPORTS`."""
     return f"{device}#{task}"
 
 

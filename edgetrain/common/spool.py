@@ -43,6 +43,7 @@ class Spool:
         Raises:
             UsageError: the temporary folder has no room.
         """
+        # An array of Python objects holds only pointers, so it cannot be written as bytes.
         if array.dtype.hasobject or self.reserve(array.nbytes):
             return array
         with self._lock:
@@ -50,6 +51,7 @@ class Spool:
                 file = self._open()
                 file.seek(self._in_file)
                 data = np.ascontiguousarray(array).reshape(-1).view(np.uint8).data
+                # An unbuffered write may take only a part, and returns how many bytes that was.
                 while data:
                     data = data[file.write(data[: 2**30]) :]
             except OSError as error:
@@ -90,6 +92,7 @@ class SpooledArray:
     def __getitem__(self, rows: slice | Array) -> Array:
         """Read consecutive rows, or those at some positions, of which there is at least one."""
         if not isinstance(rows, slice):
+            # All rows from the first to the last are read at once, and then selected.
             first = int(rows.min())
             return np.asarray(self[first : int(rows.max()) + 1][rows - first])
         begin, end, _ = rows.indices(len(self))
@@ -130,6 +133,7 @@ class JoinedRows:
     def select(self, rows: Array) -> "Array | JoinedRows":
         """Return some rows. Many rows in rising order stay where they are, and any others are read into an array."""
         size = len(rows) * math.prod(self.shape[1:]) * self.dtype.itemsize
+        # A selection that stays in the pieces has to be in rising order, because `locate_rows` relies on that.
         if size < MEMORY_BYTES // 8 or (np.diff(rows) < 0).any():
             return self[rows]
         return JoinedRows(self._pieces, self._rows[rows])
@@ -145,6 +149,7 @@ def locate_rows(starts: Array, rows: range | Array) -> list[tuple[int, slice | A
     Returns:
         For each piece that has some of them: its index, and their positions within it.
     """
+    # Piece i has the wanted rows `rows[bounds[i] : bounds[i + 1]]`. A range must have the step 1.
     if isinstance(rows, range):
         bounds = np.clip(starts - rows.start, 0, len(rows))
     else:

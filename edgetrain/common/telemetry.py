@@ -103,7 +103,7 @@ class Measure:
 
     @property
     def kind(self) -> Kind:
-        """See `KINDS`."""
+        """Return the metric's unit, description and dimensions."""
         return KINDS[self.name]
 
 

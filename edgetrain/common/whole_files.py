@@ -123,6 +123,7 @@ def check_writable(path: Path) -> None:
             return
         _check_target(path)
         if not path.exists():
+            # Creating a scratch folder tests whether the parent can be written.
             with open_scratch(path.resolve().parent):
                 pass
 

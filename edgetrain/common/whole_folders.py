@@ -205,6 +205,8 @@ def _exchange(update: FolderUpdate, folder: Path, scratch: Path) -> None:
     # Readers take a manifest as the sign that a folder is complete, so it is the first to go and the last to come.
     names = sorted(list_files(update.staged), key=_is_manifest)
     elsewhere = {name for name in names if _leads_elsewhere(folder, name)}
+    # Most files are put in place by a rename. Those behind a link or a mount point are copied, and the journal does not
+    # cover them.
     renamed = [name for name in names if name not in elsewhere]
     with ExitStack() as linked_files:  # they are staged now, and replaced after the others
         for name in sorted(elsewhere):
@@ -238,6 +240,7 @@ def _undo_exchange(folder: Path, scratch: Path) -> None:
         return
     identities = json.loads(journal.read_bytes())
     present = [name for name in reversed(identities) if _is_inside(name) and _is_file_or_link(folder / name)]
+    # A file counts as one of the new ones only if it still has the size and the time that the journal has recorded.
     added = [name for name in present if _identify(folder / name) == identities[name]]
     for name in added:
         (folder / name).unlink()
@@ -287,6 +290,7 @@ def _move(source: Path, target: Path) -> None:
 
 
 def _remove_empty_parents(folder: Path, names: Sequence[str]) -> None:
+    # In reverse order, a folder comes after its subfolders. `[:-1]` leaves out `folder` itself.
     for parent in sorted({parent for name in names for parent in Path(name).parents[:-1]}, reverse=True):
         with suppress(OSError):  # it has other files
             (folder / parent).rmdir()

@@ -139,6 +139,7 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
     if options.format not in (None, "csv"):
         raise DataFileInvalid(f"format is {options.format}: only tables can be described")
     files = open_tables(folder, options, "site")
+    # `USUAL` are the usual names of a label column, such as "label" and "target".
     reading = replace(files.options.reading, names=() if options.label_column else USUAL)
     tables = [table for _, table in files.read(reading, Remarks())]
     if not tables:
@@ -223,6 +224,7 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
         # Dates are described in calendar years with a fraction. `seconds` count from `START`.
         groups = groups_of_numbers(START.year + seconds / YEAR, survey.gaps, min_group)
         parts = _parts_of_dates(seconds, groups, min_group) or (tuple(SPANS) if is_listed else ())
+        # `TREND` is the year. As in an import, it is left out if it only rises from row to row.
         parts = tuple(part for part in parts if part != TREND or is_listed or not survey.drops_year)
         column = SiteColumn(
             name=name,

@@ -53,6 +53,7 @@ def delivery_of(store: ObjectStore, model: ModelOrder, folder: Path | None) -> D
 def _keep_if_intact(store: ObjectStore, key: str, file: TaskFile) -> bool:
     """Return whether a copy can be used. One on a server's disk may be damaged, and is then deleted."""
     found = store.find(key)
+    # The checksum is empty if S3 has none for the whole object, as after an upload in parts.
     if found is not None and found.sha256 not in ("", file.sha256):
         store.delete(list(store.versions(key)))
         return False
