@@ -32,6 +32,7 @@ def answers_among(values: Iterable[str]) -> dict[str, bool]:
 
 def one_spelling(values: Iterable[str]) -> dict[str, str]:
     """Return the spelling that stands for each value: itself, or for an answer the first word with its meaning."""
+    # 1 and 0 go last, so that a word is preferred as the spelling.
     values = sorted(values, key=lambda value: plain(value) in DIGITS)
     answers = answers_among(values)
     first = dict[bool, str]()
@@ -44,6 +45,7 @@ def same_answers(known: Sequence[str], values: Sequence[str]) -> dict[str, int]:
     """Map each of a column's `values` that is an answer to the position of the only `known` value with its meaning."""
     known_meanings = answers_among(known)
     meanings = answers_among(values)
+    # The task knows exactly two values, both answers, and the column has nothing but spellings of yes and no.
     if len(known_meanings) == len(known) == len(DIGITS) and all(plain(value) in EVERY for value in values):
         meanings = EVERY  # a few rows may have only one of the two
     places = {
@@ -60,6 +62,7 @@ def place_answers(known: Sequence[str]) -> dict[str, int]:
     Unlike `same_answers`, this does not look at a column, so a prediction reads each row in the same way in any batch.
     """
     known_meanings = answers_among(known)
+    # Ambiguous spellings such as `Y` and `N` count only if the task knows both a yes and a no.
     spellings = EVERY if len({*known_meanings.values()}) == len(DIGITS) else WORDS | DIGITS
     has_numbers = any(plain(name) not in DIGITS and number_of(name) is not None for name in known)
     places = {
@@ -79,4 +82,5 @@ def in_order(classes: Iterable[str]) -> list[str]:
     answers = answers_among(names)
     if sorted(answers.values()) != [False, True]:
         return names
+    # No gets the key 0, yes 1, and any other class 2. The sort is stable, so these stay in alphabetical order.
     return sorted(names, key=lambda name: int(answers.get(plain(name), len(answers))))

@@ -49,7 +49,7 @@ def _join(sentences: list[str]) -> str:
 
 
 def is_round_shown(number: int, rounds: int | None) -> bool:
-    """Return whether a round gets a line without `--verbose`."""
+    """Return whether a round gets a line without `--verbose`. `rounds` is the run's total, or None if it is unknown."""
     if rounds is None or rounds <= MAX_ROUNDS:
         return number <= MAX_ROUNDS
     interval = -(-rounds // SAMPLED_ROUNDS)  # rounded up

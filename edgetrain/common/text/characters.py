@@ -22,7 +22,10 @@ UNKNOWN: Final = 255
 
 
 class Alphabet:
-    """Characters that are numbered from 0, at most 255. Typographic quotes, dashes and accents are ignored."""
+    """Characters that are numbered from 0, at most 255.
+
+    A typographic quote or dash, or a letter with an accent, counts as its plain form unless the alphabet has it.
+    """
 
     def __init__(self, characters: str) -> None:
         self.characters = characters
@@ -33,6 +36,7 @@ class Alphabet:
 
         All texts have the same length. `UNKNOWN` marks a character outside the alphabet.
         """
+        # UTF-32 gives one number for each character. Each different character is then looked up only once.
         codes = np.frombuffer("".join(texts).encode("utf-32-le", "surrogatepass"), np.uint32)
         different, places = np.unique(codes, return_inverse=True)
         numbers = np.array([self.number_of(chr(code)) for code in different.tolist()], np.uint8)

@@ -23,7 +23,10 @@ EXPECTED: Final = "a class with a probability, such as fails=0.1 or fails=10%"
 
 
 def choose_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: str | None = None) -> tuple[float, ...]:
-    """Return the threshold of each of a model's classes, with those that are `given`. See `name_chosen_thresholds`."""
+    """Return the threshold of each of a model's classes, with those that are `given`.
+
+    The other classes share the rest of 1. The arguments and the errors are those of `name_chosen_thresholds`.
+    """
     return replace_thresholds(model.labels, model.thresholds, name_chosen_thresholds(model, given, rare))
 
 
@@ -42,6 +45,7 @@ def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: s
     labels = model.labels
     if model.kind != "classification" or len(labels) < 2:
         raise UsageError(f"thresholds are for models that choose one of their named classes, and {model.task} does not")
+    # `name_thresholds` has the lowest threshold first, and is empty if all are equal.
     rare = rare or next(iter(name_thresholds(labels, model.thresholds)), None)
     pairs: list[tuple[Any, Any]] = []
     if isinstance(given, Mapping):
@@ -58,7 +62,7 @@ def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: s
             raise UsageError(f"the class {name!r} has two thresholds: expected one")
         stated[name] = _parse_probability(value)
     try:
-        parse_thresholds(stated, labels)
+        parse_thresholds(stated, labels)  # only to check the classes, the values and their sum
         return {
             labels[number]: value for number, value in number_classes("thresholds", stated, labels, EXPECTED).items()
         }
@@ -91,7 +95,7 @@ def _split_pairs(given: Any, labels: Sequence[str]) -> list[tuple[str | None, An
 
 def _name_class_of(value: Any, labels: Sequence[str], rare: str | None) -> str:
     """Return the class that a number alone is meant for."""
-    _parse_probability(value)
+    _parse_probability(value)  # an invalid number is reported before a missing class
     if len(labels) == 2 and rare is not None:
         return rare
     why = "the model has no thresholds that show which is rare" if len(labels) == 2 else f"there are {len(labels)}"
@@ -105,4 +109,5 @@ def _parse_probability(value: Any) -> float:
     if found is None:
         raise UsageError(f"the threshold {value!r} is not a number: expected {EXPECTED}")
     number = float(found["digits"].replace(",", "."))
+    # Twelve digits remove the rounding error of the division.
     return float(f"{number / 100:.12g}") if found["percent"] else number

@@ -31,6 +31,8 @@ class Classes:
 
     def __init__(self, names: Sequence[str]) -> None:
         self._names = tuple(names)
+        # Four ways from a label to a class's number: its exact name, its plain form if only one class has that, its
+        # value if the name is a number, and its meaning as yes or no.
         self._exact = {name: number for number, name in enumerate(self._names)}
         compared = [plain(name) for name in self._names]
         self._plain = {name: number for number, name in enumerate(compared) if compared.count(name) == 1}
@@ -69,6 +71,7 @@ class Classes:
 
     def numbers_of(self, labels: npt.NDArray[Any]) -> tuple[npt.NDArray[np.int64], int | None]:
         """Return the classes of labels [n], and the first row without one (its number is -1)."""
+        # Integers within the range are the classes' numbers already.
         if labels.dtype.kind in "iu" and labels.size and labels.min() >= 0 and labels.max() < len(self._names):
             return labels.astype(np.int64).reshape(-1), None
         different, rows = np.unique(labels, return_inverse=True)
@@ -87,6 +90,7 @@ class Classes:
         counts_from_0 = 0 in numbers.values()
 
         def is_class(value: float | None) -> bool:
+            # Any word may be a further class, and so may any number if the classes' names are numbers.
             if value is None or (self._only_names and self._values):
                 return True
             return counts_from_0 and value.is_integer() and value >= len(self._names)

@@ -92,6 +92,7 @@ def _code_page(cells: set[bytes], where: str, known: set[str]) -> str | None:
     lines = b"\n".join(cells)
     for page in CODE_PAGES:
         try:
+            # After decoding, a bar can no longer be a part of a letter, so it now separates cells.
             words = lines.decode(page).replace("|", "\n")
         except UnicodeDecodeError:
             continue

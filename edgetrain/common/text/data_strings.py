@@ -27,6 +27,8 @@ def list_possible_paths(modules: Mapping[str, ParsedModule]) -> dict[str, set[st
     nodes = {name: [*ast.walk(module.tree)] for name, module in modules.items()}
     all_nodes = [node for module_nodes in nodes.values() for node in module_nodes]
     declared = {*_find_strings(values, _list_declarations(values, modules[""].tree, all_nodes))}
+    # `declared` and `data` are sets of nodes, and so of single occurrences. `texts` are the declared strings
+    # themselves.
     texts = {str(node.value) for node in declared}
     data = declared | {string for node in all_nodes for string in _list_other_data(node, texts)}
     return {
@@ -75,8 +77,10 @@ def _find_strings(values: StaticValues, expressions: Iterable[ast.AST]) -> Itera
 def _list_other_data(node: ast.AST, declared: set[str]) -> list[ast.expr | None]:
     """Return a node's parts that cannot be opened where they are, or that repeat a list of `declared` data."""
     match node:
+        # A docstring, a key in brackets, or the pattern of a `case`.
         case ast.Expr(part) | ast.Subscript(slice=part) | ast.MatchValue(part):
             return [part]
+        # Both sides of a comparison, and the items in `x in ("a", "b")`.
         case ast.Compare(left, _, others):
             return [left, *others, *(item for other in others for item in getattr(other, "elts", ()))]
         case ast.List(items) | ast.Tuple(items) | ast.Set(items) | ast.Dict(items) if len(items) > 1:

@@ -34,6 +34,8 @@ def encoding_of(beginning: bytes) -> tuple[str, int]:
     for mark, encoding in MARKS:
         if beginning.startswith(mark):
             return encoding, len(mark)
+    # `& ~1` rounds down to an even length. The text is UTF-16 if more than half of the even or of the odd bytes are
+    # zero, and none of the others.
     looked_at = beginning[: min(LOOKED_AT, len(beginning) & ~1)]
     zeros = looked_at[0::2].count(0), looked_at[1::2].count(0)
     if max(zeros) > len(looked_at) // 4 and min(zeros) == 0:

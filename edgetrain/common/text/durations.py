@@ -42,7 +42,7 @@ QUANTITY: Final = re.compile(r"(\d{1,12}(?:\.\d*|,\d\d?)?|\.\d+) ?([a-zμ]*)")
 
 
 def split_quantity(given: object) -> tuple[float, str]:
-    """Return the number and the unit of a text such as `2.5 kHz`, or 0 if it is no such text."""
+    """Return the number and the unit of a text such as `2.5 kHz`, or (0, "") if it is no such text."""
     match = QUANTITY.fullmatch(plain(str(given)))
     return (float(match[1].replace(",", ".")), match[2]) if match else (0, "")
 

@@ -69,6 +69,7 @@ def format_apart(name: str, one: float, other: float) -> tuple[str, str]:
     if one == other or shown[0] != shown[1]:
         return shown
     factor, unit = (100, " %") if metric_of(name).is_share else (1, "")
+    # The fewest digits, from 6 on, at which they differ. A float has about 16.
     digits = next((count for count in range(6, 17) if plain(factor * one, count) != plain(factor * other, count)), 6)
     return plain(factor * one, digits) + unit, plain(factor * other, digits) + unit
 
@@ -78,6 +79,7 @@ def name_metric(name: str) -> str:
     title = metric_of(name).title
     if name.endswith(("_positives", "_negatives")):
         title = f"Number of {title.lower()}"
+    # A title keeps its capital if no lower-case letter follows it, and so do Dice and IoU (`OVERLAPS`).
     return title[0].lower() + title[1:] if title[1:2].islower() and name not in OVERLAPS else title
 
 

@@ -63,6 +63,7 @@ def files_below(
         DataFileInvalid: a folder cannot be listed, and there is no list of `faults`.
     """
     real = folder.resolve()
+    # `above` is empty only for the first folder, which is listed even if it is excluded.
     if any(outer.is_relative_to(real) for outer in above) or (above and real in excluded):
         return
     try:

@@ -43,9 +43,11 @@ def fault_at(text: str, place: int, *, beyond: bool = False) -> Fault:
     """Explain the error at the position where a parser stopped. `beyond`: a complete document ends before it."""
     before = text[:place].rstrip()
     rest = text[place:]
+    # The first rule that fits gives the cause, so special mistakes come before general ones.
     if not rest.strip():
         whole = "the JSON is incomplete: expected the rest of it"
         return Fault(len(text.rstrip()), whole if before else "the text is empty: expected JSON")
+    # A parser skips white space between tokens, so it stops at such a character only within a string.
     if rest[0] in CONTROLS:
         return Fault(place, f"{CONTROLS[rest[0]]} within quotes: expected {rest[0]!a}")
     if before.endswith("\\"):
@@ -76,6 +78,7 @@ def words_around(text: str, place: int) -> str:
 
 def _word_fault(text: str, place: int) -> Fault | None:
     """Explain an error in a bare word or number, from its first character."""
+    # The parser may have stopped within the word, so go back to its beginning.
     if BARE.fullmatch(text[place]):
         place -= len(re.findall(r"[\w.+-]*$", text[max(0, place - WORD_CHARACTERS) : place])[0])
     match = BARE.match(text, place)
@@ -85,6 +88,7 @@ def _word_fault(text: str, place: int) -> Fault | None:
         return Fault(place, f"{word}: expected {WORDS[word]}")
     if word.lstrip("+-").casefold() in NO_NUMBERS:
         return Fault(place, no_number(word))
+    # The word begins like a number. If it is a valid one, None leaves the explanation to `_grammar`.
     if re.match(r"[+-]?\.?\d|[+-]$", word):
         if re.search(r"\d,$", text[:place]):
             return Fault(place - 1, "a comma within a number: expected a point")

@@ -56,7 +56,7 @@ def read_entries(file: Path, name: str, only: Collection[str] = ()) -> Iterator[
     If `only` has names, other fields of objects are dropped, which saves memory.
 
     Raises:
-        DataFileInvalid: see `read_json`.
+        DataFileInvalid: the file cannot be read, or is not JSON.
     """
     yield from _parsed(file, "items", f"{name}.item", only)
 
@@ -65,7 +65,7 @@ def read_members(file: Path, name: str) -> Iterator[tuple[str, Any]]:
     """Yield the members of the top-level object `name` in a large file; none if there is no such object.
 
     Raises:
-        DataFileInvalid: see `read_json`; or a member occurs twice.
+        DataFileInvalid: the file cannot be read, is not JSON, or a member occurs twice.
     """
     seen = set[str]()
     for member, value in _parsed(file, "kvitems", name):
@@ -78,10 +78,10 @@ def read_members(file: Path, name: str) -> Iterator[tuple[str, Any]]:
 def read_member(file: Path, name: str, only: Collection[str] = ()) -> Any:
     """Return the top-level value `name` in a large file, and read no further. None: there is no such value.
 
-    If `only` has names, other fields of objects are dropped, see `read_entries`.
+    If `only` has names, other fields of objects are dropped, which saves memory.
 
     Raises:
-        DataFileInvalid: see `read_json`.
+        DataFileInvalid: the file cannot be read, or is not JSON.
     """
     return next(_parsed(file, "items", name, only), None)
 
@@ -108,7 +108,11 @@ class _Object(dict[str, Any]):
 
 
 def _parsed(file: Path, method: str, prefix: str, only: Collection[str] = ()) -> Iterator[Any]:
-    """Parse with ijson, which the core install lacks."""
+    """Parse a file as a stream with ijson, which the core install lacks.
+
+    `method` is ijson's function: `items` yields the values at the dotted path `prefix`, in which `item` stands for each
+    entry of a list. `kvitems` yields the names and values of the object there.
+    """
     import ijson
 
     faulty: list[str] = []
@@ -122,6 +126,7 @@ def _parsed(file: Path, method: str, prefix: str, only: Collection[str] = ()) ->
                 if faulty:
                     break
                 yield value
+                # An error then names the last member that was read.
                 if method == "kvitems":
                     after = f", after {value[0]!r}"
     except OSError as error:

@@ -33,6 +33,7 @@ class Nesting:
     def feed(self, piece: bytes) -> None:
         """Follow the next piece."""
         piece = self._backslash + piece
+        # Escapes are removed, so that an escaped quote does not end a string.
         if b"\\" in piece:
             piece = ESCAPE.sub(b"", piece)
         self._backslash = b"\\" if piece.endswith(b"\\") else b""

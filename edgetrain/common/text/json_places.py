@@ -26,7 +26,8 @@ class PlacedStream:
 
     def __init__(self, opened: BinaryIO) -> None:
         self._opened = opened
-        # of the first byte that is kept
+        # `_part` is the last part that was read, and `_held` the same with up to `KEPT` bytes before it. The line and
+        # the column are those of the first byte of `_held`.
         self._line = 1
         self._column = 1
         self._held = b""
@@ -54,9 +55,12 @@ class PlacedStream:
         reported = error.args[0] if error.args else ""
         message = reported if isinstance(reported, bytes) else str(reported).encode()
         held = self._held.lstrip(CONTINUED)
+        # `stop` becomes the position in `held` at which the parser stopped.
         if b"premature EOF" in message:
             stop = len(held)
         else:
+            # The message's second line is the quotation, with spaces for line breaks. The part is padded and changed in
+            # the same way, so that the quotation is also found at its very beginning.
             shown = message.split(b"\n")[1][BLANKS:] if b"\n" in message else b""
             blank = b" " * SHOWN_BEFORE + self._part.replace(b"\n", b" ").replace(b"\r", b" ")
             stop = blank.find(shown) - BLANKS + len(held) - len(self._part)
@@ -80,6 +84,7 @@ def _fault(text: str, stop: int, message: bytes) -> Fault:
     if b"premature EOF" in message:
         return fault_at(text, len(text))
     if b"invalid bytes" in message:
+        # Decoding has replaced the bytes by U+FFFD. A character of UTF-8 has at most 4 bytes.
         return Fault(text.find("\ufffd", max(0, stop - 4)), "this is not UTF-8: expected text saved as UTF-8")
     if b"overflow" in message:
         return Fault(stop, "this number is too large: expected at most 64 bits")
@@ -90,6 +95,7 @@ def _fault(text: str, stop: int, message: bytes) -> Fault:
     if b"after key and value" in message:
         return fault_at(text, stop - 2 if text[stop - 2] == '"' and text[stop - 1].strip() else stop)
     place = stop - 1
+    # The token is a string, so go back to its opening quote, past any escaped ones.
     if text[place] == '"':
         while (place := text.rfind('"', 0, place)) > 0 and text[place - 1] == "\\":
             pass

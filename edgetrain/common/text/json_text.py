@@ -90,6 +90,7 @@ def _refused_at(text: str) -> Fault | None:
             names.append(set())
         elif piece in ("}", "]"):
             names.pop()
+        # The last string before a colon is a name. It is decoded, because escapes can spell it in several ways.
         elif piece == ":":
             if (decoded := json.loads(name, strict=False)) in names[-1]:
                 return Fault(place, f"{decoded!r} is given twice: expected it only once")

@@ -29,6 +29,7 @@ ASCII: Final[dict[int, str]] = str.maketrans(
 def _forms(decimal: str, group: str) -> tuple[re.Pattern[str], re.Pattern[str]]:
     """Return patterns of numbers with this decimal mark: without thousands separators, and with them."""
     plain = rf"(?:\d+(?:_\d+)*(?:{decimal}\d*)?|{decimal}\d+)(?:[eE][+-]?\d+)?"
+    # Groups of three digits, all with the same separator: the `group` mark, an apostrophe or a space.
     grouped = rf"[1-9]\d{{0,2}}([{group}' ])\d{{3}}(?:\1\d{{3}})*(?:{decimal}\d*)?"
     return re.compile(plain), re.compile(grouped)
 
@@ -69,6 +70,7 @@ def _unsigned(text: str, decimal: Mark) -> float | None:
 def named_ranges(noun: str, numbers: Iterable[int]) -> str:
     """Name numbered things by their ranges: `round 2`, `rounds 1 to 3, 7`."""
     ordered = sorted(numbers)
+    # Within a run of consecutive numbers, each differs from its position by the same amount.
     runs = ([number for _, number in run] for _, run in groupby(enumerate(ordered), lambda pair: pair[1] - pair[0]))
     ranges = (str(run[0]) if len(run) == 1 else f"{run[0]} to {run[-1]}" for run in runs)
     return f"{noun}{'' if len(ordered) == 1 else 's'} {', '.join(ranges)}"

@@ -22,7 +22,7 @@ _WORDS: Final = ContextVar[Words]("words", default=as_flag)
 
 
 def option(name: str, value: str = "") -> str:
-    """Return the words for an option."""
+    """Return the words for an option, with its value if one is given, as the current reader would type them."""
     return _WORDS.get()(name, value)
 
 

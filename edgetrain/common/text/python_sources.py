@@ -44,11 +44,13 @@ def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Pat
     """
     root = file.parent
     if module is not None:
+        # Go up to the folder that contains the top-level package.
         root = file.parents[module.count(".") + (file.name == INIT)]
     package = None if module is None else module.partition(".")[0]
     sources: dict[str, bytes | Path] = {}
     modules: dict[str, ParsedModule] = {}
     folders: dict[str, Path] = {}
+    # Each entry has the key in the result, the module's full name, and its file.
     waiting = [("", module or "", file)]
     while waiting:
         name, full_name, path = waiting.pop()
@@ -76,6 +78,7 @@ def files_of(file: Path) -> dict[str, bytes | Path]:
     """
     files = {}
     for name, body in read_sources(file).items():
+        # The key is a module's name if the value is bytes, and otherwise a path. "" is the task's own file.
         module = file_of_module(file.parent, name) if name and isinstance(body, bytes) else None
         path = Path(name or file.name) if module is None else module.relative_to(file.parent)
         if not path.is_absolute() and ".." not in path.parts:
@@ -193,6 +196,7 @@ def _imported(nodes: Iterable[ast.AST], package: str) -> Iterator[str]:
         if isinstance(node, ast.Import):
             names = [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom) and (base := resolve_import(node, package)):
+            # In `from a import b`, b may be a module. If it is not, the caller finds no file for it.
             names = [f"{base}.{alias.name}" for alias in node.names]
         for name in names:
             parts = name.split(".")

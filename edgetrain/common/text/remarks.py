@@ -14,6 +14,7 @@ class Remarks:
 
     def __init__(self) -> None:
         self._counts = Counter[str]()
+        # Each remark with its names. The inner dictionary serves as a set that keeps its order.
         self._names: dict[str, dict[str, None]] = {}
 
     def state(self, sentence: str) -> None:
@@ -44,7 +45,7 @@ class Remarks:
     def sentences(self, only: Collection[str] | None = None) -> list[str]:
         """Return the remarks, or `only` some, in the order in which they first occurred.
 
-        Each has all its names, and keeps its code.
+        Each has all its names. A remark that is a `Note` keeps the code by which programs recognise it.
         """
         return [keep_code(self._describe(remark), remark) for remark in self._names if only is None or remark in only]
 

@@ -67,7 +67,10 @@ class SourceFile:
         self._splice(len(self._text), len(self._text), text)
 
     def append(self, node: Listing, entries: Sequence[str], *, are_keywords: bool = False) -> None:
-        """Add entries after the last one, on lines of their own if the closing bracket has one."""
+        """Add entries after the last one, on lines of their own if the closing bracket has one.
+
+        In a call they follow the positional arguments, or with `are_keywords` the keywords.
+        """
         existing: list[Placed]
         if isinstance(node, ast.Call):
             existing = [*node.args]
@@ -85,9 +88,11 @@ class SourceFile:
         end = self._locate(existing[-1])[1]
         comma = COMMA.match(self._text, end)
         rest = LINE_END.match(self._text, comma.end() if comma else end)
+        # The entries stay on the same line if code follows the last one, or if that is on the line of the opening.
         if rest is None or existing[-1].lineno == node.lineno:
             self._splice(end, end, "".join(f", {entry}" for entry in entries))
             return
+        # Otherwise each gets a line with the last entry's indentation. A comment after that entry stays with it.
         line = self.lines[existing[-1].lineno - 1]
         added = "".join(f"\n{line.removesuffix(line.lstrip())}{entry}," for entry in entries)
         self._splice(end, rest.end(), f",{rest[0].decode()}{added}")

@@ -59,6 +59,7 @@ class StaticValues:
 
     def __init__(self, modules: Mapping[str, ParsedModule]) -> None:
         self._modules = modules
+        # Each node -> the scope around it. `ast.walk` yields a node before its children, so its entry exists in time.
         self._scopes: dict[ast.AST, ast.AST] = {}
         self._assigned: dict[Variable, list[ast.AST]] = defaultdict(list)
         for tree, package in modules.values():
@@ -72,6 +73,7 @@ class StaticValues:
         """Return what a module, a class or a function assigns to one of its variables, or imports under its name."""
         if (scope, name) in self._assigned:
             return self._assigned[scope, name]
+        # A name that is not assigned may come from any `from MODULE import *`.
         packages = self._assigned.get((scope, STAR), ())
         return [Imported(f"{package.name}.{name}") for package in packages if isinstance(package, Imported)]
 
@@ -90,11 +92,14 @@ class StaticValues:
         return (value for value, _ in self._resolve(node, frozenset()) if isinstance(value, ast.Constant))
 
     def _follow(self, node: ast.AST, pending: frozenset[Variable]) -> Iterator[Reached]:
+        """Yield what a name or an attribute refers to. Unlike `_resolve`, this does not evaluate what it finds."""
         match node:
             case ast.Name(name):
                 yield from self._follow_variable(self._find_scope(node, name, pending), name, pending)
             case Imported(name):
                 module, _, member = name.rpartition(".")
+                # A member of one of the task's own modules is followed there. Modules and outside names stay as they
+                # are.
                 if module and module in self._modules and name not in self._modules:
                     yield from self._follow_variable(self._modules[module].tree, member, pending)
                 else:
@@ -128,6 +133,7 @@ class StaticValues:
                     yield from self._resolve_all(_list_items(container), passed)
             case ast.Call():
                 yield from self._resolve_call(node, pending)
+            # Joined containers have the items of both sides, so each side counts as a possible value.
             case ast.BinOp(first, ast.Add() | ast.BitOr(), second) | ast.IfExp(_, first, second):
                 yield from self._resolve_all((first, second), pending)
             case ast.List(items) | ast.Tuple(items) | ast.Set(items):
@@ -157,6 +163,7 @@ class StaticValues:
         return scope
 
     def _resolve_call(self, call: ast.Call, pending: frozenset[Variable]) -> Iterator[Reached]:
+        """Yield the possible results of a few known functions and methods, or of a function in these modules."""
         match call:
             case ast.Call(ast.Name(name) | ast.Attribute(_, name), [iterable, *_]) if name in COLLECTORS:
                 yield _list_of(AnyItem(iterable)), pending
@@ -211,6 +218,7 @@ def _list_assignments(node: ast.AST, package: str) -> Iterator[tuple[str, ast.AS
 
 
 def _unpack(target: ast.expr, value: ast.expr) -> Iterator[tuple[str, ast.AST]]:
+    """Yield the names in an assignment's target with their values. `a, b = x` gives `x[0]` and `x[1]`."""
     match target:
         case ast.Name(name):
             yield name, value
@@ -221,6 +229,7 @@ def _unpack(target: ast.expr, value: ast.expr) -> Iterator[tuple[str, ast.AST]]:
 
 def _list_of(item: ast.expr) -> ast.List:
     """Return a list with an unknown number of such items."""
+    # This is `[*[item]]`. The star keeps `_select` from relying on positions.
     return ast.List([ast.Starred(ast.List([item]))])
 
 

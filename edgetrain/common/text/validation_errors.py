@@ -31,6 +31,7 @@ PLACEHOLDER: Final = "Comment"
 def sentence_of(error: ValidationError, kind: type[Contract]) -> str:
     """Describe the first invalid field, its value and what was expected. Misspelt fields come before missing ones."""
     problems = error.errors(include_url=False)
+    # False sorts first: the console's placeholder is reported last, and a missing field before it.
     first = min(problems, key=lambda problem: (problem["loc"] == (PLACEHOLDER,), problem["type"] == "missing"))
     path = [str(name) for name in first["loc"]]
     field = ".".join(path)
@@ -45,6 +46,7 @@ def sentence_of(error: ValidationError, kind: type[Contract]) -> str:
         return f"{field} is missing: expected a value"
     if first["type"] == "extra_forbidden":
         return _unknown(path, kind)
+    # A field that needs an object has another kind of value.
     if first["type"] == "model_type":
         return (
             f"{field} is {short(first['input'])}: "
@@ -73,6 +75,7 @@ def _unknown(path: Sequence[str], kind: type[Contract]) -> str:
     """Refuse an unknown field, and list the valid ones."""
     siblings = list(_fields(_contract_at(path[:-1], kind)))
     name = ".".join(path)
+    # Look among the fields at the same place first, and then anywhere in the input.
     meant = next((".".join([*path[:-1], near]) for near in _meant(path[-1], siblings)), None)
     meant = meant or next(_meant(path[-1], _nested(kind)), None)
     return (

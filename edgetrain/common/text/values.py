@@ -56,5 +56,6 @@ def flag_of(value: object) -> bool | None:
         return bool(value)
     if isinstance(value, str):
         value = value.strip().casefold()
+        # The second look-up accepts other spellings of 0 and 1, such as "1.0".
         return FLAGS.get(value, FLAGS.get(str(whole_of(value))))
     return FLAGS.get(str(whole_of(value)))
