@@ -77,6 +77,8 @@ def make_next_model(
         ValueError: there is no partial sum, one does not have the model's size, `weight` is not positive,
             or the arrays of the state do not match the strategy's.
     """
+    # The phases: add up the wholes of all partial sums, write the new file's header, and then go through the chunks.
+    # Within a chunk, the strategy gets one block of one tensor at a time.
     parameters = sum(spec.size for spec in specs)
     if ranges:  # a robust rule's result is the change itself, in float64, so nothing is left to divide by
         partials = [ConcatenatedSource(partials)]
@@ -124,6 +126,8 @@ def make_next_model(
     @cache
     def compute_group_mean(group: str) -> npt.NDArray[np.float64]:
         """Return the mean of what the clients sent in an auxiliary tensor, which any chunk may need whole."""
+        # `AUXILIARY` separates a group's name from a tensor's. A group that was declared with a shape has only one
+        # tensor.
         name = group + AUXILIARY + ONLY
         place = dict(locate_tensors(specs, 0, parameters))[name]
         shape = next(spec.shape for spec in specs if spec.name == name)
@@ -141,6 +145,7 @@ def make_next_model(
         _add_partial_sums(partials, start, total[:count], addend[:count])
         state_arrays.read(start, params[:count])
         for name, span in locate_tensors(specs, start, stop):
+            # `span` and `block` are positions within the chunk, so `start + low` is the position in the model.
             for low in range(span.start, span.stop, block_size):
                 block = slice(low, min(low + block_size, span.stop))
                 averaged = None
@@ -190,6 +195,7 @@ def _average_statistic(strategy: Strategy, values: Float32, sums: Sums) -> Float
     """
     if AUXILIARY in sums.tensor and isinstance(strategy, WithAuxiliary):
         return strategy.apply_further(values.copy(), sums)
+    # `apply` returns the next values and the next state, which is empty here.
     return PLAIN_MEAN.apply(values, {}, sums)[0]
 
 

@@ -44,6 +44,7 @@ def orthogonalise_momentum(momentum: Float64) -> Float64:
 
     Every machine gets the same bits.
     """
+    # With the shorter side first, X X^T is the smaller of the two possible products.
     if len(momentum) > momentum.shape[1]:
         return orthogonalise_momentum(momentum.T).T
     highest = float(np.abs(momentum).max())
@@ -57,6 +58,7 @@ def orthogonalise_momentum(momentum: Float64) -> Float64:
     for _ in range(ITERATIONS):
         square = _round_to_grid(x @ x.T)
         x = _round_to_grid(a * x + _round_to_grid(b * square + c * (square @ square)) @ x)
+    # With singular values of 1, the entries' root mean square is 1 / sqrt(columns).
     return x * (STEP_SIZE * sqrt(x.shape[1]))
 
 

@@ -35,6 +35,7 @@ def _compute_decay(schedule: Schedule, round_number: int, rounds: int) -> float:
     done = min(round_number - 1, rounds)
     final = schedule.final or 0.0
     gamma = schedule.gamma or 1.0
+    # With these defaults, the last line also covers the constant and the exponential schedule.
     every = schedule.every or 1
     if schedule.name == "cosine":
         return final + (1 - final) * (1 + cos(pi * done / rounds)) / 2

@@ -50,6 +50,7 @@ def merge_bins(bins: Mapping[int, int], min_group: int) -> dict[int, int]:
     below = [*accumulate(bins[index] for index in indices)]
     cuts = [below[position] for position in select_cuts(below, total, min_group)]
     groups = zip([0, *cuts], [*cuts, total], strict=True)
+    # A group has the values from rank `begin` to `end`, and the search finds the bin of the middle one.
     return {indices[bisect_left(below, (begin + end) / 2)]: end - begin for begin, end in groups}
 
 

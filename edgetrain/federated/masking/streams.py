@@ -36,6 +36,7 @@ def expand_seed(seed: bytes, first: int, count: int, size: MaskedBytes) -> UInt6
 
     The cipher's counter is the block's number.
     """
+    # The stream starts at the block that has the first wanted byte, and the bytes before that one are skipped.
     block, skipped = divmod(first * size, AES_BLOCK)
     cipher = Cipher(algorithms.AES(seed), modes.CTR(block.to_bytes(AES_BLOCK)))
     stream = cipher.encryptor().update(bytes(skipped + count * size + SPARE_BYTES))

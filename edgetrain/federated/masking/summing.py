@@ -69,6 +69,8 @@ def sum_masked(
     ) as parts:
         for start, stop in split_into_chunks(numbers, CHUNK):
             total = np.zeros(stop - start, np.uint64)
+            # `parts` yields, for each chunk, that chunk of every update in turn. The clients have applied their weights
+            # already.
             for _ in opened:
                 total += view_elements(next(parts).data.cast("B"), len(total), size)
             sink.write(reduce_to_ring(total, size).astype("<u8", copy=False).data.cast("B"))
@@ -116,6 +118,7 @@ class UnmaskedSum:
         Raises:
             ValueError: the sizes of the masks and of the partial sums differ.
         """
+        # A partial sum has 8 bytes for each number, and the masks have `size`. All must have the same count of numbers.
         if masks is not None and {8 * masks.size} != {size * partial.size for partial in partials}:
             raise ValueError(f"the sum of masks has {masks.size} bytes: expected {size} for each number of the sums")
         self._partials = partials

@@ -27,6 +27,7 @@ from edgetrain.federated.sums.aggregation import MAGIC, MAGIC_BITS
 from edgetrain.federated.sums.large_numbers import compute_split_unit, split_off_wholes
 
 Delta = Mapping[str, Array]
+# The weight of each update if they are not weighted by their examples.
 ONE_EACH: Final = 1
 
 
@@ -84,6 +85,7 @@ def quantize_and_mask(
         return masked
     scale = weight * 2.0**number_format.fraction_bits
     unit = compute_split_unit(number_format)
+    # The largest magnitude of one client's whole with which the cohort's sum still fits into a signed element.
     bound = 2.0 ** (8 * size - 1) / number_format.cohort_size
     first = 0
     wholes = []
@@ -102,11 +104,14 @@ def quantize_and_mask(
             numbers = values[start:stop].astype(np.float64)
             numbers *= scale
             numbers += MAGIC  # with the aggregator's rounding
+            # Adding `MAGIC` has rounded each float64 to an integer, which is now in its lowest bits. The bits above
+            # them are those of `MAGIC` itself.
             integers = numbers.view(np.int64)
             if size == 8:  # 6 bytes do not include these bits
                 integers -= MAGIC_BITS
             _write_masked(masked, integers, first + start, mask, size)
         first += tensor.size
+    # The wholes of all statistics follow the parameters, as in a partial sum.
     if wholes:
         _write_masked(masked, np.concatenate(wholes), first, mask, size)
     return masked

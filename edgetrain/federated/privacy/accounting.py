@@ -91,6 +91,7 @@ def plan_share(run_id: str, run_input: RunInput, clients: int, measured: int = 0
         ValueError: no noise multiplier reaches the epsilon.
     """
     settings = run_input.privacy
+    # The number of imported clients in a round, which Lambda functions train.
     functions = run_input.functions
     assert settings is not None, "the run is private"  # noqa: S101
     by_clients = settings.where == "client"
@@ -104,6 +105,7 @@ def plan_share(run_id: str, run_input: RunInput, clients: int, measured: int = 0
     share = RunShare(
         run_id=run_id,
         rounds=run_input.rounds,
+        # If the run gives an epsilon instead of a multiplier, `MAX_NOISE` is a placeholder until the calibration below.
         noise_multiplier=(settings.noise_multiplier or MAX_NOISE) / (2 if by_clients else 1),
         sampling_probability=1.0 if by_clients or not functions else functions / clients,
         clients=charged,
@@ -111,6 +113,7 @@ def plan_share(run_id: str, run_input: RunInput, clients: int, measured: int = 0
     )
     if measured:
         epsilon = settings.epsilon or compute_epsilon(Uses(runs=(share,)), settings.delta)
+        # The noise is on a sum over `measured` clients, so the mean's deviation is the noise divided by that number.
         noise = max(calibrate_gaussian_noise(METRIC_SHARE * epsilon, settings.delta), MIN_METRIC_DEVIATION * measured)
         if noise <= MAX_METRIC_DEVIATION * measured:
             share = share.model_copy(update={"metric_noise": ceil(noise * 1e4) / 1e4, "measurements": 1})
@@ -166,6 +169,7 @@ def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
     while low > MIN_NOISE and suffices(low):
         high = low
         low = max(MIN_NOISE, low / SEARCH_FACTOR)
+    # The multiplier is rounded up to four decimals, which can only lower the epsilon.
     return with_noise(ceil(bisect_noise(suffices, low, high, PRECISION) * 1e4) / 1e4).runs[0]
 
 
@@ -193,6 +197,8 @@ def _compute_device_epsilon(uses: Uses, delta: float) -> float:
 @lru_cache(maxsize=256)
 def _compute_cohort_epsilon(rounds: tuple[GaussianRounds, ...], delta: float) -> float:
     """Return the epsilon of an imported client for somebody who knows in which rounds it was drawn."""
+    # `unsampled` is an upper bound: the client is drawn in every round. `expected` counts the mean number of draws. If
+    # they are equal, sampling gains nothing. Otherwise `expected` only sets the step.
     unsampled = compute_gaussian_epsilon(sum(count / noise**2 for noise, _, count in rounds), delta)
     expected = compute_gaussian_epsilon(
         sum(count * probability / noise**2 for noise, probability, count in rounds), delta

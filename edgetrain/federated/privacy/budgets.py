@@ -45,6 +45,7 @@ def list_charged_uses(budget: PrivacyBudget, devices: Iterable[DeviceRounds], ru
     past = [share for share in budget.runs if share.run_id not in running and share.has_devices]
 
     def compute_cost(taken: DeviceRounds) -> float:
+        # A Gaussian mechanism costs 1 / multiplier^2, and such costs add up (`gaussian.py`).
         return sum(taken.get(share.run_id, 0) / share.noise_multiplier**2 for share in past)
 
     busiest = max(devices, key=compute_cost, default={})
@@ -54,6 +55,7 @@ def list_charged_uses(budget: PrivacyBudget, devices: Iterable[DeviceRounds], ru
             return share.model_copy(update={"device_rounds": busiest.get(share.run_id, 0)})
         if share.run_id not in running or share.reserved is None:
             return share
+        # A run with a noisy metric will measure once more, after the rounds that it has still reserved.
         measurements = share.measurements + (share.metric_noise is not None and share.reserved > share.rounds)
         return share.model_copy(update={"rounds": share.reserved, "measurements": measurements})
 

@@ -76,6 +76,7 @@ def compute_sum_noise(settings: PrivacySettings, privacy: RoundPrivacy, *, earli
     noise = privacy.noise_multiplier
     if settings.clip_norm != ADAPTIVE:
         return noise
+    # For an `earlier` run the count's sensitivity is 1/2, so its noise multiplier is twice its deviation.
     count_noise = _choose_count_noise(privacy, earlier=earlier) * (2 if earlier else 1)
     return 1 / sqrt(1 / (noise * noise) - 1 / (count_noise * count_noise))
 

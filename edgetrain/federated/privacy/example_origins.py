@@ -46,6 +46,8 @@ def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manife
     noise = min(share.noise_multiplier / 2, MAX_EXAMPLE_NOISE)
     if noise < MIN_EXAMPLE_NOISE:
         return ExampleUses(unprotected="its task's means and deviations have too little noise (--statistics-epsilon)")
+    # One release of the statistics is accounted like one step of DP-SGD that draws every example. The clip norm has no
+    # effect on epsilon.
     once = ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=1)
     return earlier.including(ExampleUse(id=share.release, privacy=once, steps=1))
 
@@ -91,6 +93,7 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
         PrivacyBudgetSpent: they would exceed it.
     """
     settings = run.input.example_privacy
+    # The noise was calibrated to the input's own rounds, so only rounds that are added later can exceed the epsilon.
     if settings is None or settings.epsilon is None or rounds <= run.input.rounds:
         return
     use = make_example_use(run.run_id, run.client, rounds)

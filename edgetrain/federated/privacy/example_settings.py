@@ -41,6 +41,7 @@ def apply_example_privacy(client: ClientSettings, run_input: RunInput, spec: Tas
             wanted.epsilon or 0, wanted.delta, wanted.sampling_rate, steps * run_input.rounds, is_tight=is_tight
         )
     except ValueError as error:
+        # The error's text begins with `epsilon` or `delta`, so the prefix makes the field's full name.
         raise InvalidRunInput(f"example_privacy.{error}; expected a larger one, or fewer steps") from error
     privacy = ExamplePrivacy(clip_norm=wanted.clip_norm, noise_multiplier=noise, sampling_rate=wanted.sampling_rate)
     client = client.model_copy(update={"steps": steps, "example_privacy": privacy})

@@ -65,6 +65,7 @@ def compute_tight_epsilon(releases: Releases, delta: float) -> float:
         return bound
     if all(rate == 1 for _, rate in steps):
         return min(bound, compute_gaussian_epsilon(sum(count / noise**2 for (noise, _), count in steps.items()), delta))
+    # The Fourier accountant gets the order that has given the Renyi bound, and integrates there.
     return tighten_epsilon(steps, delta, bound, RDP_ORDERS[_convert_to_epsilons(steps, delta).index(bound)])
 
 
@@ -91,6 +92,7 @@ def calibrate_example_noise(
         return accountant([*earlier, (step, steps)], delta) <= epsilon
 
     def bisect(accountant: Accountant, low: float, high: float) -> float:
+        # The multiplier is rounded up to four decimals, which can only lower the epsilon.
         return ceil(bisect_noise(partial(is_enough, accountant), low, high, PRECISION) * 1e4) / 1e4
 
     if not is_enough(compute_rdp_epsilon, MAX_EXAMPLE_NOISE):
@@ -113,6 +115,7 @@ def is_dominated(releases: Releases, allowed: Releases) -> bool:
     """
     steps = _count_steps(releases)
     allowed_steps = _count_steps(allowed)
+    # For counters, `<=` means that no kind of step occurs more often.
     if steps <= allowed_steps:
         return True
     epsilons = _convert_to_epsilons(allowed_steps, MIN_DELTA)
@@ -143,6 +146,7 @@ def _convert_to_epsilons(steps: StepCounts, delta: float) -> list[float]:
 def _compose_rdp(steps: StepCounts) -> list[float]:
     """Return the Renyi divergence of all these steps for each of `RDP_ORDERS`."""
     by_kind = [[count * divergence for divergence in _compute_rdp(*kind)] for kind, count in steps.items()]
+    # `RDP_ORDERS` is in the `zip` so that there is an entry for each order even without any steps.
     return [fsum(divergences) for _, *divergences in zip(RDP_ORDERS, *by_kind, strict=True)]
 
 

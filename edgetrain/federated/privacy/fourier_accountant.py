@@ -44,6 +44,7 @@ def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float)
     `bound` is returned unchanged.
     """
     tilt = order - 1
+    # The rule's error is about exp(-2 pi tilt / spacing). This spacing makes it delta exp(-ALIASING).
     spacing = 2 * pi * tilt / (ALIASING - log(delta))
     low = MIN_SHARE * bound
     high = bound
@@ -81,6 +82,8 @@ def _sample_line(
     line = []
     for k in range(MAX_POINTS):
         z = complex(tilt, k * spacing)
+        # With the moment A of `subsampled_gaussian.py`, a step's M(z) is A(z + 1) for a removed example, and A(-z) for
+        # an added one.
         moment = sum(
             count * _cached_moment(noise, rate, z + 1 if is_removal else -z) for (noise, rate), count in steps.items()
         )

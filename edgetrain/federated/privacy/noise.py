@@ -45,6 +45,7 @@ def discrete_gaussian(seed: bytes, first: int, count: int, sigma: float) -> Int6
     if first < 0 or count < 0:
         raise ValueError(f"{count} numbers from place {first} on: expected numbers of 0 or more")
     noise = np.empty(count, np.int64)
+    # All blocks that overlap the range. `-(-a // b)` divides and rounds up.
     for index in range(first // BLOCK, -(-(first + count) // BLOCK)):
         start = index * BLOCK
         low = max(first, start)
@@ -59,6 +60,8 @@ def _block(seed: bytes, index: int, sigma: float) -> Int64:
     accepted = []
     missing = BLOCK
     while missing > 0:
+        # Some proposals are rejected, so a few more are made than are missing. The count is a part of how the stream is
+        # read: another one would give other noise for the same seed.
         accepted.append(_accepted(words, missing + missing // 8 + 16, sigma))
         missing -= len(accepted[-1])
     return np.concatenate(accepted)[:BLOCK]
@@ -68,6 +71,7 @@ def _accepted(words: "_Words", proposals: int, sigma: float) -> Int64:
     """Make a number of proposals. Returns the accepted ones, in order."""
     width, thresholds = _strips(sigma)
     strips = np.searchsorted(thresholds, words.draw(proposals), side="right").astype(np.int64)
+    # One word gives both the sign, by its highest bit, and the position in the strip, by its lowest bits.
     bits = words.draw(proposals)
     is_negative = (bits >> np.uint64(63)).astype(bool)
     places = (bits & np.uint64(width - 1)).astype(np.int64)
@@ -97,6 +101,7 @@ def _happens(words: "_Words", exponents: Float64) -> npt.NDArray[np.bool_]:
     while len(left):
         below = (exponents[left] / number * 2.0**64).astype(np.uint64)
         left = left[words.draw(len(left)) < below]
+        # Each draw that succeeds changes whether the failing one will have an odd number.
         happened[left] = ~happened[left]
         number += 1
     return happened

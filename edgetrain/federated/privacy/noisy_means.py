@@ -32,6 +32,8 @@ def compute_noisy_means(values: Float64, noise_multiplier: float) -> Float64:
     """
     _, groups, numbers = values.shape
     takes_part = np.isfinite(values).all(2, keepdims=True)
+    # The values move to the range from -1 to 1, and a client without a part adds 0. `sums` is [groups, numbers + 1],
+    # with the number of clients in the last column.
     centred = 2 * np.where(takes_part, values, 0.5).clip(0, 1) - 1
     sums = np.rint(np.concatenate([centred, takes_part], 2) * STEPS).astype(np.int64).sum(0)
     sigma = compute_mean_noise(noise_multiplier, groups, numbers) * STEPS

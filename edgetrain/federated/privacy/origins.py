@@ -61,6 +61,7 @@ PUBLIC_TEST: Final = "a public test set (`edgetrain data import --public-test FI
 
 def has_public_test(index: DataIndex) -> bool:
     """Return whether the test set belongs to no client: it is the task's own, or the user gave it separately."""
+    # An import records `split` for a task's own test set, and `test_sha256` for a separately given one.
     return "split" in index.source or "test_sha256" in index.source
 
 
@@ -157,6 +158,7 @@ def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrig
             f"{refused}, because an earlier version did not record whether its classes and columns come from the "
             "clients' data: start the run with --task FILE, or import the data again"
         )
+    # `AT_SITES` stands for data that were never imported, so the remedy cannot be another import.
     if program.origin is not None and program.origin.kind == "clients" and index.dataset_id == AT_SITES:
         raise InvalidRunInput(
             f"{refused}, whose classes and columns were computed from the clients' data without noise: "

@@ -13,6 +13,7 @@ def check_delta(settings: PrivacySettings, clients: int) -> None:
     Raises:
         InvalidRunInput: it is too large.
     """
+    # At such a delta, even publishing one random client's data would meet the guarantee.
     if settings.delta * clients >= 1:
         raise InvalidRunInput(
             f"privacy.delta is {settings.delta:g}: expected less than 1 / {clients}, 1 divided by the number of clients"
@@ -29,6 +30,7 @@ def plan_privacy(wanted: RunInput, clients: int) -> PrivacyPlan:
     settings = wanted.privacy
     if settings is None:
         raise UsageError("the run is not private: expected --epsilon or --noise-multiplier")
+    # `functions` is the number of imported clients in a round, which Lambda functions train.
     if wanted.functions > clients:
         raise UsageError(f"clients_per_round is {wanted.functions}: expected at most {clients}, all clients")
     check_delta(settings, clients)

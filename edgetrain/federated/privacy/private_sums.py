@@ -95,6 +95,7 @@ def privatize_update(
                 stop = min(start + NOISE_CHUNK, spec.size)
                 noise = discrete_gaussian(seed, first + start, stop - start, sigma)
                 sums = np.rint(values[start:stop].astype(np.float64) / step) + noise
+                # The aggregator refuses values beyond `max_abs_delta`. Clipping after the noise costs no privacy.
                 noisy[start:stop] = (sums * step).astype(np.float32).clip(-bound, bound)
             clipped[spec.name] = noisy.reshape(spec.shape)
         first += spec.size

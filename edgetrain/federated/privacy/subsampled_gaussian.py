@@ -43,6 +43,7 @@ def compute_log_moment(noise: float, rate: float, order: complex) -> complex:
 def _compute_logs(noise: float, rate: float, spacing: float, place: int) -> tuple[float, float]:
     """Return the logarithms of Q's weight and of P / Q at a point of the grid."""
     z = place * spacing
+    # P / Q has two terms, for a step without the example and with it. Their logarithms are added without overflow.
     without = log1p(-rate)
     sampled = log(rate) + (2 * z - 1) / (2 * noise**2)
     log_ratio = max(without, sampled) + log1p(exp(-abs(without - sampled)))

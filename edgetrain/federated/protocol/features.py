@@ -155,6 +155,7 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
     A newer setting counts only if it differs from its default.
     """
     used = {"local_statistics": terms.norm_statistics == "local", "masks": terms.masks, "privacy": terms.privacy}
+    # Newer settings are left out of the dump while they have their defaults.
     settings = terms.settings.model_dump().keys() - BASELINE_SETTINGS
     choices = set[str]([terms.settings.optimizer, terms.update_format]) - BASELINE_CHOICES
     if (client_side := terms.settings.strategy) is not None:
@@ -165,6 +166,7 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
         choices |= {TRAINER, CODE + terms.trainer}
     if terms.learner is not None:
         choices.add(LEARNER + terms.learner.name)
+        # A learner's settings have `version` only if it is not the first.
         if terms.learner.name == Trees.name and "version" in terms.learner.settings:
             choices.add(TREES_2)
     if isinstance(terms, OpenRound):

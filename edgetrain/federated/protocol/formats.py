@@ -145,6 +145,7 @@ class Integers:
 
     def check(self, update: Update, rules: UpdateRules) -> None:
         """Read the whole update, and raise `UpdateRefused` if it breaks the rules."""
+        # Without a sink, the update is only checked.
         for error in add_integers([update], rules, self.learner.max_term, None, 0).refused:
             raise error
 
@@ -187,11 +188,13 @@ class Masked:
 
         At worst, each float32 is a moving mean or variance, and becomes two integers.
         """
+        # A float32 has 4 bytes, so there are at most 2 integers for every 4 bytes.
         numbers = model_bytes // 2 if self.learner is None else self.learner.sums
         return numbers * self.size + limits.UPDATE_HEADER_BYTES
 
     def check(self, update: Update, rules: UpdateRules) -> None:
         """Raise `UpdateRefused` if the update's header is invalid. Its values are masked, so they cannot be checked."""
+        # Only a mask for the keeper (`Masks`) comes with a seed. Masks between sites cancel each other.
         open_masked(update, rules, self.size, has_seed=isinstance(self.masks, Masks))
 
     def sum(

@@ -31,6 +31,7 @@ def choose_scale(largest: float) -> float:
     """Return the smallest power of two s, at least `MIN_SCALE`, with 127 s >= `largest`."""
     if largest <= MAX_LEVEL * MIN_SCALE:
         return MIN_SCALE
+    # `frexp` gives the exponent e with `largest` < 2^e, so 128 times this scale exceeds it. 127 times may not.
     scale = 2.0 ** (frexp(largest)[1] - MAX_LEVEL.bit_length())
     return scale if largest <= MAX_LEVEL * scale else 2 * scale
 
@@ -97,6 +98,7 @@ class Int8Reader:
                 ranges.append((offset, offset + width * (high - low), into[low - start : high - start], scale))
             first += size
         ranges.sort(key=lambda part: part[0])
+        # `breaks` has the positions at which a range does not continue the one before it.
         breaks = [place for place in range(1, len(ranges)) if ranges[place][0] != ranges[place - 1][1]]
         for low, high in zip([0, *breaks], [*breaks, len(ranges)], strict=True):
             self._read_together(ranges[low:high])

@@ -60,20 +60,22 @@ class ColumnEstimator(Estimator):
     FACTORS: Final = (0.04, 2.0)
 
     def compute_terms(self, z: Float64, *, is_first: bool) -> Float64:
-        """See `Estimator`. A gap counts as the centre, as it does in training."""
+        """Return z and z^2 - 1 of each example, weighted and clipped. A gap counts as the centre, as in training."""
         z = np.nan_to_num(z)
         terms = np.stack([z, self.SQUARE_WEIGHT * (z * z - 1)], 1)
         norms = np.sqrt(np.einsum("ijk,ijk->i", terms, terms))
         return np.asarray(terms / np.maximum(norms, self._compute_limit(z.shape[1], is_first))[:, None, None])
 
     def refine(self, estimate: Float64, mean: Float64, noise: float, *, is_first: bool) -> Float64:
-        """See `Estimator`."""
+        """Return the estimate with its centres shifted and its scales stretched, as far as the noise allows."""
         centres, scales, least = estimate
         limit = self._compute_limit(len(centres), is_first)
         error = noise * limit
         measured = mean[CENTRES] * limit
         # Each correction is shrunk towards no change, the more the noisier it is.
         shift = measured * _compute_trust(self.FIRST_SHIFT if is_first else self.LATER_SHIFT, error * error)
+        # The terms' mean gives E[z^2] - 1, and the variance is E[z^2] less the squared mean. The error of that square
+        # adds to the variance's own.
         variance = mean[SCALES] * limit / self.SQUARE_WEIGHT + 1 - shift * measured
         variance_error = error * np.sqrt(1 / self.SQUARE_WEIGHT**2 + 4 * shift * shift)
         cautious = np.maximum(variance, 0) + self.CAUTION * variance_error
@@ -109,7 +111,7 @@ class FeatureEstimator(Estimator):
     MIN_REST: Final = 0.08
 
     def compute_terms(self, z: Float64, *, is_first: bool) -> Float64:
-        """See `Estimator`. The distance is the first number of the second row."""
+        """Return each example's direction in the first row, and its log distance as the second row's first number."""
         terms = np.zeros((len(z), 2, z.shape[1]))
         known = ~np.isnan(z[:, 0])
         distances = np.maximum(np.linalg.norm(z[known], axis=1), np.finfo(np.float32).tiny)
@@ -119,7 +121,7 @@ class FeatureEstimator(Estimator):
         return terms / self.NORM
 
     def refine(self, estimate: Float64, mean: Float64, noise: float, *, is_first: bool) -> Float64:
-        """See `Estimator`.
+        """Return the estimate after one step of the centre along the mean direction, and with a new scale.
 
         The step shrinks by the share of noise in the mean direction, as James and Stein's estimator does.
         """
@@ -130,6 +132,7 @@ class FeatureEstimator(Estimator):
         squared_noise = len(direction) * (noise * self.NORM) * (noise * self.NORM)
         squared_signal = min(max(float(sum_in_order(direction * direction)) - squared_noise, 0), 1)
         trust = squared_signal / (squared_signal + squared_noise)
+        # Moving the centre takes that much off the examples' squared distance, so the scale shrinks accordingly.
         rest = max(1 - trust * squared_signal, self.MIN_REST)
         return np.stack([centres + trust * direction * scales * self.LENGTH, scales * sqrt(rest), least])
 

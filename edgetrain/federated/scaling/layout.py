@@ -69,6 +69,7 @@ def find_layout(spec: TaskSpec) -> Layout:
         size = spec.seen.size
         has_silence = find_kind(spec).has_silence
         return Layout(np.arange(size), np.zeros(size), np.ones(size), np.arange(0), labels, has_silence=has_silence)
+    # `numbers` maps the position of an input to its column of numbers.
     numbers = columns.locate_numbers()
     places = [*numbers]
     gapped = [position for position, column in enumerate(numbers.values()) if column.gaps]

@@ -40,6 +40,7 @@ def in_standardised_units(
     scaler = Scaler(spec, scaling, estimate)
     # The auxiliary tensor moves by the mean of what the clients have sent, so from zero it becomes that mean.
     yield MemorySource(weights.encode(scaler.unfold(model) | {SCALING_TENSOR: np.zeros_like(estimate)})), result.extend
+    # The caller's block has now written the strategy's result to `result`.
     trained = weights.decode_as_views(bytes(result))
     if round_number <= scaling.rounds:
         estimate = scaler.refine(trained[SCALING_TENSOR], compute_mean_noise(run, accepted))

@@ -81,6 +81,7 @@ class Scaler:
             z = np.hstack([z, self._standardise_labels(y)])
         terms = np.zeros((len(x), *self._estimate.shape))
         for estimator, part, weight in self._list_parts():
+            # The estimate's third row, the least variances, is the server's own, and gets no terms.
             terms[:, :2, part] = weight * estimator.compute_terms(z[:, part], is_first=self._is_first)
         return terms.reshape(len(x), -1)
 
@@ -96,6 +97,8 @@ class Scaler:
         """Return the weights that give the model's answers for standardised numbers. This is the inverse of `fold`."""
         weights = self._read_weights(model)
         layout = self._layout
+        # These are the first layer's arrays, [inputs, units] and [units]. They are changed in place, and so in
+        # `weights`.
         kernel, bias, *_ = weights.values()
         shifts = kernel[layout.places] * self._centres[:, None]
         # A gap is not shifted by the centre, so the input that marks it takes its share of the bias back.
@@ -148,6 +151,7 @@ class Scaler:
         label_share = 0.0
         if layout.labels:
             label_share = LABEL_SHARE if layout.inputs else 1.0
+            # The squares of the two weights add up to 1, so that an example's terms keep a norm of at most 1.
             yield ColumnEstimator(), slice(layout.inputs, None), sqrt(label_share)
         if layout.inputs:
             estimator = ColumnEstimator() if layout.has_columns else FeatureEstimator()

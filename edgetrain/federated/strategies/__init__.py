@@ -75,9 +75,11 @@ def get_strategy(settings: StrategySettings, server_learning_rate: float | None 
     rate = settings.server_learning_rate if server_learning_rate is None else server_learning_rate
     if settings.name == CUSTOM_STRATEGY:
         return load_custom_strategy(code, {**(settings.settings or {}), RATE: rate})
+    # A robust rule has already combined the updates (`get_rule`), so only its result is left to apply.
     if settings.is_robust:
         return FedAvg(rate)
     arguments = {field: getattr(settings, field) for field in STRATEGY_DEFAULTS[settings.name]}
+    # Strategies with a client side have the interface of a user's own strategy, which `CheckedStrategy` adapts.
     if settings.name in CLIENT_SIDES:
         return CheckedStrategy(CLIENT_SIDES[settings.name](**{**arguments, RATE: rate}), settings.name)
     strategy: Strategy = STRATEGIES[settings.name](**{**arguments, RATE: rate})

@@ -233,8 +233,11 @@ class TreesLearner(StandaloneLearner):
         return BatchSums(sums, loss / len(y) if len(y) else None)
 
     def compute_next_model(self, model: Model, total: Int64, step: Step) -> dict[str, Array]:
-        # MAP
-        """See `Learner`."""
+        """Return the next model from the total of the clients' sums.
+
+        The phases: take the bias and the scales from a first round, solve the linear part and choose its next terms,
+        refine the grid, grow the trees if the round had a plan, and plan the next round.
+        """
         forest = self.read_forest(model)
         labels, counts, rest = self._divide_sums(total, step.round)
         scales, grid, candidates = self._read_work(model, step)
