@@ -37,6 +37,7 @@ from edgetrain.tasks.base import Task, columns_of
 
 def input_names(task: Task) -> tuple[str, ...]:
     """Return the names of a model's several inputs, in their declared order."""
+    # A task from a model's file has the names in its `shapes`, and an owner's stand-in in its `preprocessing`.
     return tuple(getattr(getattr(task, "shapes", None), "inputs", ()) or task.preprocessing.get(INPUT_NAMES, ()))
 
 
@@ -60,6 +61,7 @@ def choose_columns(task: Task, where: str, names: Sequence[str], earlier: Sequen
     declared = input_names(task)
     plain_names = [*map(plain, names)]
     for order in (declared, earlier):
+        # The names match exactly, or else apart from letter case and spacing, if that makes no two of them equal.
         if sorted(order) == sorted(names) or (
             sorted(map(plain, order)) == sorted(plain_names) == sorted({*plain_names})
         ):
@@ -107,6 +109,7 @@ class Inputs:
             for remark, concerned in table.notes:
                 self.remarks.name(remark, concerned)
             return examples
+        # Without the task's `columns`, nothing is encoded: the named arrays are only put in order, and joined.
         wanted = self.columns.names if is_frame(x) else input_names(self.task) or self.columns.names
         # Letter case and spacing are ignored, unless they are all that distinguishes two of the wanted names.
         compared = str if len({*map(plain, wanted)}) < len(wanted) else plain
@@ -162,10 +165,11 @@ class MemorySource(ArraySource):
         self._inputs = inputs
         self._columns = columns if is_table else None
         self.has_owners = are_owners
+        # The data set records the order of the columns only if the task does not fix it.
         super().__init__(task, arrays, hold_out, self._columns.names if self._columns and not columns_of(task) else ())
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """See `ClientSource`."""
+        """Yield the parts, and afterwards note how the clients' columns differ."""
         task = self._inputs.task
         learned = ("the labels",) if task.kind == "classification" else task.labels
         differences = Differences(task, self._columns, learned, are_owners=self.has_owners)
@@ -197,6 +201,7 @@ def _part(where: str, x: Any, place: int) -> Array:
         )
     if not len(column) or column.dtype.kind in "fiub":
         return np.asarray(column.to_numpy(np.float32))[:, None]
+    # Text is accepted only if it is a column of yes and no. The table has just this column, at position 0.
     flags = table_of_frame(where, column.to_frame()).flags(0)
     if flags is None or flags.gaps.any():
         raise DataFileInvalid(

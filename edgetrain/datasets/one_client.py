@@ -154,6 +154,7 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
             )
         training = parts["train"]
         test = parts.get("test")
+        # An owner that does not validate uses the data's own validation split as its test set.
         if test is None and not folder.options.validates:
             test = parts.pop("validation", None)
         x = training.x[:]
@@ -195,6 +196,8 @@ def make_reader_task(spec: TaskSpec) -> Task:
     """Return a stand-in for the task, without a model, that has all that the readers of data ask of it."""
     preprocessing = spec.preprocessing
     columns = Columns.of_json(preprocessing[TABLE_COLUMNS]) if TABLE_COLUMNS in preprocessing else None
+    # Only detectors have validation images. `task.json` shows them by their loss, or by their kind if they have a
+    # trainer.
     has_validation = spec.loss in ("regions", "soft_regions") or (spec.kind == "detection" and spec.trainer is not None)
     return _Described().changed(
         name=spec.task,

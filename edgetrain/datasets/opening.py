@@ -51,7 +51,7 @@ CELL: Final = re.compile(r'[^,;|"\t\r\n]+')
 
 @dataclass(frozen=True, kw_only=True)
 class FolderOptions:
-    """What a user says about the data in a folder, by any entrance."""
+    """What a user says about the data in a folder: in a command, in Python, or at a site or a device."""
 
     #: Without it, the files and the task show the format.
     format: str | None = None
@@ -137,6 +137,7 @@ class Folder:
         table_endings = endings.intersection(ENDINGS)
         declared = None if task is None else find_declared_kind(task)
         # Kinds that the evidence below does not cover, such as sound, are recognised by their endings.
+        # The baseline kinds are arrays, tables and images.
         other_kinds = [
             kind for kind in KINDS if not kind.is_baseline and endings.intersection(kind.endings) - table_endings
         ]
@@ -234,6 +235,8 @@ class Folder:
         if declared is not None and declared in readers:
             return declared
         reader = readers[0]
+        # The declared kind, if any, does not read this format. Arrays fit any task, and tables any task of a baseline
+        # kind (arrays, tables or images). Another baseline reader fits a task that has no input settings.
         gives_numbers = reader is ARRAYS or (reader is TABLES and find_kind(task).is_baseline)
         if gives_numbers or (reader.is_baseline and find_settings(task) is None):  # the reader checks the shapes
             return reader

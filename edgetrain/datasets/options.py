@@ -133,6 +133,7 @@ def detect_format(options: DataOptions, task: Callable[[], "Task | None"]) -> Da
             'in data="stations"'
         )
     folder = open_folder(path)
+    # The task is loaded only if the files fit several formats, or none.
     format_name = folder.format(None if len(folder.formats()) == 1 else task())
     options = _divide_class_folders(options, path, format_name)
     if format_name not in DATA_OPTIONS:

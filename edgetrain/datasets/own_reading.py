@@ -50,6 +50,8 @@ def read_own(
     """
     if not folder.is_dir():
         raise DataFileInvalid(f"{folder} is not a folder: expected the one that the trainer's read gets")
+    # `places` are the folders to train and to test on, or None if the data have no test set of their own. A `read` with
+    # the parameter `split` gets the same folder for both.
     places, notes = ((folder, folder), []) if program.reads_splits else _split_folders(folder)
     if places is not None and has_share:
         raise own_test_set()
@@ -63,6 +65,7 @@ def read_own(
     kind = training.kind
     if training.is_loader:
         notes.append(f"read returns a {kind}, so its batches count as examples: return its dataset to count those")
+    # Without a test folder, the test set starts as an object with no items.
     test = tests[0] if tests else OwnData(training.reading, 0)
     examples = ClientExamples(training, {}, test, {}, tuple(notes))
     if places is not None or not len(training) or not hold_out.share:
@@ -73,6 +76,7 @@ def read_own(
             raise UsageError(f"{option('test_share')} cannot be used, because {why}: leave it out, and {FOR_METRICS}")
         return replace(examples, notes=(*notes, f"Nothing is measured, because {why}: {FOR_METRICS}"))
     held = hold_out.mark_tests(reader.name, training)
+    # If the draw would leave a side empty, all examples train.
     return examples.split_off_test(held) if held.any() and not held.all() else examples
 
 

@@ -19,7 +19,9 @@ from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.ids import is_id
 from edgetrain.tasks.partition import dirichlet, groups_of, iid
 
+#: Fixed, and not the user's seed, so that `spread` always gives the same result.
 SPREAD_SEED: Final = 0
+#: The longest readable name that becomes an id without a hash.
 MAX_LENGTH: Final = 60
 #: Hex digits of the hash in an id.
 DIGITS: Final = 10
@@ -34,6 +36,7 @@ def client_id(name: str) -> str:
     """
     if is_id(name):
         return name
+    # NFKD separates accents from their letters, so that the conversion to ASCII drops only the accents.
     letters = unicodedata.normalize("NFKD", name)
     readable = re.sub(r"[^A-Za-z0-9]+", "-", letters.encode("ascii", "ignore").decode()).strip("-")
     if 0 < len(readable) <= MAX_LENGTH and not any(map(_is_of_another_script, letters)):
@@ -98,6 +101,7 @@ def divide_rows(
     except ValueError as error:
         raise UsageError(str(error)) from error
     if hold_out.last and alpha is None:
+        # The random parts are replaced. Drawing them has still checked the number of clients.
         parts = np.array_split(np.arange(len(labels)), clients)
     return {format_client_id(number): np.sort(rows) for number, rows in enumerate(parts)}
 

@@ -205,6 +205,8 @@ def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
     if not knows_rows:
         survey = replace(survey, counts=())
     # Local epochs distort the probabilities of rare classes if clients have different shares of them, as with --alpha.
+    # Real clients, whose rows may differ in any way, get `fedsgd` too. Only made-up clients without rare classes do
+    # not.
     needs_fedsgd = has_rare_classes(survey.counts) or not survey.is_divided
     has_fedsgd = knows_rows and needs_fedsgd and survey.clients > 1
     network = _choose_network(survey, knows_rows=knows_rows)
@@ -230,6 +232,7 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
     l2 = choose_l2(survey.counts)
     modules = ["Sequential", "layers"]
     preamble = []
+    # `hidden` and `last` are the arguments of each `Dense` layer, as source.
     hidden = [[str(width), 'activation="relu"'] for width in network.widths]
     last = ["len(labels)" if survey.classes else "1"]
     if l1 or l2:
@@ -298,6 +301,7 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
     content = f"It contains {what}, because {survey.why}"
     if survey.why_column:
         label += f" ({survey.why_column}; use --label-column to change it)"
+    # `--learn` can change something only if the labels are numbers. That includes a regression, which has no classes.
     if can_learn and all(map(is_number, survey.classes)):
         content += f" (use --learn {other} to change it)"
     reasons = [f"{label}.", f"{content}."]
@@ -382,8 +386,11 @@ def _format_client_settings(survey: TableSurvey, network: Network, *, knows_rows
     If the number of rows is unknown or must not show, each client takes the same number of steps.
     """
     client_rows = survey.rows / survey.clients
+    # The batch is the power of two at which an epoch has about `MAX_STEPS` steps, within its limits. The epochs then
+    # bring a round to about the network's `steps`.
     batch = min(max(network.batch, 2 ** round(math.log2(client_rows / MAX_STEPS))), MAX_BATCH)
     epochs = min(max(1, round(network.steps / math.ceil(client_rows / batch))), MAX_EPOCHS)
+    # The file names `program_batch` only if the batch is not the usual `BATCH`.
     larger = f"program_batch = {batch}\n" if batch != BATCH else ""
     duration = f"epochs={epochs}" if knows_rows else f"steps={network.steps}"
     epsilon = network.epsilon

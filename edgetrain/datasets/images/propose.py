@@ -50,6 +50,7 @@ NETWORKS: Final = list_networks("images")
 
 def propose_task(request: TaskRequest) -> Proposal:
     """Return a classifier for images in folders of classes, or for the request's classes alone."""
+    # `Proposal` takes the pair that the functions below return: the source, and the reasons.
     if (folder := request.folder) is None:
         return Proposal(*propose_from_classes(request.classes, request.model, request.say))
     if request.sample is not None:
@@ -120,6 +121,7 @@ def propose_from_folder(
         )
         raise DataFileInvalid(". ".join([lack, *layout.remarks.sentences()]))
     network, reasons = _settle_network(model, suitable, why, say)
+    # The most training images that one client has. They have to fit into its memory, which may limit their size.
     largest = max(Counter(one.client for one in layout.files if one.split is not Split.TEST).values(), default=0)
     side = choose_pretrained_side(network, largest)
     if network != SMALL and side != choose_pretrained_side(network):
@@ -137,7 +139,11 @@ def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) 
     if len(classes) <= 1:
         raise UsageError("a task for images needs at least two classes, as in --classes good,damaged")
     network, reasons = _settle_network(
-        model, EFFICIENTNET.name, "a task with --classes takes nothing from the images", say
+        # No image may be looked at, so the network for photographs is the default.
+        model,
+        EFFICIENTNET.name,
+        "a task with --classes takes nothing from the images",
+        say,
     )
     source = _write_source(classes, TaskOrigin(kind="public"), USUAL_PIXELS, network, choose_pretrained_side(network))
     if network == DINOV2.name:
@@ -169,6 +175,7 @@ def _write_source(
 
 
 def _check_network(model: str | None) -> None:
+    # `MODEL` is the name that a task's model has by default. `_settle_network` treats it as no choice.
     if model not in (None, MODEL, *NETWORKS):
         raise UsageError(f"--model is {model!r}: expected one of {', '.join(NETWORKS)} for a new task from images")
 

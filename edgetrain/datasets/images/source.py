@@ -15,6 +15,7 @@ from edgetrain.datasets.sources import ClientSource
 from edgetrain.datasets.splits import Split
 from edgetrain.tasks.base import Task
 
+#: Makes `options.py` treat this kind's first format as folders of classes (see `SourceModule` in `opening.py`).
 FILES: Final = IMAGE_FILES
 
 
@@ -41,6 +42,7 @@ def find_growth(task: Task, folder: Folder) -> Growth:
     """Return the classes of images or of boxes that the task lacks."""
     if (chosen := folder.format(task)) not in BOXES:
         return find_class_growth(task, folder, FILES)
+    # A detector that takes its classes from the data gets new ones at the import, so its file needs no change.
     if task.kind != "detection" or task.takes_labels():
         return Growth()
     counts = folder.open_annotated(chosen, ()).objects_by_class

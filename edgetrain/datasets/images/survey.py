@@ -23,7 +23,7 @@ class ImageSurvey:
 
     Attributes:
         side: The median of the images' longer sides, in pixels.
-        deep: The images with more than 8 bits (see `read_pixels`).
+        deep: The images with more than 8 bits for each value.
         count: The number of all images.
     """
 
@@ -44,6 +44,7 @@ class ImageSurvey:
             with name_image_in_errors(path):
                 levels = read_pixels(path)
             ends |= {float(levels.min()), float(levels.max())}
+        # A range without width could not be rescaled, so constant images get the usual one.
         return (min(ends), max(ends)) if len(ends) > 1 else USUAL_PIXELS
 
 
@@ -80,6 +81,8 @@ def find_damage(path: Path) -> str | None:
 
 @lru_cache(MAX_REMEMBERED)
 def _check_image(path: str, _version: tuple[int, ...]) -> None:
+    # This raises for a damaged file, and only successes are cached. `_version` is part of the cache's key, so that a
+    # changed file is checked again.
     read_thumbnail(Path(path), 1)
 
 

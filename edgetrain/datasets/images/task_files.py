@@ -75,9 +75,11 @@ def format_pretrained_task(
         backbone: A key of `BACKBONES`.
         side: The height and width to which images are scaled.
     """
+    # The backbones expect pixels from 0 to 255.
     scaling = "" if pixels == USUAL_PIXELS else f"\n            {_format_rescaling(pixels, 255)},"
     arguments = [str(side), *BACKBONES[backbone].arguments]
     rate = ONE_STEP_RATE
+    # A task with public values may be for private runs, so it takes only the last block. Any other takes four.
     if backbone == DINOV2.name and origin.kind == "public":
         arguments.append(LAST_BLOCK)
     elif backbone == DINOV2.name:
@@ -125,5 +127,6 @@ def _image_input_source(side: int, pixels: tuple[float, float]) -> str:
 def _format_rescaling(pixels: tuple[float, float], top: int) -> str:
     """Return the layer that maps this range of pixels to the range from 0 to `top`."""
     low, high = pixels
+    # The offset is -low * scale, with the scale top / (high - low), so that `low` becomes 0.
     offset = f", {top * low / (low - high):.6g}" if low else ""
     return f"layers.Rescaling({top} / {high - low:.6g}{offset})"

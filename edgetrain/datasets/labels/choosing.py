@@ -88,6 +88,7 @@ class LabelSearch:
                 f"{self.folder} has no table that lists its files, so no column can be read: expected "
                 f"{option('labels_from')} with the table's path"
             )
+        # Any other value is a pattern if it has a brace, and otherwise the path of a table.
         if given not in (FOLDERS, NAMES) and "{" not in given:
             path = next((path for path in (self.folder / given, from_home(given)) if path.is_file()), None)
             if path is None:
@@ -109,12 +110,14 @@ class LabelSearch:
         Raises:
             DataFileInvalid: two readings are possible; or none is, for logs.
         """
+        # If the folders give most files one of the task's classes, no other reading is tried.
         if self.options.labels_from == FOLDERS or 2 * self._count_known(by_folders) > len(self.files):
             return by_folders
         by_names = label_by_names(self.files)
         by_outer_folders = [label_by_pattern(self.files, OUTER_FOLDERS)] if self.are_logs else []
         has_folders = _has_classes(by_folders) if self.are_logs else len(by_folders.list_classes()) > 1
         by_tables = []
+        # Next to folders that may be classes, a table competes only if it has a column that looks like labels.
         if self.tables and (not has_folders or any(one.list_label_columns(self.classes) for one in self.tables)):
             by_tables.append(label_by_tables(self.folder, self.tables, self.options, self.classes))
         if self.classes:
@@ -124,6 +127,7 @@ class LabelSearch:
         if self._are_names_likely(by_names, by_folders if has_folders else None):
             likely.append(by_names)
         for labelling in by_outer_folders:
+            # If the subfolders recur at several clients, they are the classes, and the outer folders are not.
             if _has_classes(labelling) and not (has_folders and _share_classes(by_folders)):
                 likely.append(labelling)
         return self._require_one(likely) if likely or self.are_logs else by_folders
@@ -154,6 +158,7 @@ class LabelSearch:
             return False
         if any(map(DIGITS.search, classes)) and len(self.files) < MIN_FILES_OF_NUMBERED * len(classes):
             return False
+        # Names such as `cat.12.jpg` begin with their class. A whole name is a class only for logs.
         if all("." in one.path.stem for one in self.files) and len(self.files) > len(classes):
             return True
         words = Counter(word for name in classes for word in {*WORD.findall(plain(name))})

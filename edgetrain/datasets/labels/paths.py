@@ -27,6 +27,7 @@ def label_by_folders(files: Sequence[Found], *, has_owners: bool) -> Labelling:
     """Read `CLASS/`, or `CLIENT/CLASS/` if the folder `has_owners`."""
     class_depth = 1 if has_owners else 0
     labels = {
+        # Files that are not deep enough to be in a class's folder get no label.
         path: FileLabel(folders[class_depth], folders[0] if has_owners else "")
         for path, _, folders in files
         if len(folders) > class_depth
@@ -38,6 +39,7 @@ def label_by_folders(files: Sequence[Found], *, has_owners: bool) -> Labelling:
 def label_by_names(files: Sequence[Found]) -> Labelling:
     """Read `CLASS.ext` and `CLASS.ID.ext`. If the files are in several folders, these are their clients."""
     tops = {path: folders[0] if folders else "" for path, _, folders in files}
+    # A folder that is named like its file, as in `walk/walk.csv`, is not a client.
     has_owners = all(top not in ("", path.stem) for path, top in tops.items()) and len({*tops.values()}) > 1
     labels = {path: FileLabel(path.name.partition(".")[0], top if has_owners else "") for path, top in tops.items()}
     return Labelling(NAMES, "in the names of the files", "without a class", labels)
@@ -56,6 +58,7 @@ def label_by_pattern(files: Sequence[Found], pattern: str) -> Labelling:
     for path, _, folders in files:
         name = path.name if pattern.lower().endswith(path.suffix.lower()) else path.stem
         text = unicodedata.normalize("NFC", "/".join([*folders, name]))
+        # The strict form comes first. The loose one also accepts a class or client that contains a separator.
         tried = {word: strict[word].fullmatch(text) or loose[word].fullmatch(text) for word in strict}
         matches = {word: match for word, match in tried.items() if match}
         if not matches:
@@ -65,6 +68,7 @@ def label_by_pattern(files: Sequence[Found], pattern: str) -> Labelling:
         if any(plain(word) not in plain(longest) for word in matches):
             raise DataFileInvalid(f"{path} has the classes {listed([*matches])}: expected one; rename it")
         fields = matches[longest].groupdict()
+        # `longest` is empty for a pattern with `{class}`, whose group then has the class.
         labels[path] = FileLabel(longest or fields["label"], fields.get("client", ""))
     return Labelling(pattern, f"those of the pattern {pattern}", f"that do not match {pattern}", labels)
 

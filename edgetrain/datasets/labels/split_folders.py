@@ -37,6 +37,7 @@ def find_splits(folder: Path, paths: Sequence[Path], remarks: Remarks) -> list[F
     }
     found: list[Found] = []
     for path, names in places.items():
+        # `at` is the depth of the split's folder, and `of_split` has the depths that are removed from the path.
         at = next((at for at in range(min(SPLIT_DEPTH, len(names))) if names[: at + 1] in splits), None)
         split = None if at is None else splits[names[: at + 1]]
         of_split = (0, 1) if at == 0 and names[:1] in repeated else (at,)
@@ -52,6 +53,8 @@ def _recognise_splits(folder: Path, places: set[Place], remarks: Remarks) -> dic
     Raises:
         DataFileInvalid: a folder has the name and the form of a split, but not all of its siblings are splits.
     """
+    # The names of each folder's subfolders. The top level is tried first, and the second only if that has no splits.
+    # `like_splits` has, for each parent, those of its subfolders that are named like splits.
     inside = defaultdict[Place, set[str]](set)
     for place in places:
         for depth, name in enumerate(place):
@@ -66,6 +69,8 @@ def _recognise_splits(folder: Path, places: set[Place], remarks: Remarks) -> dic
         for parent, names in not_all_splits.items():
             named = sorted(like_splits[parent])
             below = {plain(one) for name in named for one in inside.get((*parent, name), set()) - {name}}
+            # Such folders are too like splits to pass as classes if they name several splits, or if their subfolders
+            # are named like their siblings, as with `cats` next to `test/cats`.
             if len({*like_splits[parent].values()}) > 1 or not below.isdisjoint(map(plain, names)):
                 raise DataFileInvalid(
                     f"{folder.joinpath(*parent)}: {listed(named)} may be splits, "

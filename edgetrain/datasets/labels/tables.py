@@ -42,6 +42,8 @@ class FileFinder:
 
     def find(self, text: str, beside: str) -> Path | None:
         """Return the only file that a cell names. `beside` is the name of the table's folder."""
+        # The longest end that is known decides. With the table's folder in front, `1.jpg` in `train/labels.csv` finds
+        # `train/1.jpg` rather than `test/1.jpg`.
         ends = _list_ends(f"{beside}/{text}".replace("\\", "/")) if text else ()
         return next((self._files[end] for end in ends if end in self._files), None)
 
@@ -100,10 +102,12 @@ def read_file_table(path: Path, finder: FileFinder, options: LabelOptions) -> Fi
     """
     names = (*LABEL_COLUMNS, *FILE_COLUMNS, *filter(None, (options.label_column, options.client_column)))
     table = read_table(path, Reading(names=names, totals="keep"))
+    # If a column's name is that of a file, the first row is data, and not a header.
     if table.has_header and any(finder.find(name, "") and "." in name for name in table.names):
         table = read_table(path, Reading(header=False, totals="keep"))
     found = [[finder.find(read_cell_text(cell), path.parent.name) for cell in one.tolist()] for one in table.columns]
 
+    # Of columns that name equally many files, prefer one with words, and then one with a usual name.
     def rank(place: int) -> tuple[int, bool, bool]:
         name = plain(table.names[place])
         return len({*found[place]} - {None}), bool(table.numbers(place).words.any()), name in FILE_COLUMNS
@@ -137,6 +141,8 @@ def label_by_tables(
     Raises:
         DataFileInvalid: the column of the labels is missing or unclear, or a file has two classes.
     """
+    # The longest table that seems to have labels decides which columns are tried. Several columns are accepted only if
+    # they divide the files into the same classes.
     largest = max(tables, key=lambda one: (bool(one.list_label_columns(classes)), len(one.table)))
     others = [name for at, name in enumerate(largest.table.names) if name and at != largest.place]
     columns = [options.label_column] if options.label_column else largest.list_label_columns(classes) or others
@@ -163,6 +169,7 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_
         if client_column is not None:
             place = table.place(client_column, f"one for {option('client_column')}")
         clients = [""] * len(table) if place is None else file_table.read_texts(place)
+        # A column of splits decides. Otherwise, among several tables, each one's name gives the split of all its rows.
         splits = file_table.read_splits() or [recognise_split(file_table.path.stem) if len(tables) > 1 else None] * len(
             table
         )

@@ -33,9 +33,13 @@ class LogComparison:
     def add(self, client: str, stretches: Sequence[tuple[Path | None, Array | SpooledArray]]) -> None:
         """Add a client's stretches of windows, each with its file."""
         every = JoinedRows([x for _, x in stretches])
+        # The step is rounded up, so there are at most `MAX_WINDOWS` windows [samples, channels]. They are then joined
+        # to one list of readings.
         sample = every.select(np.arange(0, len(every), -(-len(every) // MAX_WINDOWS)))[:]
         self._differences.add_readings(client, sample.reshape(-1, sample.shape[-1]))
         for file, x in stretches:
+            # `first` is [1, samples, channels], so the test below asks for at least half as many different values as
+            # samples.
             first = x[:1]
             if len(np.unique(first)) < first.shape[1] / 2:  # resting sensors may be equal by chance
                 continue

@@ -72,6 +72,7 @@ class Logs(Tables):
 
     def __len__(self) -> int:
         """Return the number of clients that the logs are named after."""
+        # For DataFrames there are no `_logs`, and the base class answers, here and in `hashes`.
         return len({log.client for log in self._logs}) or super().__len__()
 
     def hashes(self) -> Mapping[str, str]:

@@ -72,6 +72,8 @@ class ForecastSource(LogSource):
         """
         settings = self._settings
         spool = Spool()
+        # `cut` counts each client's windows so far. `lack` explains the first log without a window, and becomes the
+        # error if no log has one.
         cut = Counter[str]()
         lack = ""
         self.origins = {"train": [], "test": []}
@@ -82,6 +84,8 @@ class ForecastSource(LogSource):
             for log in _join_logs(client, logs, remarks):
                 counts = Counter[str]()
                 before = cut[client]
+                # The number of windows is estimated before any is cut, so that too large a log is refused early.
+                # Made-up clients share all windows, so their total counts.
                 rows = min(len(log.series.seconds), int(np.abs(np.diff(log.series.seconds)).sum() * settings.rate))
                 self._check_size(client, rows // settings.hop + (before if self.has_owners else cut.total()))
                 for windows, labels, ends in cut_examples(settings, log.series, counts):
@@ -96,6 +100,7 @@ class ForecastSource(LogSource):
                     lack = lack or self._explain_lack(log, counts)
                 elif self._tables.options.owner:
                     self.origins["train"].append((log.origin, cut[client] - before))
+                # The unary plus drops the counts of 0.
                 for remark, count in (+counts).items():
                     totals[remark, log.name] += count
                     dips = log.dips if has_code(remark, "dips") else ""
@@ -132,6 +137,8 @@ class ForecastSource(LogSource):
                     values = np.concatenate([piece for _, piece in parser.read_values(log, rows)])
                     series = Series(parser.convert_to_utc(seconds), values)
                     name = table.name if client == owner else client
+                    # `places` collects the irregular rows of the whole table for the remarks, and this those of one
+                    # series.
                     series_places = Places()
                     series_places.add_series(parser.places, part)
                     are_dated &= parser.is_dated
@@ -169,6 +176,7 @@ class ForecastSource(LogSource):
             self._test_ends += [float(ends[tested].min()), float(ends[tested].max())]
         if self._settings.is_total:
             labels = np.concatenate([one.y for one in batches])[:, 0]
+            # A label below the window's last reading of the total, which is channel 0, means a reset in between.
             trained &= labels >= np.array([window[-1, 0] for window in x])
         return trained, tested
 

@@ -33,6 +33,8 @@ def join_series(parts: Sequence[Series]) -> Series | None:
     joined = [first]
     latest = first
     for part in others:
+        # Only rows after the end of the logs so far are added. The others are compared, in the channel that is
+        # forecast, with the row at or after their time.
         is_later = part.seconds > latest.seconds[-1]
         places = np.minimum(np.searchsorted(latest.seconds, part.seconds[~is_later]), len(latest.seconds) - 1)
         if (np.abs(latest.values[places, 0] - part.values[~is_later, 0]) > 0).sum() > MAX_CONFLICTS:
@@ -50,6 +52,7 @@ def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Ite
     """
     restarts = np.flatnonzero(mark_restarts(settings, series.seconds))
     counts[RESTARTS] += len(restarts)
+    # The rows that are fed at a time, so that their windows have about `BATCH_NUMBERS` numbers.
     size = settings.hop * (BATCH_NUMBERS // math.prod(settings.shape) + 1)
     for begin, end in pairwise([0, *restarts.tolist(), len(series.seconds)]):
         seconds = series.seconds[begin:end]
@@ -73,12 +76,15 @@ def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Ar
     """
     step = 1 / settings.rate
     if settings.is_total:
+        # A dip is a glitch of the meter, and must not become a label.
         readings = np.where(DipFinder().mark(readings), np.nan, readings)
     rows = np.flatnonzero(mark_new_readings(seconds, readings))
     times = seconds[rows]
     wanted = times + settings.ahead * step
+    # For each reading, the position among `times` of the one that is its label, or -1 if there is none.
     later = find_rows(times, wanted, step, or_later=skips_holidays(settings.calendar, settings.ahead))
     labelled = np.flatnonzero(later >= 0)
+    # The number of the hop in which each row lies. `NEAR`, nearly half a step, counts a slightly early row as on time.
     hops = ((times[labelled] - times[:1]) / step + NEAR) // settings.hop
     chosen = labelled[np.diff(hops, prepend=-1) > 0]
     return rows[chosen], readings[rows[later[chosen]]]
@@ -90,6 +96,7 @@ def split_by_time(settings: Windows, ends: Array, share: float) -> tuple[Array, 
     Windows whose label lies after the end of the first test window are in neither, so that training sees nothing that
     the test asks the model to forecast.
     """
+    # Rounding to 6 digits keeps a float's error from adding a window. At least one window is not tested.
     count = min(math.ceil(round(share * len(ends), 6)), len(ends) - 1)
     first = np.sort(ends)[-count] if count else np.inf
     trained = ends + (settings.ahead - NEAR) / settings.rate < first

@@ -18,9 +18,11 @@ UNIT: Final = re.compile(r"[(\[](.+)[)\]]$")
 def may_have_classes(log: Table, place: int) -> bool:
     """Return whether a column has words or a few whole numbers, which mostly stay for a window's length."""
     numbers = log.numbers(place)
+    # Text that can be read as dates or times is a clock, and not classes.
     if numbers.gaps.all() or (numbers.words.any() and Notation.detect(log, place) not in (None, Notation())):
         return False
     cells, codes = distinct(log.columns[place])
+    # The value changes too often: on average it lasts less than the shortest window.
     if np.count_nonzero(np.diff(codes)) * limits.MIN_WINDOW_SAMPLES > len(log):
         return False
     if numbers.words.any():

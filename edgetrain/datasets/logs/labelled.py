@@ -55,9 +55,12 @@ def cut_labelled(
     stretch = _Stretch(settings, 0, cut_counts, are_classes=are_classes)
     earlier_rows = 0
     last_time = np.nan
+    # The class -1 stands for rows without a label. A `last_time` of NaN makes the next row begin a stretch: at the
+    # start, and after rows that later ones do not continue (`are_last`).
     last_class = -1.0
     for times, cells, are_last in _order_pieces(settings, pieces, counts):
         if len(times):
+            # `is_first` marks the rows that begin a stretch. `cells` is [rows, channels + labels].
             is_first = np.diff(times, prepend=last_time) * settings.rate > settings.max_gap + SLACK
             cut_counts[GAPS] += int(is_first.sum())
             if are_classes:
@@ -122,6 +125,7 @@ class _Stretch:
         self._labels = np.concatenate([self._labels, labels]) if self._rows else labels
         self._rows += len(times)
         yield from self._label_until(times[-1], self._grid.cut(Rows(times, values, False)))
+        # Rows before the first one that a waiting or future window needs are dropped.
         earliest = min(times[-1], self._grid.next_start, *(start for start, _ in self._waiting))
         passed = int(np.searchsorted(self._times, earliest + self._extent[0]))
         self._times = self._times[passed:]
@@ -150,6 +154,8 @@ class _Stretch:
     def _label(self, starts: Array, x: Array) -> LabelledWindows:
         """Return those of the windows that have labels."""
         settings = self._settings
+        # [windows, 2]: the first kept row in each window, and the one after its last. A window without a row is
+        # skipped.
         bounds = np.searchsorted(
             self._times, starts[:, None] + (np.array([0, settings.length]) - SLACK) / settings.rate
         )
@@ -163,6 +169,8 @@ class _Stretch:
                     y[at] = _find_last_numbers(inside) if settings.label_at == "end" else np.nanmean(inside, 0)
         if not is_kept.all():
             self._counts[WITHOUT_NUMBER] += int((~is_kept).sum())
+        # Two windows share rows if their starts are closer than this, in seconds. The margins count, because a window
+        # is interpolated from rows on both sides of it.
         reach = (settings.length + 2 * self._grid.margin - 1) / settings.rate
         overlaps = []
         for start in starts[is_kept].tolist():
@@ -177,6 +185,7 @@ class _Stretch:
 def _find_last_numbers(labels: Array) -> Array:
     """Return the last number in each column of [rows, n]."""
     backwards = labels[::-1]
+    # `argmin` finds the first False, which is the first number from the end.
     return np.asarray(backwards[np.isnan(backwards).argmin(0), np.arange(labels.shape[1])])
 
 
@@ -192,6 +201,8 @@ def share_labels(labels: Array, order: Array, by_sensor: Iterable[Array]) -> Non
     for rows in by_sensor:
         has_own[rows] = not np.isnan(labels[rows]).all()
     if not has_own.all() and len(sources := order[has_own[order]]):
+        # `sources` are the rows with their own labels, by time. The running count picks the latest of them for each
+        # row, and rows before the first get the first one's.
         labels[order] = labels[sources[np.maximum(has_own[order].cumsum() - 1, 0)]]
 
 
@@ -202,6 +213,7 @@ def estimate_windows(settings: Windows, seconds: Array, labels: Array, *, are_cl
     """
     is_labelled = labels[1:] == labels[:-1] if are_classes else True
     steps = np.diff(seconds)
+    # Only steps within a stretch count. Their total time, in samples, is divided by the hop.
     counts = is_labelled & (steps > 0) & (steps <= (settings.max_gap + SLACK) / settings.rate)
     return int(steps.sum(where=counts) * settings.rate / settings.hop)
 
@@ -221,7 +233,7 @@ def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, e
 
     Args:
         classes: The class of each window.
-        overlaps: See `LabelledWindows`.
+        overlaps: For each window, how many of the windows just before it share rows with it.
         share: The share of each class that tests.
         earlier: Each window's side in earlier imports, or UNKNOWN. It is kept, so only new windows fill up the share.
         end: With a value below 1, the test windows end at that fraction of the class's windows. Those that do not fit
@@ -231,11 +243,15 @@ def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, e
     if tested.all():  # the whole client was a test client
         tested = ~tested
         earlier = np.full_like(earlier, UNKNOWN)
+    # A new window may not be tested if it shares rows with one that has trained or validated before.
     is_free = (earlier == UNKNOWN) & ~find_overlapping(earlier < TEST, overlaps)
     for label in np.unique(classes):
         of_class = np.flatnonzero(classes == label)
+        # Rounding to 6 digits keeps a float's error from adding a window.
         wanted = math.ceil(round(share * len(of_class), 6)) - int(tested[of_class].sum())
+        # No candidate overlaps the class's first window, which is thus left for training.
         candidates = of_class[is_free[of_class] & (of_class - overlaps[of_class] > of_class[0])]
+        # The rotation puts the candidates just before `end` last, from where they are taken.
         candidates = np.roll(candidates, -round(end * len(candidates)))
         tested[candidates[::-1][: max(wanted, 0)]] = True
     return np.asarray(tested)
@@ -244,4 +260,5 @@ def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, e
 def find_block_starts(overlaps: Array) -> Array:
     """Return the position of the first window of each window's block. Blocks stay as they are while logs grow."""
     places = np.arange(len(overlaps))
+    # Blocks are counted from the latest window that overlaps no earlier one, such as the first of a stretch.
     return np.asarray(places - (places - np.maximum.accumulate(np.where(overlaps == 0, places, 0))) % BLOCK)

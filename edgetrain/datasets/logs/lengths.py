@@ -76,6 +76,7 @@ def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
     """
     horizon = parse_length(given, "ahead")
     ahead = horizon.count_samples(calendar)
+    # This is the rate at which `ahead` samples last exactly the horizon. A horizon in rows has no seconds.
     exact = ahead / horizon.seconds if horizon.seconds else calendar.rate
     is_rounded = bool(horizon.months) and 1 / calendar.rate <= WEEK
     is_whole = abs(exact / calendar.rate - 1) <= TOLERANCE
@@ -87,6 +88,7 @@ def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
             f"--ahead is {given}, and the logs have a row every {calendar.describe(1)}: expected 1 to "
             f"{limits.MAX_WINDOW_SAMPLES:,} whole steps, such as --ahead {example}; or another --rate to resample to"
         )
+    # Steps in the calendar, and very long ones, keep their rate.
     if calendar.unit or is_rounded or 1 / calendar.rate > WEEK:
         return ahead, calendar
     return ahead, Calendar(exact)
@@ -132,9 +134,12 @@ def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.in
     most = int(min(limits.MAX_WINDOW_SAMPLES, MAX_SHARE * rows))
     length = max(MIN_SAMPLES, MIN_HORIZONS * ahead)
     if ahead / rate >= MIN_SEASONAL_HORIZON:
+        # As many whole days as fit, up to a week.
         length = max(length, round(min(7, most // day) * day))
     length = max(limits.MIN_WINDOW_SAMPLES, min(length, most))
     year = calendar.count_year()
+    # The rest is for steps of days or months. Steps below a week get a year only for a long horizon. Longer steps
+    # always get whole years, and `rows` is infinite if the logs' length is unknown.
     if calendar.unit is None or year <= 1:
         return length
     if not calendar.has_long_steps:

@@ -68,6 +68,7 @@ def open_logs(folder: Folder, task: Task) -> Logs:
     has_classes = task.kind == "classification"
     given = folder.options.tables.label_column
     label = given or (task.label_column if has_classes else task.labels[0])
+    # An owner's labels are by default in the same column as those of the operator's data.
     if given is None and folder.options.owner is not None:
         label = task.preprocessing.get(LABEL_COLUMN) or label
     named = parse_sensors(folder.options.input_options.get("sensors"))
@@ -104,6 +105,8 @@ def open_new_logs(folder: Folder) -> Logs:
             table_options.label_column or _find_series(first, opener.list_free_columns(first))
         )
     if table_options.label_column is not None or folder.options.labels.labels_from is not None:
+        # If the classes come from paths or a table, they are put into a new column, which is named `USUAL[0]` by
+        # default.
         label = table_options.label_column or USUAL[0]
         logs = opener.try_file_labels(label, folder.options.classes)
         return opener.label_by_column(label) if logs is None else logs
@@ -120,6 +123,8 @@ def open_new_logs(folder: Folder) -> Logs:
         remedy += f", or {advise_label_places()}"
     if with_classes:
         raise DataFileInvalid(f"{first.where}: the labels may be in {listed(with_classes)}: expected {remedy}")
+    # No column looks like classes. The last one may still be a number to learn, unless it is a sensor's axis, or the
+    # logs are in subfolders and have no header. If both it and the paths could be the labels, the user has to say.
     may_be_label = len(places) > 1 and not is_axis(first, places[-1])
     if not first.has_header and opener.has_only_subfolders:
         may_be_label = False
@@ -213,7 +218,8 @@ class _Opener:
         self._sensors = replace(sensors, shared=(*sensors.shared, *self._taken))
         self._logs = self._files.find_logs(self._sensors, channels, self._remarks)
         heads = [self._files.read_head(path) for files in self._logs.values() for path in files.values()]
-        # A first row such as 31, 41, 51 could be names, but not if no other log has any.
+        # A first row such as 31, 41, 51 could be names, but not if no other log has any. None is a head that could not
+        # be read.
         if {None if head is None else head.has_header for head in heads} == {None, False}:
             self._options = replace(self._options, reading=replace(self._options.reading, header=False))
 
@@ -274,6 +280,7 @@ class _Opener:
         if self._folder.frames:
             return Logs(self._folder.frames, options, sensors)
         by_first = {_get_first(files): files for files in self._logs.values()}
+        # Each log is represented by its first file, so that the rules for clients' files apply to whole logs.
         listing = dict(zip(self._logs, by_first, strict=True)), self._remarks
         found = self._folder.find_client_files(ENDINGS, listing)
         logs = [Log(key, by_first[path], found.clients[key], found.origins[path]) for key, path in found.files.items()]
@@ -327,10 +334,12 @@ class _Opener:
             client = file.client if layout.has_owners else owner or "all"
             logs.append(Log(name, self._logs[name], client, file.origin, file.label, file.split is Split.TEST))
         client_column = self._find_client_column()
+        # Without real clients, all logs belong to `all`, and `LogSource` later divides their windows among `clients`.
         if owner is None and client_column is None and not layout.has_owners:
             clients = clients or max(2, len({file.client for file in layout.files if file.split is not Split.TEST}))
         remarks = deepcopy(self._remarks)
         for name, path in self._files.files.items():
+            # A table of labels was noted as a skipped side file, but is used after all.
             if path in layout.tables:
                 remarks.drop(SIDE_FILES, name)
         copies = find_copies({log.key: log.describe() for log in logs})
@@ -350,6 +359,7 @@ class _Opener:
 
     def _sort(self, classes: Sequence[str], with_column: Collection[str]) -> Layout:
         options = self._folder.options.labels
+        # `sort_files` would look for this column in a table that lists the logs, but it is in the logs themselves.
         if self._find_client_column() is not None:
             options = replace(options, client_column=None)
         return sort_files(

@@ -70,12 +70,14 @@ def propose_task(request: TaskRequest) -> Proposal:
         UsageError: an option is missing or invalid, or the logs do not show their clock or their labels.
     """
     options = request.options
+    # With a sample, `--bounds` only override what it shows, so they do not make the task public here.
     public = None if request.sample else parse_public_values(options)
     origin = request.sample or OF_CLIENTS
     if public is not None:
         origin = TaskOrigin(kind="public", given=public.checksum)
     model = request.model or LINEAR
     _check_options(request, model, public)
+    # First the clock, and for a forecast its calendar. There are no logs if the task is made from options alone.
     logs = None if request.folder is None else open_new_logs(request.folder)
     about_series = []
     if logs is not None:
@@ -85,10 +87,13 @@ def propose_task(request: TaskRequest) -> Proposal:
     if options.ahead is not None:
         if options.rate is None:
             clock = replace(clock, rate=choose_forecast_rate(options.ahead, clock))
+        # `fit_horizon` returns the horizon in samples, and the calendar at whose rate it is exact. The former is taken
+        # later, in `_choose_cutting`.
         calendar = fit_horizon(options.ahead, _find_calendar(logs if public is None else None, clock, options))[1]
         clock = replace(clock, rate=calendar.rate)
     elif options.window is not None:
         choose_lengths(options, clock.rate)  # a refusal need not wait for the survey
+    # Then the columns, and how windows are cut.
     survey = _survey_columns(None if logs is None else _hide_clock(logs, clock), request, public)
     named_by_user = public.bounds if public else list_texts(options.keep_column)
     channels, left_out = _choose_channels(logs, survey.columns, [survey.label, *survey.declared, *named_by_user])
@@ -96,6 +101,7 @@ def propose_task(request: TaskRequest) -> Proposal:
     cutting = _choose_cutting(options, clock, calendar, survey, len(channels), origin, logs)
     cutting["series_columns"] = () if logs is None else logs.series_columns
     settings = _make_settings(clock, channels, survey, sensors, cutting)
+    # Then what only the complete settings can read from the logs. A task from public values takes none of it.
     if logs is not None and settings.is_forecast:
         check_first_series(logs, settings)
         if public is None:
@@ -103,6 +109,7 @@ def propose_task(request: TaskRequest) -> Proposal:
             settings = settings.model_copy(update={"zones": survey_zones(logs, settings)})
     elif logs is not None and public is None:
         settings = settings.model_copy(update={"slow_channels": find_slow_channels(logs, settings)})
+    # Last, the explanations and the file. The survey took the label column as given, although `open_new_logs` chose it.
     if logs is not None and options.label_column is None:
         survey = replace(survey, why_column="by its name" if plain(survey.label) in USUAL else "the last column")
 
@@ -144,6 +151,7 @@ def _check_options(request: TaskRequest, model: str, public: PublicValues | None
     for name, is_given in not_for_forecasts.items():
         if is_given and options.ahead is not None:
             raise UsageError(f"{name} cannot be combined with --ahead, which solves a layer for numbers: leave it out")
+    # `--classes` also announces a task that takes no value from the logs.
     takes_nothing = public is not None or request.folder is None or request.classes
     if takes_nothing and request.sample is None and (public is None or options.rate is None):
         raise UsageError(
@@ -171,6 +179,7 @@ def _find_clock(logs: Logs | None, options: DataOptions, *, is_public: bool) -> 
         raise UsageError(
             f"the logs have {clock.rate:,.0f} rows in a second: expected a --rate of at most {limits.MAX_LOG_RATE:,}"
         )
+    # The unit and the order of dates were guessed from the logs' values, so they are dropped.
     if logs is not None and is_public:
         return replace(clock, unit=None, day_first=logs.options.reading.day_first)
     return clock
@@ -189,6 +198,7 @@ def _survey_columns(logs: Logs | None, request: TaskRequest, public: PublicValue
     is_forecast = options.ahead is not None
     if logs is None:
         public = cast("PublicValues", public)
+        # A forecast with bounds for a single column can only mean that column.
         only = next(iter(public.bounds)) if is_forecast and len(public.bounds) == 1 else None
         label = options.label_column or only or "label"
         return derive_survey(public, label, missing=list_texts(options.missing), is_forecast=is_forecast)
@@ -196,6 +206,7 @@ def _survey_columns(logs: Logs | None, request: TaskRequest, public: PublicValue
         return describe_tables(logs, public, is_forecast=is_forecast)
     if logs.label_reason and options.learn == "numbers":
         raise UsageError("--learn numbers needs a column of the logs: expected --label-column with its name")
+    # `label_reason` is set if each log has one class from its path or a table.
     learn = "classes" if logs.label_reason else options.learn
     if is_forecast:
         learn = "numbers"
@@ -225,6 +236,7 @@ def _choose_channels(logs: Logs | None, columns: Columns, wanted: Iterable[str])
     """
     channels = []
     left_out = {}
+    # `TEMPERATURE` is the name `t`. If that column was not taken as the clock, it is a channel.
     kept = {TEMPERATURE, *map(plain, wanted)}
     for column in columns.columns:
         name = plain(column.name)
@@ -261,12 +273,14 @@ def _choose_cutting(
         length, hop = choose_lengths(options, clock.rate, may_be_private=origin.kind == "public")
         return {"length": length, "hop": hop, "label_at": "mean" if survey.classes else "end"}
     ahead = fit_horizon(options.ahead, calendar)[0]
+    # A sample does not show the number of rows, and a task for private runs must not depend on it.
     knows_rows = origin.kind == "clients" and not survey.is_sample
     if options.window is not None:
         length = count_window(options.window, calendar)
     elif not knows_rows:
         length = choose_forecast_window(ahead, calendar)
     else:
+        # Made-up clients get windows that are already cut, so the series keeps its whole length.
         owners = 1 if survey.is_divided else survey.clients
         series_per_owner = 1 if logs is None else logs.series_per_client
         length = choose_forecast_window(ahead, calendar, survey.rows / (owners * series_per_owner))
@@ -281,6 +295,7 @@ def _choose_cutting(
         "max_gap": length // 2,
         "ahead": ahead,
         "has_calendar": has_months or (clock.is_dated and 1 / clock.rate < WEEK),
+        # With version 2 of `Windows`, the model knows the seasons of a year.
         "version": 2,
         "steps": calendar.unit,
         "working_days": tuple(WEEKDAYS[day] for day in calendar.working_days),

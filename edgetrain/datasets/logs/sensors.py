@@ -71,8 +71,10 @@ def find_sensor_files(folder: LogFolder, given: Sequence[str] | None) -> tuple[s
         if found and _has_measurements(folder.read_head(path)):
             sensor, log = found
             by_log[log].add(sensor)
+    # If no log has a file for each of the given sensors, the caller looks for them in a column.
     if given is not None:
         return tuple(given) if {*given} in by_log.values() else ()
+    # The most frequent combination of sensors counts. `most_common(1)` is a list with one pair of it and its count.
     if groups := Counter(tuple(sorted(sensors)) for sensors in by_log.values() if len(sensors) > 1):
         return groups.most_common(1)[0][0]
     _refuse_simultaneous_files(folder)
@@ -136,7 +138,7 @@ def _has_measurements(head: Table | None) -> bool:
 
 
 def _refuse_simultaneous_files(folder: LogFolder) -> None:
-    """Refuse the files of the first subfolder if they have different channels, or begin at the same date and time."""
+    """Refuse the files of the first subfolder if they share no channel, or if their first rows overlap in time."""
     parent = next((PurePosixPath(name).parent for name in folder.files if "/" in name), None)
     heads = {
         PurePosixPath(name).stem: head
@@ -152,6 +154,7 @@ def _refuse_simultaneous_files(folder: LogFolder) -> None:
         return
     channels = Counter(plain(name) for head in heads.values() for name in list_measurements(head))
     starts, ends = np.array([*map(_measure_dates, heads.values())]).T
+    # Either no two files share a channel, or their first rows overlap in time. With NaN, the second test is false.
     if len(channels) == channels.total() or starts.max() < ends.min():
         raise DataFileInvalid(
             f"{parent}: {listed([*heads])} may be the sensors of one log: expected {_advise(heads)}, or "

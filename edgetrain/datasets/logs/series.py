@@ -43,6 +43,7 @@ def find_further_series(
         time_column: The value of `--time-column`.
         is_forecast: Whether the log is a forecast's, whose times are taken to be exact.
     """
+    # The search may add notes, which must not reach the caller's table.
     log = replace(select_largest_series(table, known), notes=[])
     if (clock := find_log_clock(log, [*known, *taken], time_column)) is None:
         return ()
@@ -89,6 +90,7 @@ def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
     zones = set[str]()
     parser = RowParser(settings, Counter())
     for log in read_first_logs(logs):
+        # A remainder means that a row is not at midnight.
         if settings.steps and (np.nan_to_num(parser.read_local_times(log)) % DAY).any():
             return ()
         if (clock := find_log_clock(log, given=settings.time_column)) is not None:

@@ -47,6 +47,7 @@ def survey_calendar(logs: Logs, clock: Clock, *, is_rate_given: bool) -> Calenda
     if not clock.is_dated or 1 / clock.rate < MIN_STEP:
         return Calendar(clock.rate)
     label = logs.options.label_column or ""
+    # These settings serve only to read the clock. Their window and hop are placeholders.
     reading = Windows(
         channels=(label,),
         rate=clock.rate,
@@ -80,6 +81,7 @@ def recognise_calendar(logs: Sequence[Array]) -> Calendar | None:
         return Calendar(1 / (months * MONTH), "months")
     if not days:
         return None
+    # Times count from `START`, so its weekday is the offset. Monday is 0.
     weekdays = (np.concatenate(logs) // DAY + START.weekday()).astype(np.int64) % len(WEEKDAYS)
     counts = np.bincount(weekdays, minlength=len(WEEKDAYS))
     working_days = np.flatnonzero(counts > MAX_ON_DAYS_OFF * counts.max()).tolist()
@@ -124,6 +126,7 @@ def survey_total(logs: Logs, settings: Windows) -> bool:
 def is_running_total(series: Sequence[Array], length: int) -> bool:
     """Return whether readings rise and hardly ever fall, except when they are reset. A window has this `length`."""
     series = [one[~DipFinder(RESET).mark(one)] for one in series]  # a meter's glitches are no resets
+    # `earlier` and `later` are the pairs of consecutive readings within each series.
     earlier = np.concatenate([np.empty(0), *(one[:-1] for one in series)])
     later = np.concatenate([np.empty(0), *(one[1:] for one in series)])
     rises = np.count_nonzero(later > earlier)

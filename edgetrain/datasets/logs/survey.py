@@ -107,9 +107,11 @@ def survey_clock(tables: Logs, window: float, rate: float | None, column: str | 
     taken = _list_taken_columns(tables)
     clocks = []
     for whole in islice(_read_logs(tables), MAX_LOGS):
+        # Of several sensors, the one with the most rows sets the rate.
         by_sensor = tables.sensors.group_rows(whole).values()
         log = whole.rows(max(by_sensor, key=len)) if by_sensor else whole
         if (found := _choose_clock(log, column, taken, rate, is_needed=window > 0)) is None:
+            # Without a clock the rows are counted, by default as one in a second.
             return Clock(None, rate or 1)
         clocks.append(_measure_clock(_select_readings(log, [*found.names, *taken]), found, window, rate))
     return _combine_clocks(clocks, rate)
@@ -218,14 +220,17 @@ def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
     steps = defaultdict[str, list[float]](list)
     for log in islice(_read_logs(logs), MAX_LOGS):
         gaps = {name: log.numbers(log.place(name, "the columns of the first table")).gaps for name in settings.channels}
+        # Only a channel that is empty in most rows can be slow.
         if not (sparse := [name for name in gaps if gaps[name].mean() > 1 / 2]):
             continue
         seconds, rows = RowParser(settings, Counter()).order_whole(log)
         for name in sparse:
             channel_steps = measure_steps(seconds[~gaps[name][rows]])
             if len(channel_steps):
+                # A high quantile, and not the median, so that most of the channel's steps are at most this long.
                 steps[name].append(float(np.quantile(channel_steps, REGULAR)))
     usual = {name: median_low(by_log) for name, by_log in steps.items()}
+    # Steps of up to `max_gap` samples are filled. A channel whose steps come within one sample of that is slow.
     longest = (settings.max_gap - 1) / settings.rate
     return {name: float(f"{VALID_STEPS * step:.3g}") for name, step in usual.items() if step > longest}
 
@@ -236,6 +241,7 @@ def measure_period(times: Array) -> float:
     changes = np.diff(times)
     usual = float(np.median(steps))
     is_near = np.abs(steps / usual - 1) < NEAR
+    # A lost row at least doubles a step. A step that is off by less than a third is jitter.
     has_jitter = (abs(steps[~is_near] / usual - 1) < 1 / 3).any()
     if is_near.mean() >= REGULAR and not has_jitter:  # the other steps are lost rows
         return float(steps[is_near].mean())
@@ -276,6 +282,7 @@ def _find_archive_rate(seconds: Array, period: float) -> float | None:
 def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterator[Table]:
     """Yield each series of each client that has at least `fewest` rows, cut to the rows that are measured."""
     for _, table in tables.read(tables.options.reading, Remarks()):
+        # The first result is the position of the column of clients, or None.
         place = tables.places(table)[0]
         logs = [table] if place is None else table.split([rows for _, rows in group_rows(table, place)])
         series = (one_series for log in logs for _, one_series in split_series(log, tables.series_columns))
@@ -287,6 +294,8 @@ def _select_readings(log: Table, taken: Collection[str]) -> Table:
     top = log.rows(slice(MAX_SEARCHED_ROWS))
     others = {*map(log.find, taken), *list_named_clocks(log, ())}
     shares = {at: np.isfinite(top.numbers(at).values).mean() for at in range(len(log.names)) if at not in others}
+    # If a column has numbers in nearly all rows, the sensors share their rows. Otherwise the fullest column is the
+    # fastest sensor's.
     if not 0 < max(shares.values(), default=0) < REGULAR:
         return log
     return log.rows(~log.numbers(max(shares, key=shares.__getitem__)).gaps)
@@ -300,7 +309,7 @@ def _measure_clock(
     Args:
         written: The log, as its file has it.
         found: The columns of its clock.
-        window: As in `survey_clock`.
+        window: The length of a window in seconds, or 0 if it is given in rows or the log is a forecast's.
         rate: The value of `--rate`. Here it only helps to guess the times' unit.
         is_series: Whether the log is a forecast's. Its rows with equal times then count as one.
 
@@ -320,6 +329,7 @@ def _measure_clock(
         times = notation.read_seconds(log, place, day_first, alone=False)
         if day_first is None:
             some_dates = log.columns[place][:: max(1, len(log) // MAX_ORDER_ROWS)]
+            # `day_orders` has the key None for dates that show no order, and True for those that begin with the day.
             if shown := day_orders(some_dates).keys() - {None}:
                 day_first = True in shown
     times = times[order_rows(times)]
@@ -337,6 +347,8 @@ def _measure_clock(
         tick = np.median(ticks) * SECONDS[unit or "s"]
         period = period * SECONDS[unit or "s"]
         _refuse_bursts(log, found, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
+        # Rounded times are accepted if the tick is too short to hide a gap (`MAX_TICK`), lasts only a few rows, or is
+        # at most a window.
         if tick <= max(MAX_TICK, UNUSUAL * MAX_COPIES * period, window):
             clock = Clock(name, _round_rate(1 / period), unit, day_first, is_dated, found.names, found.has_short_dates)
             if not is_series:
@@ -375,6 +387,7 @@ def _guess_unit(log: Table, place: int, middle: float, period: float, window: fl
         return choose_unit(period, rate, None)
     lengths = {unit: round(window / period / SECONDS[unit]) for unit in USUAL_UNITS}
     fitting = [unit for unit in lengths if limits.MIN_WINDOW_SAMPLES <= lengths[unit] <= limits.MAX_WINDOW_SAMPLES]
+    # The last of `USUAL_UNITS` is days, in which Unix times are not written.
     since_1970 = [unit for unit in USUAL_UNITS[:-1] if UNIX_TIMES[0] < middle * SECONDS[unit] < UNIX_TIMES[1]]
     if not window:  # it counts rows, so any unit will do
         return since_1970[0] if since_1970 else "s"
@@ -389,5 +402,7 @@ def _guess_unit(log: Table, place: int, middle: float, period: float, window: fl
 
 
 def _round_rate(rate: float) -> float:
+    # The nearest whole number of rows in a second, or for slow logs of seconds between rows. If that is not close
+    # enough, the rate keeps four digits.
     whole = float(round(rate)) if rate > 1 else 1 / round(1 / rate)
     return whole if abs(whole / rate - 1) <= ROUNDING else float(f"{rate:.4g}")

@@ -41,8 +41,10 @@ def write_window_task(
     column = f"label_column = {quote_text(survey.label)}\n" if survey.classes else ""
     trends = ""
     if not survey.classes:
+        # A task with public values may be trained by DP-SGD, which takes gradient steps as the small network does.
         may_take_steps = model == SMALL or origin.kind == "public"
         trends = f", trends={1 if may_take_steps else SOLVED_TRENDS}"
+    # A sample's scale may be far off, so large readings are compressed instead of clipped (ADR 81).
     clip = ", clip=False" if survey.is_sample else ""
     stack = [
         "layers.Input(input_kind.shape),",
@@ -140,8 +142,10 @@ def _format_settings(settings: Windows) -> str:
     values = {
         name: format_value(value)
         for name, value in settings.model_dump(mode="json").items()
+        # `time_column` is written even if it is None, because its default is "time".
         if value not in (None, []) or name == "time_column"
     }
+    # A slow rate is written as `1 / 900`, which is easier to read than its decimals.
     if (step := round(1 / settings.rate)) > 1 and settings.rate == 1 / step:
         values["rate"] = f"1 / {step}"
     lines = ["input_kind = Windows("]

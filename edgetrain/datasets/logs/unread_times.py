@@ -78,6 +78,7 @@ def _find_written_time(top: Table, place: int) -> int | None:
     name = plain(top.names[place])
     rows = np.flatnonzero(top.numbers(place).words)
     texts = [*map(read_cell_text, distinct(top.columns[place][rows])[0][:MAX_CELLS])]
+    # A named column whose dates or times can be read is not meant here.
     if len(texts) <= 1 or (name and Notation.detect(top, place) not in (None, Notation())):
         return None
     is_named = any(pattern.fullmatch(name) for pattern in (NAME, YEAR_NAME, DATE_NAME))

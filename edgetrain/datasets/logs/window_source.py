@@ -84,7 +84,7 @@ class WindowBatch(NamedTuple):
         file: The log's first file, or None for a DataFrame.
         x: The windows.
         y: Their labels.
-        overlaps: For labelled logs: see `LabelledWindows`.
+        overlaps: For labelled logs: how many of the windows just before each share rows with it.
         sides: For labelled logs: the side that each window's rows had with earlier input settings, or UNKNOWN.
         is_test: Whether the log is in the data's own test set.
         times: For forecasts: the second at which each window ends.
@@ -138,6 +138,7 @@ class LogSource(RecordingSource):
         self._has_classes = task.kind == "classification"
         self._skips_new_classes = skips_new_classes and self._has_classes
         label = options.label_column or (task.label_column if self._has_classes else None)
+        # `Form` describes the columns of any table. Here it serves to find and read the labels.
         channels = Columns(*map(Number, settings.channels), missing=settings.missing)
         self._form = Form.create(task.name, task.kind, task.labels, label, channels)
         self._clients = options.clients or len(tables)
@@ -148,6 +149,7 @@ class LogSource(RecordingSource):
         self._kept: tuple[list[WindowBatch], Remarks] | None = None
         if settings.is_forecast:
             _check_forecast(task, settings, label)
+        # A forecast's label is also its first input, which the check would otherwise refuse.
         check_columns(task, replace(self._form, learned=()) if settings.is_forecast else self._form, options)
         if task.kind == "multilabel":
             raise UsageError(f"task {task.name} has several labels for a window: expected one class, or numbers")
@@ -162,6 +164,8 @@ class LogSource(RecordingSource):
 
     def description(self) -> Mapping[str, Any]:
         """Return the logs by hash, and all that decides their windows."""
+        # The reading options are listed flat. The two entries that are set to None are dropped below, like all that are
+        # empty.
         options = {
             **asdict(self._tables.options.reading),
             **asdict(self._tables.options),
@@ -178,13 +182,13 @@ class LogSource(RecordingSource):
         }
 
     def list_classes(self) -> ClientClasses:
-        """See `RecordingSource`."""
+        """Return each client's classes; no client if the data have their own test set, or too few clients."""
         if self._tables.has_test or (self._tables.options.client_column is None and self._clients < MIN_CLIENTS):
             return {}
         return self._collect_classes()
 
     def list_clients(self) -> set[str]:
-        """See `ClientSource`."""
+        """Return the clients that have windows. This cuts all logs."""
         return {*self._collect_classes()}
 
     def _collect_classes(self) -> ClientClasses:
@@ -205,6 +209,8 @@ class LogSource(RecordingSource):
         """Yield the parts, client by client."""
         options = self._tables.options
         remarks = self._tables.remarks()
+        # `_cut_logs` is a generator, so nothing is cut if the kept windows replace it. With earlier settings the logs
+        # are always cut anew, which traces their rows' sides.
         batches: Iterable[WindowBatch] = self._cut_logs(remarks)
         if self._kept is not None and not self.earlier_settings:
             batches, remarks = self._kept
@@ -240,9 +246,14 @@ class LogSource(RecordingSource):
         no_window_message = ""
         self._counts = row_counts
         self.origins = {"train": [], "test": []}
+        # `_earlier` has the other settings of the task's earlier data, and `_untraced` those with which no window has
+        # been recognised yet. Tracing counts as complete only if there are such settings, and all have today's texts
+        # for gaps.
         self._earlier = self.restore_settings(settings)
         self._untraced = [*self._earlier]
         self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
+        # For each series: read its labels, order its rows by time, find their earlier sides, check its size, and cut
+        # it.
         for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
             counts = Counter[str]()
             total_before = total
@@ -251,6 +262,8 @@ class LogSource(RecordingSource):
                 parser = RowParser(settings, counts, self._rate, self._time_column)
                 skipped = Counter[str]()
                 labels, learned = self._read_labels(log, skipped)
+                # `rows` are positions in the table, in the order of time, and `seconds` their times. `labels` [rows, n]
+                # keeps the table's order.
                 seconds, rows = parser.order_whole(log)
                 places.add_series(parser.places, series)
                 if self._has_classes:
@@ -272,6 +285,7 @@ class LogSource(RecordingSource):
                     )
                     earlier_sides = np.full(len(x), UNKNOWN)
                     if self._earlier:
+                        # A window takes the lowest side of its rows: training wins over test, and test over unknown.
                         earlier_sides[:] = [row_sides[begin:end].min(initial=UNKNOWN) for begin, end in spans]
                     yield WindowBatch(
                         name,
@@ -323,6 +337,8 @@ class LogSource(RecordingSource):
 
     def _check_size(self, name: str, windows: int) -> None:
         """Refuse more windows than a client can have in memory while it trains."""
+        # A window's bytes as float32. A client may fill half of the memory, and with `--clients` the windows are
+        # divided among that many.
         size = 4 * math.prod(self._settings.shape)
         most = min(limits.MAX_WINDOWS_BYTES, self._memory // 2) // size * (self._tables.options.clients or 1)
         if windows > most:
@@ -393,6 +409,7 @@ class LogSource(RecordingSource):
 
     def _split_logs(self, client: str, table: Table) -> Iterator[tuple[str, int, Table]]:
         """Yield the logs in a table, each with its client and its person."""
+        # The first result of `places` is the position of the column of clients, or None.
         if (place := self._tables.places(table)[0]) is not None:
             table = table.drop_rows(table.numbers(place).gaps, "Skipped rows without a client")
             groups = dict(group_rows(table, place))
@@ -413,6 +430,7 @@ class LogSource(RecordingSource):
         Rows of new classes may be added to `skipped`.
         """
         if self._has_classes:
+            # This only raises if the column is missing, with advice that also names the other places of labels.
             log.place(self._form.learned[0], f"{label_remedy()}; or {advise_label_places()}")
         # The files of several sensors have the same line numbers, so a further column tells their rows apart.
         known = replace(log, names=(*log.names, ""), columns=[*log.columns, np.arange(len(log))], notes=[])
@@ -424,6 +442,7 @@ class LogSource(RecordingSource):
             raise DataFileInvalid(f"{log.where} has the column {SAMPLE_WEIGHT}, but windows take no weights: rename it")
         log.notes.extend(note for note in known.notes if not has_code(note[0], "without_label"))
         labels = np.full((len(log), len(places)), np.nan)
+        # The added last column has the original position of each row that is left.
         labels[np.asarray(labelled.columns[-1])] = y.reshape(-1, len(places))
         return labels, places
 
@@ -478,8 +497,10 @@ class LogSource(RecordingSource):
         if hold_out.last or not hold_out.share or persons is not None:
             return hold_out.mark_tests(client, x, persons)
         if not isinstance(hold_out, ImportHoldOut):  # an owner keeps no record of earlier sides
+            # Each window follows the draw of its block's first one, so that few windows are lost next to test windows.
             return hold_out.mark_tests(client, x)[find_block_starts(overlaps)]
         known = self.earlier_sides.find(hash_rows(x), owner=self._choose_owner(client))["side"]
+        # The share depends on the size of all data, which is estimated from this client's.
         share = hold_out.choose_share(len(y) * (self._clients if self.has_owners else 1))
         classes = y if self._has_classes else np.zeros(len(y))
         end = 1.0

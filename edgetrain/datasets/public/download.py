@@ -72,6 +72,7 @@ def fetch_files(dataset: PublicFiles, counting: Counting) -> list[Path]:
             if dataset.find_pinned(final, name) != final / name:
                 partial.mkdir(exist_ok=True)
                 _complete(dataset, partial / name, counting)
+                # Only a verified file is moved to its final place.
                 (partial / name).replace(final / name)
         _remove(partial)
     return [final / name for name in dataset.digests]
@@ -110,6 +111,7 @@ def _fetch(dataset: PublicDataset | PublicFiles, url: str, body: BinaryIO, progr
     rest = {"Range": f"bytes={body.tell()}-"} if body.tell() else {}
     try:
         with urlopen(Request(url, headers=rest), TIMEOUT) as response:  # noqa: S310 (the URL is a constant)
+            # The server sends the whole file, so what was there is discarded.
             if response.status != HTTPStatus.PARTIAL_CONTENT:
                 body.seek(0)
                 body.truncate()
@@ -141,6 +143,7 @@ def _unpack(dataset: PublicDataset, body: bytes, folder: Path) -> None:
     most = SLACK * dataset.kilobytes * KILOBYTE
     try:
         with gzip.open(io.BytesIO(body)) as unzipped:
+            # One byte more than allowed shows an archive that is too large, without unpacking all of it.
             plain = unzipped.read(most + 1)
         with tarfile.open(fileobj=io.BytesIO(plain), mode="r:") as archive:
             # The members' sizes count too, because a sparse file is larger than its bytes in the archive.
