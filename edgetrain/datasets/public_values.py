@@ -88,6 +88,7 @@ def _parse_bounds(name: str, given: Any) -> Bounds:
     """Parse one column's bounds: `18:90`, `18..90` or a pair. The numbers may have a unit, as in `40kg:120kg`."""
     ends = given.replace("..", ":").split(":") if isinstance(given, str) else given
     texts = [str(end).strip() for end in ends] if isinstance(ends, list | tuple) else []
+    # The pattern's first group is a currency sign before the number, and its second a unit after it.
     units = [match[1] or match[2] for text in texts if number_of(text) is None and (match := WITH_UNIT.fullmatch(text))]
     unit = units[0] if units else ""
     numbers = [number_of(text.replace(unit, "")) for text in texts]

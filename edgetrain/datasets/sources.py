@@ -30,6 +30,7 @@ from edgetrain.tasks.examples import checked_examples as checked_examples
 #: The version of the readers. Increase it with every change after which a reader returns other examples for the same
 #: files, so that these are stored as a new data set.
 ENCODING: Final = 11
+#: The most examples of a client for readers that set such a limit.
 #: A whole client is in memory while its numbers are Python objects: some 32 bytes each.
 MAX_EXAMPLES: Final = 10_000
 #: The `client` of a test part that belongs to none.

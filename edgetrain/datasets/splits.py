@@ -105,6 +105,8 @@ def find_split_folders(siblings: Sequence[str]) -> dict[str, Split]:
     if len(named) == len(siblings):
         return named
     rests, by_rest = _group_by_rest(named)
+    # A name's rest is its words apart from the split, fillers and numbers. So `by_rest[()]` has the splits of bare
+    # names such as `test` and `val_images`.
     has_held_out = bool(by_rest[()] - {Split.TRAINING})
     return {
         name: split
@@ -122,6 +124,7 @@ def splits_among_classes(siblings: Collection[str], *, have_subfolders: bool = F
     """
     named = {name: split for name in siblings if (split := recognise_split(name)) is not None}
     rests, by_rest = _group_by_rest(named)
+    # `>` between sets means: training, and at least one other split.
     if have_subfolders and len(named) == len(siblings) and {*named.values()} > {Split.TRAINING}:
         return named
     bare = {name: " ".join(word for word in split_name(name) if word not in FILLERS) for name in siblings}
@@ -195,6 +198,7 @@ def settle(
         if training and training <= members[split]:  # as in the examples of Darknet and Ultralytics
             remarks.state(HAS_ALL.format(split=split))
             members[split] -= training
+    # `Split` iterates in its order, so each image ends up with the last split that has it.
     latest = {content: split for split in Split for content in members[split]}
     for split, content, name in zip(splits, contents, names, strict=True):
         if latest[content] > split:

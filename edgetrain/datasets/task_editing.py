@@ -62,11 +62,15 @@ class TaskFile(SourceFile):
         for name, values in growth.categories.items():
             self._extend(_find_argument(self._find_column(name), "values", 1), values, f"the categories of {name}")
         if growth.columns:
+            # New columns are written as `Columns` is, such as with `edgetrain.tables.` in front. They then need no
+            # import.
             prefix = ast.unparse(self._find_columns().func).removesuffix("Columns")
             self.append(self._find_columns(), [prefix + format_column(column) for column in growth.columns])
             self._import_kinds(set() if prefix else {type(column).__name__ for column in growth.columns})
         for name in growth.gone:
             self.remove(self._find_column(name))
+        # `added` lists the new inputs, so that tables without the new columns can still be read, and no row changes its
+        # side.
         categories = [name_category(name, value) for name, values in growth.categories.items() for value in values]
         self.extend_columns("added", [*categories, *(column.name for column in growth.columns)])
 
@@ -100,6 +104,7 @@ class TaskFile(SourceFile):
         weights = class_weight_of(task)
         if not (growth.classes and isinstance(weights, tuple) and isinstance(node, ast.Dict | ast.List | ast.Tuple)):
             return
+        # `max` compares the pairs by their counts, and so gives the most frequent class's count and weight.
         top_count, top_weight = max(zip((growth.counts.get(name, 0) for name in task.labels), weights, strict=True))
         entries = []
         for name, count in growth.classes.items():
@@ -142,6 +147,7 @@ class TaskFile(SourceFile):
             if (
                 isinstance(units, ast.Constant)
                 and units.value == count_outputs(task)
+                # A single output is that of a yes or no, and is not replaced.
                 and units.value not in (1, classes)
             ):
                 self.replace(units, "len(labels)" if self.is_generated else str(classes))

@@ -77,12 +77,14 @@ def format_private_defaults(usual: Sequence[str], dp_sgd: DpSgd) -> str:
 
 def format_column(column: Column) -> str:
     """Return a column as an argument of `Columns`."""
+    # The name, and the values or parts, become positional arguments. The `kind` is shown by the class.
     fields = describe_column(column)
     unnamed = [format_value(fields.pop(name)) for name in ("name", "values", "parts") if name in fields]
     named = [f"{name}={format_value(value)}" for name, value in fields.items() if name != "kind"]
     line = f"{type(column).__name__}({', '.join([*unnamed, *named])})"
     if len(line) < LINE_WIDTH - INDENT or not isinstance(column, Category):
         return line
+    # A long list of categories is wrapped as an assignment would be, and then loses the variable's name.
     values = (
         format_assignment("values", [*map(quote_text, column.values)], "[]", LINE_WIDTH - 3 * INDENT)
         .removeprefix("values = ")

@@ -71,6 +71,7 @@ def assembly(
     """
     if not is_application(project):
         raise UsageError(f"{project} has no CDK application: create one with `edgetrain app DIR`")
+    # The first 16 hex digits of the hash are the folder's name.
     folder = cache.absolute() / source_hash(project, context)[:16]
     if (folder / MANIFEST).is_file():
         os.utime(folder)  # `_prune` keeps the assemblies with the latest times
@@ -79,6 +80,7 @@ def assembly(
         raise ExtraMissing(f"the AWS CDK, which synthesises the application, is not installed: {install_command()}")
     environment = node_environment()
     progress(mark_routine("synthesising the application (only after changes)"))
+    # The application's own cdk.json serves as the lock, so one synthesis of a project runs at a time.
     with locked(project / "cdk.json"):
         # The process that held the lock may have synthesised this very assembly.
         if not (folder / MANIFEST).is_file():
@@ -103,6 +105,7 @@ def source_hash(project: Path = CHECKOUT, context: Mapping[str, str] | None = No
     for package in PACKAGES:
         total.update(f"{package} {_version(package)}\n".encode())
     files = read_files(project, artifacts.ASSEMBLY)
+    # The compiled engines in C are build products, and count too.
     engines = {f"{ENGINES}/{path.name}": path for path in root_of(project, ENGINES).glob(f"{ENGINES}/engine-*")}
     for name, path in (engines | named).items():
         files[name] = path.read_bytes()
@@ -127,6 +130,7 @@ def _synthesise(project: Path, folder: Path, environment: dict[str, str], progre
     settings = {"CDK_OUTDIR": str(folder), "CDK_VALIDATION": "false"}
     # The callers run the steps of the setup themselves: only those that they need, and without waiting for a download.
     settings[SETUP_VARIABLE] = "no"
+    # With this, app.py marks its routine steps, and `read_step` below recognises them.
     settings[MARKS_VARIABLE] = "yes"
     lines: list[str] = []
     command = [sys.executable, "app.py"]
@@ -155,5 +159,6 @@ def _synthesise(project: Path, folder: Path, environment: dict[str, str], progre
 def _prune(cache: Path, current: Path, kept: int) -> None:
     """Remove all assemblies except the most recently used ones."""
     others = [path.parent for path in cache.glob(f"*/{MANIFEST}") if path.parent != current]
+    # `current` is one of the `kept`.
     for old in sorted(others, key=lambda path: path.stat().st_mtime, reverse=True)[kept - 1 :]:
         shutil.rmtree(old, ignore_errors=True)

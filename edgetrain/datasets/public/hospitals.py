@@ -33,6 +33,7 @@ def tables() -> dict[str, str]:
 
     data = load_breast_cancer()
     rng = np.random.default_rng(SEED)
+    # scikit-learn's target is 0 for malignant and 1 for benign, which is the order of the pairs in `SHARES`.
     places = np.array(
         [rng.choice(len(SHARES), p=[shares[label] for shares in SHARES.values()]) for label in data.target]
     )

@@ -52,6 +52,7 @@ def read_unpacked(file: Path) -> bytes:
 def read_idx(files: Sequence[Path]) -> Pooled:
     """Read MNIST's format: the training set's images and labels, then those of the test set."""
     x, y, test_x, test_y = (_idx(read_unpacked(file)) for file in files)
+    # Images get a last axis for their one colour.
     return Pooled((x[..., None], y.astype(np.int32)), (test_x[..., None], test_y.astype(np.int32)))
 
 
@@ -76,6 +77,7 @@ def read_cifar(files: Sequence[Path]) -> Pooled:
         records = np.concatenate([batches[name] for name in sorted(batches) if name.startswith(beginning)])
         records = records.reshape(-1, 1 + 3 * CIFAR_SIDE**2)
         planes = records[:, 1:].reshape(-1, 3, CIFAR_SIDE, CIFAR_SIDE)
+        # [n, colours, height, width] becomes [n, height, width, colours].
         return np.ascontiguousarray(planes.transpose(0, 2, 3, 1)), records[:, 0].astype(np.int32)
 
     return Pooled(part("data_batch"), part("test_batch"))
@@ -92,9 +94,13 @@ def read_heart(files: Sequence[Path]) -> Owned:
     train = {}
     test = {}
     for file in files:
+        # The dropped columns are slope, ca and thal. The files write a gap as `?`, which becomes NaN.
         table = np.delete(np.genfromtxt(io.BytesIO(read_unpacked(file)), delimiter=","), [10, 11, 12], axis=1)
         table = table[~np.isnan(table).any(axis=1)]
+        # Eight columns stay numbers. Chest pain (column 2) gives three flags, and the resting ECG (column 6) two: 13 in
+        # all.
         x = np.column_stack([table[:, [0, 1, 3, 4, 5, 7, 8, 9]], table[:, [2]] == [2, 3, 4], table[:, [6]] == [1, 2]])
+        # The last column is 0 for no disease, and 1 to 4 for its degrees.
         y = (table[:, -1] > 0).astype(np.int32)
         _, rows = train_test_split(
             np.arange(len(y)),
@@ -105,6 +111,7 @@ def read_heart(files: Sequence[Path]) -> Owned:
         )
         tested = np.isin(np.arange(len(y)), rows)
         hospital = file.name.split(".")[1]
+        # The 1e-9 avoids a division by zero in a column that is constant at a hospital.
         x = ((x - x[~tested].mean(0)) / (x[~tested].std(0, ddof=1) + 1e-9)).astype(np.float32)
         train[hospital] = (x[~tested], y[~tested])
         test[hospital] = (x[tested], y[tested])

@@ -53,11 +53,11 @@ class PublicSource(ClientSource):
         return {"kind": self.kind, "dataset": self._data.name, "sha256": total.hexdigest()}
 
     def __len__(self) -> int:
-        """See `ClientSource`."""
+        """Return the number of parts: the clients' training and test parts."""
         return len(self._data.clients) + len(self._data.client_tests)
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """See `ClientSource`."""
+        """Yield each client's training part, and its test part if it has one."""
         for client in self._data.clients:
             for held_out, parts in ((False, self._data.clients), (True, self._data.client_tests)):
                 if client in parts:
@@ -91,11 +91,11 @@ class DividedSource(PublicSource):
         }
 
     def __len__(self) -> int:
-        """See `ClientSource`."""
+        """Return the number of parts: one for each client, and the common test set."""
         return super().__len__() + 1
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """See `ClientSource`."""
+        """Yield the clients' training parts, and then the common test set."""
         yield from super().__iter__()
         where = f"data set {self._data.name}, test set"
         yield ClientPart(NO_CLIENT, True, *checked_examples(self._task, where, *self._reshape(self._data.test)))

@@ -50,7 +50,7 @@ class FontAlphabet:
     path: Path
 
     def draw(self, letter: str, pen: float) -> Ink:
-        """See `Alphabet`."""
+        """Return the letter in the middle of a square, with strokes that are at least about `pen` pixels wide."""
         font, font_stroke = _font(self.path)
         outline = max(0.0, (pen - font_stroke) / 2)
         image = Image.new("L", (SQUARE, SQUARE))
@@ -63,10 +63,12 @@ class FontAlphabet:
 def _font(path: Path) -> tuple[ImageFont.FreeTypeFont, float]:
     """Return the font in the size at which its H has a capital's height, and the width of its strokes at that size."""
     trial = ImageFont.truetype(path, 100)
+    # The box is (left, top, right, bottom). The trial size of 100 is arbitrary, and cancels out in the next line.
     top, bottom = trial.getbbox("H")[1::2]
     font = ImageFont.truetype(path, 100 * CAPITAL / (bottom - top))
     image = Image.new("L", (SQUARE, SQUARE))
     ImageDraw.Draw(image).text((SQUARE / 4, SQUARE / 4), "I", fill=255, font=font)
+    # Most rows of an I cross only its stem, so the median of their inked pixels is a stroke's width.
     inked = (np.asarray(image) > 127).sum(1)
     return font, float(np.median(inked[inked > 0]))
 
@@ -78,7 +80,7 @@ class StrokeAlphabet:
     name: str
 
     def draw(self, letter: str, pen: float) -> Ink:
-        """See `Alphabet`."""
+        """Return the letter in the middle of a square, with strokes that are `pen` pixels wide."""
         strokes = _strokes(self.name, letter)
         points = np.concatenate(strokes)
         middle = (points.min(0) + points.max(0)) / 2 - SQUARE / 2
@@ -88,6 +90,7 @@ class StrokeAlphabet:
         for stroke in strokes:
             at = [(float(x), float(y)) for x, y in stroke - middle]
             drawing.line(at, fill=255, width=max(1, round(pen)))
+            # A disc at each point rounds the corners and the ends.
             for x, y in at:
                 drawing.ellipse((x - radius, y - radius, x + radius, y + radius), fill=255)
         return _centre_ink(image)
@@ -147,7 +150,7 @@ def alphabets(fontsource: Path | None = None) -> tuple[Alphabet, ...]:
 
 
 def versions(fontsource: Path | None = None) -> dict[str, str]:
-    """Return the versions of the packages with the letters; `fontsource`: see `alphabets`."""
+    """Return the versions of the packages with the letters. `fontsource` is the folder of the fonts' packages."""
     return dict(_versions(fontsource or _locate_fonts()))
 
 

@@ -40,6 +40,7 @@ MAX_DIGITS: Final = 6
 #: Digits from this row of the collection on occur only in test scenes.
 FIRST_HELD_OUT: Final = 1437
 INK: Final = 0.35  # of a digit's darkest pixel: darker pixels belong to its box
+#: The random places that are tried for a digit before it is left out.
 TRIES: Final = 20
 MAX_SCENES: Final = 100_000
 ONE_HELD_OUT_IN: Final = 10
@@ -97,6 +98,7 @@ def draw_at_night(seed: int, number: int) -> tuple[bytes, tuple[Placed, ...]]:
     body, placed = draw_scene(seed, 0, number, held_out=False)
     light = np.asarray(Image.open(io.BytesIO(body)).convert("L"), np.float32)
     grain = np.random.default_rng([VERSION, seed, number]).normal(0, NIGHT_GRAIN, light.shape)
+    # Mirroring at middle grey (128) swaps light and dark.
     seen = np.clip(128 - NIGHT_CONTRAST * (light - 128) + grain, 0, 255)
     written = io.BytesIO()
     Image.fromarray((seen[..., None] * NIGHT_COLOUR).round().astype(np.uint8)).save(
@@ -129,6 +131,7 @@ def _paste(rng: np.random.Generator, scene: Any, placed: list[Placed], *, held_o
     wide = max(MIN_DIGIT_SIZE // 2, round(size * float(rng.uniform(0.7, 1.1))))
     drawn = Image.fromarray(images[row]).resize((wide, size), Image.Resampling.BICUBIC)
     ink = np.asarray(drawn, np.float32) / 255
+    # The box is that of the ink, and not of the digit's whole image.
     rows = np.flatnonzero(ink.max(1) > INK)
     columns = np.flatnonzero(ink.max(0) > INK)
     for _ in range(TRIES):
@@ -149,6 +152,7 @@ def _paste(rng: np.random.Generator, scene: Any, placed: list[Placed], *, held_o
     under = scene[top : top + size, left : left + wide]
     colour = _pick_contrast_colour(rng, under)
     scene = scene.copy()
+    # `cover` [height, width, 1] is the ink's opacity. The factor makes the middle of a stroke fully opaque.
     cover = np.clip(ink * 1.5, 0, 1)[..., None]
     scene[top : top + size, left : left + wide] = under * (1 - cover) + colour * cover
     return scene
@@ -170,6 +174,7 @@ def _digits() -> tuple[Rgb, Sequence[int]]:
             f"generating scenes needs scikit-learn, which is not installed: {install_command()}"
         ) from error
     images, targets = load_digits(return_X_y=True)
+    # scikit-learn's pixels are from 0 to 16.
     return (images.reshape(-1, 8, 8) * (255 / 16)).astype(np.uint8), targets.astype(int).tolist()
 
 
@@ -227,10 +232,13 @@ class GeneratedScenes(ImageCollection):
     def __iter__(self) -> Iterator[AnnotatedImage]:
         """Yield the images, camera by camera."""
         for camera, client in enumerate(self.clients()):
+            # Scenes are dealt to the cameras in turn, so the first cameras may get one more. The division is rounded
+            # up.
             for number in range(-(-(self._scenes - camera) // self._cameras)):
                 yield self._scene(camera, client, number)
 
     def _scene(self, camera: int, client: str, number: int) -> AnnotatedImage:
+        # The second scene of every ten is a test scene, so that a camera with only two has one of each kind.
         held_out = number % ONE_HELD_OUT_IN == 1
         body, placed = draw_scene(self._seed, camera, number, held_out=held_out)
         id_ = 1 + camera + self._cameras * number
@@ -242,6 +250,7 @@ class GeneratedScenes(ImageCollection):
             width=SIDE,
             height=SIDE,
             boxes=tuple(
+                # Each scene has a range of ids for its boxes, so that they are unique in the data set.
                 Box(id_ * (MAX_DIGITS + 1) + i, p.label, p.xmin, p.ymin, p.xmax - p.xmin, p.ymax - p.ymin)
                 for i, p in enumerate(placed)
             ),

@@ -25,7 +25,8 @@ MEAN_SAMPLES: Final = 226.83
 DEVIATION: Final = 88.94
 MIN_SAMPLES = 19
 MAX_SAMPLES = 600
-#: Digits, capitals and small letters in EMNIST's ByClass, the source of LEAF's writers.
+#: Digits, capitals and small letters in EMNIST's ByClass, the source of LEAF's writers: the number of labels in each
+#: group, and the group's share of all samples.
 GROUPS: Final = ((10, 0.495), (26, 0.27), (26, 0.235))
 FloatArray = npt.NDArray[np.float32]
 IntArray = npt.NDArray[np.int64]
@@ -90,6 +91,8 @@ def draw_writing_style(rng: np.random.Generator, alphabets: int) -> WritingStyle
 
 def _label_shares(rng: np.random.Generator) -> npt.NDArray[np.float64]:
     """Return how often each label is written, which also differs between writers."""
+    # The concentrations 20 and 3 set how much writers differ, between the groups and within each: larger means more
+    # alike.
     groups = rng.dirichlet([20 * share for _, share in GROUPS])
     return np.concatenate(
         [share * rng.dirichlet(np.full(count, 3.0)) for (count, _), share in zip(GROUPS, groups, strict=True)]
@@ -107,7 +110,9 @@ def write(
 
     `letters` are the labels' names.
     """
+    # Glyphs are drawn larger than the image, with capitals of `CAPITAL` pixels, so the pen grows in proportion.
     pen = hand.pen * CAPITAL / hand.size
+    # Each letter is drawn once. `inks` is [letters, SQUARE, SQUARE], and `which` has each image's position in it.
     used, which = np.unique(labels, return_inverse=True)
     inks = np.stack([alphabets[hand.sources[label]].draw(letters[label], pen) for label in used])
     parts = [which[start : start + AT_ONCE] for start in range(0, len(which), AT_ONCE)]
@@ -118,8 +123,11 @@ def _images(hand: WritingStyle, inks: Ink, which: npt.NDArray[np.intp], rng: np.
     """Draw images: for each fine sample, look up the glyph's point that the writer's distortion moves there."""
     places = [_pixel(points * np.float32(CAPITAL / hand.size)) for points in _glyph_points(hand, len(which), rng)]
     right, down = places
+    # `right` and `down` are [images, SIDE * FINE, SIDE * FINE]. With the offset of each image's glyph, they index the
+    # flattened glyphs.
     first = which.astype(np.int32)[:, None, None] * (SQUARE * SQUARE)
     sampled = inks.reshape(-1)[first + down * SQUARE + right]
+    # The mean of each pixel's FINE x FINE samples smooths the edges.
     covered = sampled.reshape(len(which), SIDE, FINE, SIDE, FINE).mean((2, 4), dtype=np.float32)
     images: FloatArray = np.rint(np.clip(255 - hand.pressure * covered, 0, 255)).astype(np.float32) / np.float32(255)
     return images
@@ -137,6 +145,8 @@ def _glyph_points(hand: WritingStyle, count: int, rng: np.random.Generator) -> t
     def deviations(deviation: float) -> FloatArray:
         return rng.normal(0, deviation * hand.unsteady, (count, 1, 1)).astype(np.float32)
 
+    # The centres of the fine samples, in pixels from the image's middle. `across` is [count, 1, samples] and `along` is
+    # [count, samples, 1]. The numbers below are the deviations of each image's shift, turn, slant, size and width.
     steps = ((np.arange(SIDE * FINE) + 0.5) / FINE - SIDE / 2).astype(np.float32)
     across = steps[None, None, :] - deviations(0.4)
     along = steps[None, :, None] - deviations(0.4)

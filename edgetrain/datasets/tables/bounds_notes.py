@@ -30,6 +30,7 @@ class BoundsCheck:
 
     def __init__(self, task: Task, places: Iterable[tuple[Number | Category, slice]], learned: Sequence[str]) -> None:
         """Take each column with its slice of the encoded inputs, and the names of the `learned` columns."""
+        # A generated network has defaults for DP-SGD only if its values do not come from the clients.
         self._is_public = task.run_defaults is not None and task.run_defaults.dp_sgd is not None
         self._numbers = [(column, place.start) for column, place in places if isinstance(column, Number)]
         self._label = ", ".join(learned)
@@ -53,6 +54,7 @@ class BoundsCheck:
         """Return a sentence on the columns far outside their bounds, and one on those that fill a tiny part of them."""
         spreads = {name: spread for name, spread in self._standardised.items() if spread.count}
         outside = [name for name, spread in spreads.items() if abs(spread.mean) > MAX_SHIFT]
+        # `scale` is the mean and the deviation.
         narrow = [name for name, spread in spreads.items() if name not in outside and spread.scale[1] < MIN_SPREAD]
         return [
             f"The values of {listed(names)} {fault} their bounds, so a private run may learn little: "

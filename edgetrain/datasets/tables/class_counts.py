@@ -59,6 +59,7 @@ def replace_class_weights(
     earlier = thresholds or (1.0,) * len(weights)
     ratios = [threshold / weight for threshold, weight in zip(earlier, weights, strict=True)]
     replaced = tuple(min(_round(ratio / sum(ratios)), MAX_THRESHOLD) for ratio in ratios)
+    # Equal thresholds change no decision, so they are left out.
     return None, replaced if len(set(replaced)) > 1 else None
 
 
@@ -93,6 +94,7 @@ def choose_first_bias(counts: Sequence[int]) -> float:
 def _compute_standard_error(counts: Sequence[int]) -> float:
     """Return the standard error of the most frequent class's share."""
     rows = sum(counts)
+    # This is sqrt(p * (1 - p) / rows) for the share p. One rare row is assumed at least, so that it is not 0.
     return math.sqrt(max(counts) * max(count_rare_rows(counts), 1) / rows**3)
 
 

@@ -62,6 +62,7 @@ class ClientNumbers:
         self.clients += 1
         ordered = values.copy()
         ordered.sort()
+        # A measurement has five different values here. A flag, a count or a constant repeats some.
         five_numbers = (ordered.item(0), *find_quartiles(ordered), ordered.item(-1))
         if len(set(five_numbers)) == len(five_numbers):
             self.continuous_clients += 1

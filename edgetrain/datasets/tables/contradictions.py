@@ -26,7 +26,10 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
     # A table may have both `y` and `Y`, and then the task spells them as it does.
     input_labels = [name for name in form.learned if form.columns and name in form.columns.names]
     input_labels += [
-        name for name in form.learned if plain(name) in inputs and name == options.label_column != _name_label(task)
+        # In another spelling, an input counts only if the user has named it as the label, and it is not the task's own.
+        name
+        for name in form.learned
+        if plain(name) in inputs and name == options.label_column != _name_label(task)
     ]
     # A task that reconstructs all of its inputs has them as labels on purpose.
     is_autoencoder = form.kind == "regression" and len({*input_labels}) == len(inputs) > 1
@@ -54,6 +57,7 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
             raise UsageError(
                 f"--keep-column {shlex.quote(name)} names the label, which is never an input: expected another column"
             )
+        # For a date, `--keep-column` keeps the year, which is its part `TREND`.
         if inputs and (column is None or (isinstance(column, Date) and TREND not in column.parts)):
             what = "the column to those" if column is None else "the year to its parts in the file"
             raise _refuse_new_column(
@@ -89,12 +93,14 @@ def compare_notation(task: Task, reading: Reading) -> list[str]:
         *task.labels,
         *(str(word) for column in encoding.columns if isinstance(column, Category) for word in column.values),
     ]
+    # Only a generated task is checked: it has a `task_origin`.
     for text in reading.missing if task.task_origin is not None else ():
         if plain(text) not in map(plain, encoding.missing) and (is_number(text) or plain(text) in map(plain, words)):
             raise UsageError(
                 f"--missing is {text}, which task {task.name} takes for a value, also in predictions: "
                 f"add it to `missing` in its `columns`. {advise_generating(task)}"
             )
+    # These are the task's notations that differ from the options'.
     orders = {column.day_first for column in encoding.columns if isinstance(column, Date)} - {None, reading.day_first}
     marks = {column.decimal for column in encoding.columns if isinstance(column, Number)} - {None, reading.decimal}
     return [

@@ -163,6 +163,8 @@ def propose_task_source(
         left_out,
         label.values,
         description.sites,
+        # The next argument but one has the reason for each left-out column; see `TableSurvey` for the order of the
+        # fields.
         counts,
         tuple(column.name for column in columns if column.values and column.name in left_out),
     )
@@ -176,7 +178,10 @@ def propose_task_source(
     if model is None and not encoding.text_inputs:
         reasons.append(f"{TREES_ARE_BETTER}: try `--model trees` for another task, if the sites may share sums.")
     return task_source(
-        survey, is_weighted=len(columns) < len(description.columns), has_trees=chooses_trees(model)
+        # `columns` is shorter than the description's only if the sites have a column of sample weights.
+        survey,
+        is_weighted=len(columns) < len(description.columns),
+        has_trees=chooses_trees(model),
     ), reasons
 
 
@@ -186,6 +191,7 @@ def propose_task_source(
 def _merge_column(site_columns: Sequence[SiteColumn]) -> ColumnDescription:
     """Return a column as the sites name it, with the words of all of them, and without counts."""
     informative = [column for column in site_columns if column.kind not in ("empty", "other")]
+    # The reversal lets the first site's spelling of a word win.
     words = {plain(word): word for column in reversed(informative) for word in column.words}
     kind = _kind({column.kind for column in site_columns}, len(words))
     units = {column.unit for column in informative}
@@ -233,6 +239,8 @@ def _kind(kinds: set[ColumnKind], words: int) -> ColumnKind:
 
 def _trim_question(columns: list[ColumnDescription]) -> list[ColumnDescription]:
     """Give up the words of the columns with the most, until the question fits into a tally."""
+    # A tally has one number for the rows, and the counts and sums of each column. The rest is room for words, which the
+    # columns with the fewest get first.
     room = limits.TALLY_NUMBERS - 1 - len(columns) * sum(ColumnQuestion(name="any", sums=True).sizes)
     for position in sorted(range(len(columns)), key=lambda position: len(columns[position].words)):
         room -= len(columns[position].words)
@@ -251,6 +259,7 @@ def _ask_for_statistics(
     tally = ask_tally(question)
     if tally.shape != (question.size,):
         raise DataInvalid(f"the sites' tally has the shape {list(tally.shape)}: expected {question.size} numbers")
+    # The tally's first number is the rows. Each column then has four pieces, whose lengths are its `sizes`.
     pieces = iter(np.split(tally[1:], np.cumsum([size for column in columns for size in column.sizes], dtype=np.int64)))
     rows = int(tally[0])
     parts = [[next(pieces) for _ in column.sizes] for column in columns]
@@ -286,9 +295,12 @@ def _choose_bin_edges(column: ColumnDescription) -> tuple[float, ...]:
         column.kind not in BINNED
         or column.mean is None
         or not column.deviation
+        # Such a small variance is only the rounding error of equal numbers.
         or column.deviation**2 <= ROUNDING * column.mean**2
     ):
         return ()
+    # The bins' width is the first of 1, 2, 5, 10 or 20 times a power of ten that is wide enough. Fractions keep the
+    # edges exact.
     power = Fraction(10) ** math.floor(math.log10(WIDTH * column.deviation))
     step = next(factor * power for factor in (1, 2, 5, 10, 20) if factor * power >= WIDTH * column.deviation)
     low, high = (round((column.mean + side * REACH * column.deviation) / step) for side in (-1, 1))
@@ -315,7 +327,7 @@ def _warn_of_disjoint_values(
 def _scale_questions(columns: Sequence[ColumnDescription], others: Sequence[ColumnQuestion]) -> list[ColumnQuestion]:
     """Return the questions for histograms of magnitudes, as many as a tally has room for.
 
-    Masks hide each site's own scale.
+    Only the sum over all sites is known, so two units can show only as two groups in such a histogram.
     """
     questions = [
         ColumnQuestion(name=column.name, edges=[size * edge for edge in MAGNITUDES])
@@ -338,9 +350,14 @@ def _two_scales(question: ColumnQuestion, bins: Tally) -> list[str]:
     # values below it, and its length.
     for lower, empty in Counter(below[counts == 0].tolist()).items():
         if min(lower, total - lower) >= max(MIN_VALUES, (GROUP if empty > 1 else NEAR_GROUP) * total):
+            # `ranks` is [3 quartiles, 2 groups]. `low` and `high` are then the lower edges of the bins with the groups'
+            # medians.
             ranks = np.linspace((0, lower), (lower, total), 5)[1:-1]  # of both groups' quartiles
             first, (low, high), third = np.array(question.edges)[np.searchsorted(below, ranks)]
+            # As in `unit_notes.py`, the step between the groups has to be large compared with their own spread, here
+            # the ratio of the quartiles.
             if high / low >= max(MIN_MAGNITUDE_RATIO, (third / first).max() ** (MIN_Z_SCORE * PRIOR_SHARE_OF_SPREAD)):
+                # This factor leads from a bin's lower edge to its geometric middle.
                 middle = math.sqrt(MAGNITUDES[1] / MAGNITUDES[0])
                 return [
                     f"The scale of {question.name} may differ between sites, so check its unit: "
@@ -378,6 +395,8 @@ def _label(
 def _classes(label: ColumnDescription, learn: Learned | None) -> tuple[tuple[str, ...], str]:
     """Return the classes, or none for numbers, and the reason, by the rules of an import."""
     if label.kind != "numbers":
+        # This imitates an import's survey of the column. `infer_classes` takes it to have words if it has fewer numbers
+        # than values.
         survey = ColumnSurvey(label.name, values=label.values, numbers=_spread(label), word=f"{label.name} has words")
         survey.numbers.count = label.values if label.kind == "codes" else 0
         survey.texts = {plain(word): word for word in label.words}
@@ -409,6 +428,7 @@ def _proposal(column: ColumnDescription, sites: int) -> Column | str:
     spread = _spread(column)
     if column.kind != "dates":
         return Number(column.name, *spread.scale, column.gaps > 0, column.unit, column.decimal, column.thousands)
+    # A date's numbers are years, and its encoding counts them from `START`.
     spread.mean -= START.year
     mean, deviation = spread.scale if TREND in column.parts else (0.0, 1.0)
     # The order is left open if no site has shown it, or if the sites contradict each other.

@@ -69,6 +69,8 @@ def describe_disjoint_values(
     sizes = [len(names) for names, _ in groups]
     if len(groups) <= 1 or (len(groups) > MAX_SPELLINGS and 2 * max(sizes) <= sum(sizes)):
         return []
+    # These are the sizes of the groups that have several values. Two such groups are suspect. One is enough for the
+    # label, or if it has many owners.
     varying = [len(names) for names, words in groups if len(words) > 1]
     is_suspect = len(varying) > 1 or (bool(varying) and (is_label or varying[0] > MAX_SPELLINGS))
     if not is_suspect and not _has_abbreviation([words for _, words in groups]):
@@ -81,6 +83,7 @@ def _has_abbreviation(groups: Sequence[Collection[str]]) -> bool:
     words = sorted(
         (word.casefold().rstrip("."), group_number) for group_number, group in enumerate(groups) for word in group
     )
+    # After sorting, an abbreviation comes directly before a word that begins with it.
     return any(
         group_number != other_number and long.isalpha() and long.startswith(short)
         for (short, group_number), (long, other_number) in pairwise(words)
@@ -171,6 +174,7 @@ class Differences:
             else:  # gaps have become the mean
                 values = inputs[:, 0] if column.mean is None else inputs[inputs != np.float32(column.mean)]
                 self._numbers[column.name].add(client, values)
+                # In a column of codes without gaps, a cell that equals the mean is a real value, and has to be counted.
                 is_code = not column.gaps and column.mean in range(MAX_CODE + 1)  # the mean may be a value too
                 self._add_codes(column.name, client, inputs[:, 0] if is_code else values)
 
@@ -219,4 +223,5 @@ def _find_places(columns: Columns) -> Iterator[tuple[Number | Category, slice]]:
         end = begin + len(column.scales)
         if isinstance(column, Number | Category):
             yield column, slice(begin, end)
+        # A column with `gaps` is followed by one more input, which flags its empty cells.
         begin = end + column.gaps

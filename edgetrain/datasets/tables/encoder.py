@@ -94,6 +94,7 @@ class TableEncoder:
     @cached_property
     def is_weighted(self) -> bool:
         """Whether the first table has a column of sample weights that is neither an input nor a label."""
+        # `_first` is the table and the positions of its labels.
         if self._first is None or self._first[0].find(SAMPLE_WEIGHT) is None:
             return False
         inputs = self.form.columns.names if self.form.columns else ()
@@ -126,6 +127,7 @@ class TableEncoder:
         Raises:
             DataFileInvalid: a column is missing, or a value does not fit the task or the first table.
         """
+        # The first result of `places` is the position of the column of clients, or None.
         client_place = self._tables.places(table)[0]
         if client_place is not None:
             table = table.drop_rows(table.numbers(client_place).gaps, "Skipped rows without a client")
@@ -177,6 +179,7 @@ class TableEncoder:
 
         It is only noted if the task names it, or if a site or a device reads the table, which cannot change the task.
         """
+        # The third result of `places` has the columns of `--keep-column`.
         kept = self._tables.places(table)[2]
         for place in places:
             name = table.names[place]
@@ -198,6 +201,7 @@ def _check_units(table: Table, places: list[int], first: Table) -> None:
         return
     for place in places:
         unit = table.units[place]
+        # If the first table has no column of this name, the unit of its first column is compared.
         expected = first.units[first.find(table.names[place]) or 0]
         if unit and expected and plain(unit) != plain(expected):
             raise DataFileInvalid(

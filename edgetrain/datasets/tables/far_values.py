@@ -43,11 +43,13 @@ class ColumnEnds:
 
     def add(self, table: Table, place: int, survey: ColumnSurvey) -> None:
         """Add a table's cells, if the `survey`, which has seen them, takes them for numbers."""
+        # A column with words counts only if they are numbers with a unit, such as `72 kg`.
         unit = next(iter(survey.units), "")
         if survey.is_text or (survey.word and not unit):
             return
         values = clip_to_float32(without_unit(table, place, unit).numbers(place).values)
         is_candidate = ~np.isnan(values)
+        # Once both ends are full, only a value beyond the innermost cell of an end can replace one.
         if len(self.cells) == 2 * MAX_FAR_VALUES:
             highest_of_low = self.cells[MAX_FAR_VALUES - 1].value
             lowest_of_high = self.cells[MAX_FAR_VALUES].value
@@ -68,6 +70,8 @@ class ColumnEnds:
         # In a column that is constant otherwise, the few other values are all that there is to learn from.
         if self.middle.low >= self.middle.high:
             return None
+        # The farthest cells come first. The loop tries the largest number of them first, and `replace` copies the
+        # spread.
         cells = sorted(self.cells, key=lambda cell: -abs(cell.value - self.middle.mean))
         most = min(MAX_FAR_VALUES, (self.middle.count + len(cells)) // MIN_VALUES_FOR_EACH)
         for count in range(most, 0, -1):

@@ -65,6 +65,7 @@ class Tables:
             DataFileInvalid: see `ClientFolder`.
         """
         self.options = options
+        # The file that was read last: its path, how it was read, and its table.
         self._last: tuple[Path, Reading, Table] | None = None
         given = ClientFolder(given, ENDINGS, options.owner) if isinstance(given, Path) else given
         self._folder = given if isinstance(given, ClientFolder) else None
@@ -183,6 +184,7 @@ def _is_prose(path: Path, reading: Reading, *, has_others: bool) -> bool:
         _, top, _ = choose_sheet(str(path), read_sheets(path, reading.encoding, ()), reading.names)
     except NoTable:
         return True
+    # `top` has the file's first rows. It is prose if fewer than half of them have several cells and a number.
     return 2 * sum(len(cells) > 1 and any(map(is_number, cells)) for _, cells in top) < len(top)
 
 

@@ -90,6 +90,7 @@ def convert_to_log(data: Any, time_column: str | None, channel: str) -> Any:
     if not is_frame(data) or time_column is None or plain(time_column) in map(plain, list_column_names(data)):
         return data
     index = _convert_periods(data.index)
+    # NumPy's kind "M" is datetime64.
     has_times = index.dtype.kind == "M" or plain(str(index.name)) == plain(time_column)
     return data.assign(**{time_column: index}) if has_times else data
 
@@ -175,6 +176,7 @@ def convert_to_array(where: str, values: Any) -> npt.NDArray[Any]:
         DataFileInvalid: its rows have different lengths.
     """
     try:
+        # `toarray` makes a sparse matrix of SciPy dense.
         return np.asarray(values.toarray() if hasattr(values, "toarray") else values)
     except ValueError as error:
         raise DataFileInvalid(f"{where} is not an array: expected rows of the same shape") from error
@@ -198,4 +200,5 @@ def convert_labels(where: str, values: Any) -> npt.NDArray[Any]:
     if hasattr(values, "isna") and np.asarray(values.isna()).any():
         raise DataFileInvalid(f"{where}: a label is missing: expected one in every row")
     labels = convert_to_array(f"{where}: y", values)
+    # pandas keeps text as objects. From a list, NumPy infers the real type.
     return convert_to_array(f"{where}: y", labels.tolist()) if labels.dtype == object else labels

@@ -31,6 +31,8 @@ def _is_stuck(value: float, shares: Mapping[str, float], numbers: ClientNumbers)
     """Return whether at most half of the clients have nothing but this value, while others measure the column."""
     if 2 * len(shares) > numbers.clients or min(shares.values()) < 1:
         return False
+    # A usual code for gaps needs less evidence than another constant, for which all other clients have to measure the
+    # column.
     if value in GAP_CODES:
         return numbers.continuous_clients >= len(shares)
     return numbers.continuous_clients >= numbers.clients - len(shares)
@@ -54,8 +56,10 @@ def _is_outlier(value: float, numbers: ClientNumbers) -> bool:
     """Return whether a value is well separated from the other values of all clients."""
     lowest = min(low for low, _ in numbers.ranges.values())
     highest = max(high for _, high in numbers.ranges.values())
+    # A negative code in a column without negative values is clear. -1 has to pass the tests below.
     if value < -1 and lowest >= 0:
         return True
+    # How far the value is outside the range of all others. It is negative inside it.
     distance = max(lowest - value, value - highest)
     if not numbers.continuous_clients:  # the quartiles of flags and counts say little
         return value != 0 and distance > OUTLIER_FENCE * max(highest - lowest, 1)
@@ -64,6 +68,7 @@ def _is_outlier(value: float, numbers: ClientNumbers) -> bool:
     lower = median(quartiles.lower for quartiles in numbers.quartiles.values())
     upper = median(quartiles.upper for quartiles in numbers.quartiles.values())
     spread = upper - lower
+    # The value has to be apart from the nearest other one, and also beyond the fence around the typical quartiles.
     return distance > spread / 2 and max(lower - value, value - upper) > OUTLIER_FENCE * spread
 
 

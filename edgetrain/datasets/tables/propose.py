@@ -74,6 +74,7 @@ def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
     model, why = _choose_sample_model(request)
     has_trees = model == Trees.name
     survey = survey_sample(tables, options, parse_learned(options.learn), has_trees=has_trees)
+    # The second sentence, on the label's content, is replaced by one for samples.
     label, _, *others = explain_settings(survey, can_learn=True, can_keep=True)
     content = explain_label(survey, request.classes, is_scaled=not has_trees)
     reasons = [label, content, *explain_columns(survey, survey.columns.columns), *condense(others), why]

@@ -78,6 +78,7 @@ class PublicValues:
             sorted(self.bounds.items()),
             sorted(self.categories.items()),
             self.classes,
+            # An epsilon of 1 and one of 1.0 give the same checksum, and None stays None.
             self.epsilon and float(self.epsilon),
         )
         return hashlib.sha256(repr(values).encode()).hexdigest()[:12]
@@ -154,6 +155,7 @@ def derive_survey(
     if isinstance(of_label, Text):
         raise UsageError(f"--text-column {shlex.quote(label)} names the label: expected another one, or --label-column")
     classes = tuple(of_label.values) if isinstance(of_label, Category) else public.classes
+    # Exactly one of the two has to describe the label: its own bounds or categories, or `--classes`.
     if (of_label is None) != bool(public.classes) or len(classes) == 1:
         raise UsageError(
             f"the labels are in {label}: expected either --classes with at least two, or --bounds {label}=LOW:HIGH"
@@ -168,6 +170,7 @@ def derive_survey(
         )
     numbers = public.find_bounds(label)
     spread, why = (Spread(), "of --classes") if numbers is None else (numbers.spread(), "it has --bounds")
+    # The last arguments say that no column is left out, and assume one client with `ROWS` rows.
     return TableSurvey(label, "", classes, why, spread, Columns(*inputs, missing=[*missing]), {}, ROWS, 1)
 
 
@@ -179,12 +182,15 @@ def with_statistics(
     `parts` are encoded by the survey's columns.
     Each client counts the same, with the mean and the mean square of its own numbers.
     """
+    # [clients, columns of numbers, 2].
     values = np.array([_moments(survey, public, part) for part in parts if not part.held_out])
     clients = len(values)
     epsilon = EPSILON if public.epsilon is None else public.epsilon
     survey = replace(survey, rows=ROWS * clients, clients=clients)
     noise = float(f"{calibrate_gaussian_noise(epsilon, DEFAULT_DELTA) * 1.001:.4g}") if epsilon else 0.0  # rounded up
     # The standard deviation of the noise in a mean, as a fraction of the column's range.
+    # Each column has 2 numbers. A sum's noise is divided by the clients, and by 2 because the sums take the range as -1
+    # to 1.
     error = compute_mean_noise(noise, len(public.bounds), 2) / (2 * max(clients, 1))
     if not public.bounds or not epsilon or (public.epsilon is None and error > USEFUL):
         why = ""
@@ -199,9 +205,12 @@ def with_statistics(
     def estimate_spread(name: str) -> Spread:
         """Combine the noisy moments with those of the bounds, by how much each can be trusted."""
         mean, square = next(moments)
+        # The weight of the noisy mean: `EVEN` is the variance of a guess from the bounds, and error ** 2 that of the
+        # noise.
         trust = EVEN / (EVEN + error**2)
         # `square` is the mean of (2 * value - 1) ** 2, which is four times the mean square around the middle.
         variance = square / 4 - (mean - MIDDLE) ** 2
+        # Noise can make the variance tiny or negative, so it has a floor that grows with the noise.
         return _require_bounds(public, name).spread(
             float(MIDDLE + trust * (mean - MIDDLE)), float(max(variance, min(error / 2, EVEN)))
         )
@@ -216,6 +225,7 @@ def with_statistics(
     survey = replace(
         survey, columns=columns, numbers=survey.numbers if survey.classes else estimate_spread(survey.label)
     )
+    # `release` is a random id of these noisy statistics.
     origin = TaskOrigin(kind="noise", release=secrets.token_hex(6), noise_multiplier=noise, given=public.checksum)
     return (
         survey,
@@ -227,6 +237,7 @@ def with_statistics(
 def list_public_columns(public: PublicValues) -> list[Column]:
     """Return the columns that the public values describe, scaled by their bounds."""
     return [
+        # Every column may have gaps, because whether the rows have any is not public.
         *(Number(name, *bounds.spread().scale, gaps=True, unit=bounds.unit) for name, bounds in public.bounds.items()),
         *(Category(name, values, gaps=True) for name, values in public.categories.items()),
         *map(Text, public.texts),

@@ -27,7 +27,8 @@ from edgetrain.inputs.tables.table import Table
 #: Columns that are a time together, with at least the seconds of each one's unit,
 #: so that their sum has the order of time.
 CALENDAR: Final = {"year": 372 * DAY, "month": 31 * DAY, "day": DAY, "hour": HOUR, "minute": 60, "second": 1}
-#: Dates count their seconds from about the year 0. Numbers below `MIN_DATE` are those of a clock that may restart.
+#: Dates are read as seconds since 2000. With this offset they count from about the year 0.
+#: Numbers below `MIN_DATE` are those of a clock that may restart.
 SECONDS_BEFORE_2000: Final = 2000 * YEAR
 MIN_DATE: Final = UNIX_TIMES[0]
 #: Such a clock has restarted if sorting by it would part more than this share of neighbouring rows.
@@ -92,10 +93,12 @@ class RowClocks:
 
     def _read_column(self, table: Table, place: int) -> Array:
         name = plain(table.names[place])
+        # The copy takes any new notes, which the table must not get twice.
         quiet = replace(table, notes=[])  # the encoding has made its notes
         notation = Notation.detect(quiet, place)
         if notation is None or notation.form == "number":
             return np.asarray(quiet.numbers(place).values * CALENDAR.get(name, 1))
+        # Times with a zone are compared in UTC, so that tables from different zones sort correctly.
         if notation.zone is not None:
             notation = replace(notation, zone=UTC)
         day_first = self._dates[name].day_first if name in self._dates else None
@@ -129,6 +132,7 @@ def order_by_time(times: Array | None, remarks: Remarks) -> Array | None:
         remarks.state("Rows without a time count as the oldest")
     rows = np.arange(len(times))
     steps = np.diff(times)
+    # A table counts as reversed if its time falls more than twice as often as it rises.
     is_newest_first = (steps < 0).sum() > 2 * (steps > 0).sum()
     if is_newest_first:  # also among rows with the same time
         rows = rows[::-1]
@@ -142,6 +146,7 @@ def order_by_time(times: Array | None, remarks: Remarks) -> Array | None:
 def _has_restarted(times: Array, order: Array) -> bool:
     """Return whether the rows are recordings that each count their own time, and that this order would mix."""
     is_known = ~np.isnan(times)
+    # Dates never restart.
     if times[is_known].min() >= MIN_DATE or are_compact_dates(times[is_known]) or not is_in_order(times):
         return False
     # The rows' positions in the files, in sorted order. Rows that were neighbours and still are differ by 1.

@@ -73,7 +73,7 @@ class _Findings:
         beginnings: the first rows of each table, by which a copy of a file is noticed.
         persons: each table's persons. Only a site or a device, which is a single client, has this and the next two.
         files: each table's file, with its number of examples.
-        origins: the same, with the table's name for messages.
+        origins: the same, with the file or folder at the top to which each table belongs.
     """
 
     remarks: Remarks
@@ -177,6 +177,7 @@ class TableSource(ClientSource):
         self.origins = {"train": findings.origins}
         differences = Differences(self._task, columns, self._form.learned, are_owners=self.has_owners)
 
+        # These are chained generators: tables become pieces, pieces whole clients, and clients parts.
         pieces = self._read_pieces(inputs, findings)
         clients = self._join_clients(pieces, findings)
         parts = (part for rows in clients for part in self._split_client(rows, findings))
@@ -186,6 +187,7 @@ class TableSource(ClientSource):
         copies = findings.sides.describe_copies(self.recurring_inputs)
         self.notes = [*findings.remarks.sentences(), *differences.sentences(), *copies]
         self.caveats = []
+        # All rows of a person are on one side, so similar neighbours then do no harm.
         if not findings.persons:
             self.caveats = findings.neighbours.list_caveats(
                 is_divided=not self.has_owners, is_one_owner=bool(options.owner)
@@ -207,6 +209,7 @@ class TableSource(ClientSource):
         """Yield the examples of each table, or with a column of clients those of each client in it."""
         self._counts = counts = SourceCounts()
         for client, table in self._tables.read(self.reading, findings.remarks):
+            # The encoding fills this set with the lines that have a category which the task lacks.
             unknown_lines = set[int]()
             encoded = self._encoder.encode(replace(table, unknown_lines=unknown_lines), inputs)
             counts.add(len(encoded.table), encoded.skipped)
@@ -227,6 +230,8 @@ class TableSource(ClientSource):
     def _read_times(self, encoded: EncodedTable, examples: Examples, client: str, findings: _Findings) -> Array | None:
         """Add a table's readings to the findings. Return their times, if the latest rows are tested."""
         table = encoded.table
+        # A site or a device needs the times only to test its latest rows. An import also uses them to tell copies from
+        # new readings.
         is_import = self._tables.options.owner is None
         if not (is_import or self._hold_out.last):
             return None
@@ -251,6 +256,7 @@ class TableSource(ClientSource):
         ids = client_ids(by_name, findings.remarks)
         for name in sorted(by_name, key=ids.__getitem__):
             times = _join_times([times for *_, times in by_name[name]])
+            # `x[:]` reads the inputs back from the spool, and `pop` frees the client's pieces.
             examples = join_parts([(x[:], y, weights) for x, y, weights, _ in by_name.pop(name)])
             yield _ClientRows(ids[name], f"client {name}", examples, times)
 
@@ -263,6 +269,7 @@ class TableSource(ClientSource):
             return {}
         pooled = join_parts([piece.examples for piece in of_tables])
         times = _join_times([piece.times for piece in of_tables])
+        # The pieces are copied into `pooled`, so their memory is freed.
         of_tables.clear()
         if (order := order_by_time(times, findings.remarks)) is not None:
             pooled = _select_rows(pooled, order)
@@ -345,6 +352,8 @@ def _select_rows(examples: Examples, rows: Array) -> Examples:
 def group_rows(table: Table, place: int) -> list[tuple[str, Any]]:
     """Return each text of the column at `place`, in sorted order, with the numbers of the rows that have it."""
     cells, cell_of_row = distinct(table.columns[place])
+    # Different cells may have the same text, so they are numbered again. Sorting the rows by that number puts each
+    # group together.
     names, name_of_cell = np.unique([*map(read_cell_text, cells)], return_inverse=True)
     name_of_row = name_of_cell[cell_of_row]
     ends = np.bincount(name_of_row).cumsum()

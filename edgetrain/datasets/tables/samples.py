@@ -63,6 +63,7 @@ def survey_sample(
         survey = replace(survey, classes=classes, lacks_classes=len(survey.classes) < len(classes))
     elif bounds:
         survey = replace(survey, numbers=replace(bounds.spread(), low=bounds.low))
+    # The sample's labels are all equal. With a count of 1, `squares` is the variance.
     elif (numbers := survey.numbers).low == numbers.high:
         survey = replace(survey, numbers=replace(numbers, count=1, squares=_assume_deviation(numbers.mean) ** 2))
     known = {*map(plain, (survey.label, *survey.columns.names))}
@@ -72,6 +73,7 @@ def survey_sample(
             f"expected one of {listed(survey.columns.names)}"
         )
     columns = Columns(*(_widen(column, survey) for column in survey.columns.columns), missing=survey.columns.missing)
+    # A sample's counts by class say little about the real data, so no class is treated as rare.
     return replace(survey, columns=columns, rows=ASSUMED_ROWS, clients=ASSUMED_CLIENTS, counts=())
 
 

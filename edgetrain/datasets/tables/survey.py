@@ -135,6 +135,8 @@ def survey_tables(
     is_logged = False
     ends = defaultdict[str, ColumnEnds](ColumnEnds)
     reading = replace(options.reading, names=() if options.label_column else USUAL)
+    # For each table: add its clients, its labels, and each input column. `unlike_label` collects the columns that are
+    # not copies of the label, and `ends` the extreme cells of each.
     for client, table in tables.read(reading, Remarks()):
         client_place, ignored, kept = tables.places(table)
         if not client_names:  # the first table
@@ -171,6 +173,8 @@ def survey_tables(
         labels.add(table, label_place)
         if not has_trees:
             ends[labels.name].add(table, label_place, labels)
+        # Labels are counted only while they are few enough to be classes. A text that the survey has not kept, such as
+        # a gap, adds 0.
         if len(labels.texts) <= REMEMBERED:
             texts, codes = index_words(table, label_place)
             for text, count in zip(texts, np.bincount(codes, minlength=len(texts)).tolist(), strict=True):
@@ -188,6 +192,7 @@ def survey_tables(
                 unlike_label.add(survey.name)
     if not labels.values:
         raise DataFileInvalid(f"no row has a value in {labels.name or 'a column of labels'}: expected at least one")
+    # All tables are read. Now each column proposes its encoding, and the labels become classes or numbers.
     buckets = choose_buckets(labels.values * len(options.texts))
     max_categories = choose_max_categories(surveys, labels.values, has_trees=has_trees)
     described = _apply_declared(surveys, declared or {})
@@ -196,10 +201,13 @@ def survey_tables(
         proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
     left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
     if is_forecast:
+        # `doubt` and `word` begin a message about a number with two readings, and about the first cell that is no
+        # number.
         if labels.doubt:
             raise DataFileInvalid(labels.doubt)
         if labels.word:
             raise DataFileInvalid(f"{labels.word}: expected a number to forecast{for_gaps()}")
+        # `marks.common` is the decimal mark and that of thousands.
         proposals = {labels.name: Number(labels.name, decimal=labels.marks.common[0]), **proposals}
     encoding = choose_encoding(labels.name, proposals, left_out, options.reading.missing, can_keep=True)
     classes, why = infer_classes(labels, gap_texts, learned, min_classes=1 if is_sample else 2)
@@ -228,6 +236,7 @@ def survey_tables(
         is_divided=options.clients is not None,
         is_log=is_logged,
         is_sample=is_sample,
+        # `table` and the positions are those of the last table.
         is_weighted=table.find(SAMPLE_WEIGHT) not in (None, label_place, *ignored),
         declared=tuple(described),
         constant=tuple(one.name for one in surveys if len(one.texts) == 1 and one.name not in described),
@@ -282,6 +291,7 @@ def _resembles_log(table: Table, inputs: Sequence[int], label: int) -> bool:
         return False
     numbers = table.numbers(label)
     codes = distinct(table.columns[label])[1]
+    # The second factor is the number of runs of equal labels.
     if clocks and len(table) >= MIN_LOGGED_ROWS * (1 + np.count_nonzero(np.diff(codes))):
         return True
     labels = codes if numbers.words.any() else np.nan_to_num(numbers.values)
@@ -359,6 +369,7 @@ def infer_classes(
     texts = labels.words
     has_words = labels.numbers.count < labels.values
     are_whole = not has_words and all(float(text).is_integer() for text in texts)
+    # The table's own type, such as a categorical of pandas, says that these are classes. Only the reason differs.
     if learned is None and labels.is_categorical:
         return infer_classes(labels, gaps, "classes", min_classes)[0], "its type says so"
     count = f"{len(texts):,}" if len(texts) <= REMEMBERED else f"over {REMEMBERED:,}"
@@ -371,6 +382,7 @@ def infer_classes(
         why = f"it has {count} different whole numbers, {comparison} {MAX_WHOLE}"
     else:
         why = "it has fractions"
+    # A few words among many different numbers are more likely typos or gaps than classes.
     is_mostly_numbers = sum(map(is_number, texts)) > MAX_WHOLE
     if has_words and (learned == "numbers" or (learned is None and is_mostly_numbers)):
         raise DataFileInvalid(

@@ -53,6 +53,7 @@ def describe_other_unit(
     step = _find_largest_step(numbers)
     if step is None:
         return None
+    # Flags and counts differ widely between real clients, so they need a larger ratio than measurements.
     is_continuous = 2 * numbers.continuous_clients > numbers.clients
     min_ratio = MIN_RATIO if is_continuous else MIN_MAGNITUDE_RATIO
     if any(set(group).issubset(unusual_clients) for group in (step.below, step.above)):
@@ -86,6 +87,7 @@ def _find_largest_step(numbers: ClientNumbers) -> _Step | None:
     if len(clients) <= 1:
         return None
     levels = [numbers.log_quartiles[client] for client in clients]
+    # `max` compares the pairs by their step, and so also gives the position of the first client above it.
     size, first_above = max(
         (levels[first_above].median - levels[first_above - 1].median, first_above)
         for first_above in range(1, len(levels))
@@ -107,6 +109,7 @@ def _estimate_deviation(numbers: ClientNumbers, step: _Step, *, has_wide_prior: 
     squares = 0.0
     for group in (step.below, step.above):
         squares += len(group) * float(np.var([levels[client].median for client in group]))
+    # Two groups take two degrees of freedom, and the prior adds one.
     return math.sqrt((squares + prior**2) / (len(levels) - 1))
 
 

@@ -69,6 +69,7 @@ def propose_from_network(file: Path, label_column: str | None, note: Callable[[s
         return None
     classes = task.labels if task.kind == "classification" else ()
     unused = tuple(name for name in dict.fromkeys(text.list_known_columns()) if name not in columns.names)
+    # Trees need only the label, the classes and the columns, so the statistics are empty.
     survey = TableSurvey(label, "", classes, "", Spread(), columns, {}, rows=0, clients=0, unused=unused)
     origin = task.task_origin or OF_CLIENTS
     settings = _copy_class_settings(task, note)

@@ -148,6 +148,7 @@ def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStateme
     ]
     if access.endpoints:
         statements.append(iam.PolicyStatement(actions=["sagemaker:InvokeEndpoint"], resources=[*access.endpoints]))
+    # A function that works for a task token reports its result and its heartbeats to Step Functions.
     if access.answers:
         statements.append(
             iam.PolicyStatement(

@@ -50,6 +50,7 @@ class ClientRole(Construct):
         acknowledge_access(access, self.role, storage)
         # A separate policy, because the function's role and this one refer to each other.
         policy = iam.Policy(
+            # PLACEHOLDER
             self,
             "MayAssume",
             roles=[function.role],
@@ -58,4 +59,5 @@ class ClientRole(Construct):
             ],
         )
         function.function.add_environment(ROLE_VARIABLE, self.role.role_arn)
+        # The function must not run before it may assume the role.
         function.function.node.add_dependency(policy)

@@ -45,12 +45,14 @@ def grant_key_to_services(key: kms.IKey, stack: Stack) -> bool:
             sid="LogGroups",
             principals=[iam.ServicePrincipal(f"logs.{stack.region}.amazonaws.com")],
             actions=list(ENCRYPTION_ACTIONS),
+            # In a key's own policy, `*` means this key.
             resources=["*"],
             conditions={
                 "ArnLike": {"kms:EncryptionContext:aws:logs:arn": stack.format_arn(service="logs", resource="*")}
             },
         ),
         iam.PolicyStatement(
+            # The conditions narrow "any principal" to this account's requests through DynamoDB.
             sid="ThroughDynamoDB",
             principals=[iam.AnyPrincipal()],
             actions=[*ENCRYPTION_ACTIONS, "kms:CreateGrant"],

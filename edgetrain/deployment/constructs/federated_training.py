@@ -127,6 +127,8 @@ class FederatedTraining(Construct):
         self.endpoint_name: str | None = None
         self._storage = storage
         self._endpoint_arn: str | None = None
+        # Clients find the resources by the names of these outputs, so their logical ids must not depend on the
+        # construct's path.
         next_step = {NEXT_STEP: f"edgetrain setup --cloud aws --stack {Aws.STACK_NAME}"}
         for name, value in {**storage.outputs(), **rounds.outputs(), **next_step}.items():
             CfnOutput(self, name, value=value).override_logical_id(OUTPUT_PREFIX + name)
@@ -163,6 +165,8 @@ class FederatedTraining(Construct):
             else ContainerImage.from_uri(self, image_uri)
         )
         capacity = Capacity(memory_mb=memory_size, max_concurrency=max_concurrency)
+        # Without a task, the endpoint serves all. It writes no counts of its answers, because this construct has no
+        # WatchFleet to read them.
         endpoint = ServedEndpoint(
             self, SHARED_ENDPOINT, task=None, capacity=capacity, storage=self._storage, image=image, is_watched=False
         )

@@ -63,6 +63,7 @@ class Layers(Construct):
 
     def get_extra_layer(self, extra: Extra) -> lambda_.LayerVersion:
         """Return only the layer of `extra`, to add to a function that already has its other layers."""
+        # An extra comes after those that it depends on, so its own layer is the last.
         return self._resolve_extras(extra)[-1]
 
     def _resolve_extras(self, *wanted: Extra) -> list[lambda_.LayerVersion]:
