@@ -163,9 +163,8 @@ def propose_task_source(
         left_out,
         label.values,
         description.sites,
-        # The next argument but one has the reason for each left-out column; see `TableSurvey` for the order of the
-        # fields.
         counts,
+        # The columns that have values, but are not used.
         tuple(column.name for column in columns if column.values and column.name in left_out),
     )
     reasons = explain_settings(survey, can_learn=True, can_keep=False)

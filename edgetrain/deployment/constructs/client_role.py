@@ -50,7 +50,6 @@ class ClientRole(Construct):
         acknowledge_access(access, self.role, storage)
         # A separate policy, because the function's role and this one refer to each other.
         policy = iam.Policy(
-            # PLACEHOLDER
             self,
             "MayAssume",
             roles=[function.role],
