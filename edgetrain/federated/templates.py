@@ -38,6 +38,8 @@ def fill_template(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDA
         if array is None or array.shape != shapes[place.name]:
             found = "missing" if array is None else f"{list(array.shape)}"
             raise ProgramInvalid(f"weight {place.name} is {found}: expected {list(shapes[place.name])}")
+        # `offset` is a position in the finished file, of which `length` bytes are assembled. The template's bytes
+        # between come first.
         between = place.offset - length
         if not 0 <= between <= len(rest):
             raise ProgramInvalid(

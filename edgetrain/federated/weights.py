@@ -52,6 +52,7 @@ def _encode_layout(specs: Iterable[TensorSpec]) -> str:
         end = offset + spec.size * DTYPE_BYTES[dtype]
         layout[spec.name] = {"dtype": dtype, "shape": list(spec.shape), "data_offsets": [offset, end]}
         offset = end
+    # The slice drops the braces, so that `_join_header` can add the metadata to the same object.
     return _COMPACT.encode(layout)[1:-1]
 
 
@@ -167,6 +168,7 @@ class ParameterReader:
             else:
                 runs.append((first, end, tensor.begin))
             first = end
+        # The dataclass is frozen, so plain assignments would raise.
         object.__setattr__(self, "source", source)
         object.__setattr__(self, "runs", tuple(runs))
 

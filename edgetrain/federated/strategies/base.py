@@ -83,4 +83,5 @@ def takes_whole_tensors(strategy: Strategy) -> bool:
 
 def state_names(strategy: Strategy) -> tuple[str, ...]:
     """Return the names of the arrays in the state; none for a strategy without memory."""
+    # The state of an empty model has all the names, and takes no memory.
     return tuple(strategy.init(np.empty(0, np.float32)))

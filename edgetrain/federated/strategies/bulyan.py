@@ -36,6 +36,8 @@ class Bulyan(Krum):
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
         """Remove, 2 f times, the smallest or the largest value: whichever is further from the median."""
         values = np.sort(deltas, axis=0)
+        # `weights` has an entry for each of the n updates, and `deltas` has only the chosen ones. One value always
+        # remains.
         drops = min(2 * convert_share_to_count(self.liars, len(weights)), len(values) - 1)
         integers = steps(values, fraction_bits)
         twice_median = integers[(len(integers) - 1) // 2] + integers[len(integers) // 2]

@@ -36,6 +36,7 @@ class CheckedStrategy:
     @property
     def rule(self) -> Literal["combine", "weigh"] | None:
         """Return `weigh` for a rule that compares updates, `combine` for another rule, and None for no rule."""
+        # A subclass of `Rule` inherits a `weigh` that compares nothing, which does not count.
         if self.has("weigh") and type(self.strategy).weigh is not Rule.weigh:
             return "weigh"
         return "combine" if self.has("combine") else None
@@ -79,6 +80,7 @@ class CheckedStrategy:
             StrategyInvalid: the strategy's method fails, or returns another dtype or shape.
         """
         if not self.has("apply_further"):
+            # `apply` returns the next values and the next state, which is empty here.
             return FedAvg(1.0).apply(values, {}, sums)[0]
         return self._check_result(
             values, call_user_code(self.file, self.strategy.apply_further, values, sums), "apply_further", "values"

@@ -109,6 +109,7 @@ class Work:
 
         What is not sent counts as zeros.
         """
+        # A group that is one array has a single tensor, named `ONLY`. `AUXILIARY` separates the two names.
         parts = change if isinstance(change, Mapping) else {ONLY: change}
         self.sent |= {group + AUXILIARY + name: values for name, values in parts.items()}
 

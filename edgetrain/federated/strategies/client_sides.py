@@ -26,7 +26,8 @@ from edgetrain.federated.strategies.shared_moments import SharedMoments
 
 #: Built-in strategies that have a client side as well as a server side.
 CLIENT_SIDES: Final[dict[str, type[Any]]] = {"scaffold": Scaffold, "fednova": FedNova, "ditto": Ditto}
-#: Attributes of a strategy's class that are fields of `ClientHalf`.
+#: Attributes of a strategy's class that are fields of `ClientHalf`: its groups of auxiliary tensors, each with a shape
+#: or "weights"; how often a client trains in a round; and whether clients keep a state.
 DECLARED_ATTRIBUTES: Final = ("further", "trainings", "has_state")
 #: Groups of auxiliary tensors that Edgetrain uses itself.
 RESERVED_GROUPS: Final = (ADAM, "int8")
@@ -88,11 +89,14 @@ def describe_local_layers(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf
     """
     local = set[str]()
     for layer in layers:
+        # Weights' paths have slashes or dots between their parts. A layer is the whole path, its start, or a middle
+        # part.
         patterns = (layer, f"{layer}[/.]*", f"*[/.]{layer}[/.]*")
         matched = {
             tensor.name for tensor in spec.weights if any(fnmatchcase(tensor.name, pattern) for pattern in patterns)
         }
         if not matched:
+            # The known layers are the weights' paths without their last part.
             known = list(dict.fromkeys(re.sub(r"[/.][^/.]*$", "", tensor.name) for tensor in spec.weights))
             if len(known) > MAX_LISTED_LAYERS:
                 known = [*known[: MAX_LISTED_LAYERS // 2], "...", *known[-MAX_LISTED_LAYERS // 2 :]]

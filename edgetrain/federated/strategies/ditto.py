@@ -21,6 +21,7 @@ class Ditto:
 
     server_learning_rate: float = 1.0
     pull: float = 0.1
+    # A client trains twice in each round (`DECLARED_ATTRIBUTES` in `client_sides.py`).
     trainings: ClassVar = 2
 
     def client(self, work: Work) -> Tensors:

@@ -32,6 +32,7 @@ class FedMuon(FedAdam):
         adam_params, next_state = super().apply(params, state, sums)
         if (sides := get_matrix_shape(sums.shape)) is None:
             return adam_params, next_state
+        # FedAdam keeps no `m` if `beta_1` is 0.
         nesterov_momentum = (1 - self.beta_1) * sums.mean() + self.beta_1 * next_state.get("m", 0.0)
         step = self.server_learning_rate * orthogonalise_momentum(nesterov_momentum.reshape(sides)).ravel()
         return (step + params).astype(np.float32), next_state

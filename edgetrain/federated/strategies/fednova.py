@@ -22,6 +22,7 @@ class FedNova:
     """Clients send their change for one step, and their number of steps."""
 
     server_learning_rate: float = 1.0
+    # The auxiliary tensor that clients send with their update: one number, of the shape ().
     further: ClassVar = {"steps": ()}
     optimizers: ClassVar = ("sgd",)
     has_state: ClassVar = False

@@ -38,6 +38,8 @@ class GeometricMedian(Rule):
         """Find the weights with which the mean is the geometric median."""
         weights = np.full(len(distances), 1 / len(distances))
         for _ in range(MAX_STEPS):
+            # `to_all` and `spread` are the two sums of the last formula above. `in_order` sums each row in a fixed
+            # order.
             to_all = in_order(distances * weights)
             spread = in_order((to_all * weights)[None])
             closeness = 1 / np.maximum(SMOOTHING, np.sqrt(np.maximum(0, to_all - spread / 2)))

@@ -26,6 +26,7 @@ class Scaffold:
     """A client's state is c_k. The weights are averaged as in FedAvg."""
 
     server_learning_rate: float = 1.0
+    # c travels as a group of auxiliary tensors, with the shapes of the weights.
     further: ClassVar = {"c": "weights"}
     optimizers: ClassVar = ("sgd",)
 

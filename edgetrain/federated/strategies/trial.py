@@ -40,6 +40,7 @@ def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = Non
         values = params[piece]
         state = strategy.init(params[piece])
         for number in (1, 2):
+            # The weight, the share of 0.5 and the auxiliary means are arbitrary: only the pieces' agreement matters.
             sums = Sums(total[piece], number + 1, FRACTION_BITS, tensor, number, 0.5, means.__getitem__)
             values, state = strategy.apply(values, state, sums)
         return values

@@ -206,6 +206,7 @@ def check_update(update: Update, rules: UpdateRules) -> None:
     Raises:
         UpdateRefused: the update would not count.
     """
+    # The second result has the update's error, if there is one.
     for error in open_valid_updates([update], rules)[1]:
         raise error
 
@@ -237,6 +238,7 @@ class _OpenedUpdate:
     def _read_and_check(self, rules: UpdateRules, ahead: int) -> Iterator[Float32]:
         """Yield the update in pieces, after checking each. A piece's memory is reused for the next one."""
         batches = _group_chunks(rules.specs)
+        # Each batch of chunks is one read: from its first chunk's start to its last chunk's end.
         reads = [(self.reader.read, batch[0][1], batch[-1][2] - batch[0][1]) for batch in batches]
         largest = max((count for *_, count in reads), default=0)
         with closing(read_ahead(reads, largest, ahead if len(reads) > 1 else 0)) as read:

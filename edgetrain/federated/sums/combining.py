@@ -138,6 +138,7 @@ def _read_ranges(readers: Sequence[Reader], parameters: range) -> Iterator[tuple
         for start, stop in split_into_chunks(len(parameters), size):
             first = parameters.start + start
             deltas = held[:, : stop - start]
+            # Each row of `deltas` is filled by one reader. `list` waits for all of them, and raises their errors.
             list(pool.map(_read, readers, repeat(first), deltas))
             yield first, deltas
 

@@ -32,6 +32,7 @@ def compute_squared_distances(ranges: Iterable[Float32], updates: int, fraction_
     products = np.zeros((updates, updates), object)
     for deltas in ranges:
         products += compute_inner_products(deltas, fraction_bits)
+    # |a - b|^2 = a·a + b·b - 2 a·b. In Python's integers, the subtraction loses nothing.
     squares = products.diagonal()
     distances: Float64 = (squares[:, None] + squares[None, :] - 2 * products).astype(np.float64)
     distances *= 2.0 ** (-2 * fraction_bits)

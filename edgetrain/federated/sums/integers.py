@@ -39,6 +39,7 @@ def add_integers(
     Without one, they are only checked.
     """
     opened, refused = open_updates(updates, rules.number_format, partial(_open, rules), max(1, ahead))
+    # For a learner, `specs` has only one tensor: the sums.
     total = np.zeros(rules.specs[0].size, "<i8")
     accepted = []
     for update, tensor in opened:
@@ -61,6 +62,7 @@ def _open(rules: UpdateRules, update: Update) -> tuple[Update, TensorLayout]:
     """Check an update's header, and return the update with the position of its only tensor."""
     header = read_header(update.source, client=update.client)
     (wanted,) = rules.specs
+    # A client sends int32 if all its sums fit into that.
     if any((tensor.name, tensor.dtype) == (SUMS, "I32") for tensor in header.tensors):
         wanted = wanted.model_copy(update={"dtype": "int32"})
     check_tensors(header, [wanted], client=update.client)

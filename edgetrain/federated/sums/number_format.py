@@ -41,6 +41,7 @@ def compute_exact_log2(value: float, name: str) -> int:
     Raises:
         ValueError: `value` is not a power of two.
     """
+    # `frexp` returns a mantissa from 0.5 to below 1, which is exactly 0.5 for a power of two.
     mantissa, power = frexp(value)
     if mantissa != 0.5:
         raise ValueError(f"{name} is {value!r}: expected a power of two")

@@ -27,6 +27,7 @@ MAX_COUNT: Final = 2**40
 def hide_small_omissions(omissions: Omissions, min_group: int) -> Omissions:
     """Set the counts below `min_group` examples to zero, and also those that would reveal them."""
     kept = {name: hide_small_count(getattr(omissions, name), min_group) for name in REASONS}
+    # Both follow from the examples of other classes, and so would show that there are some.
     if not kept["other_classes"]:
         kept |= {"wrong": 0, "lacking_classes": 0}
     return omissions.model_copy(update=kept)

@@ -81,6 +81,8 @@ def sum_tallies(
     Raises:
         MasksRefused: the keeper has already answered for other clients.
     """
+    # The phases: leave out invalid tallies, make sure that the masks can be removed, add the numbers, and check the
+    # sum. `total` has the tally's numbers and then the omissions, and wraps modulo 2^64 as the masks do.
     decoded = {client: _decode_tally(tally, size, terms.masks, contradiction_in) for client, tally in tallies.items()}
     left_out = {client: reason for client, reason in decoded.items() if isinstance(reason, str)}
     numbers = {client: values for client, values in decoded.items() if not isinstance(values, str)}
@@ -94,6 +96,7 @@ def sum_tallies(
         if keeper is None:
             return TallySum(None, tuple(numbers), left_out, "the deployment no longer has a mask keeper")
         seeds = {client: tallies[client].seed or "" for client in numbers}
+        # The keeper's sum has to cover the omissions only if some client has sent them.
         count = len(total) if any(tallies[client].omissions for client in numbers) else size
         try:
             masks = _fetch_mask_sum(keeper, terms, seeds, count)
@@ -177,6 +180,7 @@ def _decode_tally(
         return "its tally is not base64"
     if len(body) != BYTES_PER_NUMBER * size:
         return f"its tally has {len(body)} bytes: expected {BYTES_PER_NUMBER * size}"
+    # A tally must have a seed exactly if its mask is for the keeper, and a context exactly if it is against peers.
     if (tally.seed is not None, tally.context is not None) != (isinstance(masks, Masks), isinstance(masks, PeerMasks)):
         return "its tally has a mask: expected none" if masks is None else "its tally has no mask: expected one"
     numbers = np.frombuffer(body, "<u8")

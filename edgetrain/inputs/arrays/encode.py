@@ -17,6 +17,7 @@ from edgetrain.inputs.refusals import describe_expected_instance
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
 from edgetrain.inputs.tables.table import Table
 
+# The encoder of arrays is the base class itself.
 Encoder = InputEncoder
 
 
@@ -29,6 +30,7 @@ def ensure_batch_axis(interface: ModelInterface, array: Array) -> Array | Table:
     if array.ndim in (1, 2) and array.dtype.kind in "fiub" and are_positions(one.name for one in interface.columns):
         rows = np.atleast_2d(array).astype(np.float64)
         return Table("the array", "the array", tuple(name_by_position(rows.T)), [*rows.T], np.arange(len(rows)))
+    # An array of one example's size whose first axis has the length 1 is taken to have its batch axis already.
     is_single = array.size == math.prod(interface.shape) and (array.ndim == 0 or len(array) != 1)
     return array[None] if is_single or not array.ndim else array
 
@@ -72,11 +74,13 @@ def parse_numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
         raise InputInvalid(f"{row} has lists of different lengths: expected {wanted}") from error
     if array.dtype.kind not in "fiub":
         raise InputInvalid(f"{row} has something that is not a number: expected {wanted}")
+    # Axes of length 1 are ignored, and a flat list of the right size is accepted, too.
     given_sides, model_sides = ([side for side in sides if side != 1] for sides in (array.shape, shape))
     if given_sides not in (model_sides, [math.prod(shape)]):
         raise InputInvalid(f"{row} has the shape {[*array.shape]}: expected {wanted}")
     with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
         example = array.astype(np.float32).reshape(shape)
+    # `wrong` is the example's position, always 0 here, and that of the number in it.
     if (wrong := first_outside(example[None], interface.x_range)) is not None:
         raise InputInvalid(
             f"{row}: number {wrong[1]} is {array.flat[wrong[1]]:g}: expected {expected_number(interface.x_range)}"

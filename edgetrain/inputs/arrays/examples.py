@@ -39,6 +39,7 @@ def read_arrays(path: Path, names: Collection[str]) -> dict[str, Array]:
     """
     try:
         with path.open("rb") as file, open_npz(file) as archive:
+            # Names are found in any case, but an exact match wins.
             stored = {name.lower(): name for name in archive.names} | {name: name for name in archive.names}
             arrays = {name: archive.read(stored[name]) for name in names if name in stored}
     except (OSError, ArrayInvalid) as error:
@@ -154,6 +155,8 @@ def _shaped(where: str, x: Array, shape: tuple[int, ...]) -> FloatArray:
     if x[0].size != size:
         fault = f" has {x[0].size} numbers: expected {size} ({' x '.join(map(str, shape))})"
         raise DataFileInvalid(describe_fault(where, fault, position=", sample 0"))
+    # Axes of length 1 are ignored, and flat rows are accepted. Any other shape of the same size would mix up the
+    # numbers.
     sides_found, wanted = ([side for side in sides if side != 1] for sides in (x.shape[1:], shape))
     if sides_found not in (wanted, [size]):
         other = sorted(sides_found) == sorted(wanted)
@@ -190,6 +193,7 @@ def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
         label = written[wrong].item()
         refusal = classes.refusal(label)
         if labels and not isinstance(label, str):  # numbers in an array are never names
+            # A label just beyond the last class suggests that the user has counted from 1.
             from_one = " (classes are numbered from 0)" if label == len(labels) else ""
             refusal = f"has label {label}: expected 0 to {len(labels) - 1}{from_one}"
             if 0 < label < len(labels) - 1:
@@ -204,6 +208,7 @@ def name_labels(y: Array, labels: Sequence[str]) -> Array:
     The result is empty unless `y` clearly has one class for each sample. A number beyond the task's `labels` becomes
     its own name. Numbers are read only if 0 occurs among them, because they might otherwise count from 1.
     """
+    # The first case is one-hot rows with more columns than the task has classes.
     if y.ndim == 2 and y.shape[1] > len(labels) and y.dtype.kind in "fiub" and ((y != 0).sum(1) == 1).all():
         names: Array = np.take([*labels, *map(str, range(len(labels), y.shape[1]))], y.argmax(1))
         return names
@@ -227,6 +232,7 @@ def _from_one_hot(where: str, y: Array, labels: Sequence[str]) -> IntArray:
     wrong = np.flatnonzero((ones.sum(axis=1) != 1) | (ones != (y != 0)).any(axis=1))
     if len(wrong):
         row = y[wrong[0]].tolist()
+        # The advice is empty for most values, and `max` picks one that is not.
         advice = max(map(advise_on_fraction, row))
         raise DataFileInvalid(f"{where}, sample {wrong[0]}: y is {row}: expected a single 1 among zeros{advice}")
     classes: IntArray = ones.argmax(axis=1).astype(np.int32)

@@ -89,6 +89,7 @@ def read_npy(file: IO[bytes]) -> Array:
             raise ArrayInvalid("it ends too early")
         content += piece
     if header.dtype.kind == "U":
+        # NumPy stores each character as four bytes, which a damaged file can fill with numbers that Python refuses.
         characters = np.frombuffer(content, f"{header.dtype.byteorder}u4")
         if characters.max(initial=0) > sys.maxunicode:
             raise ArrayInvalid("its text is not Unicode")

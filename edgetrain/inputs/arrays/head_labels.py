@@ -33,9 +33,11 @@ def convert_given_labels(
     Raises:
         DataFileInvalid: a label does not fit its head, or labels are given by head and there are no `heads`.
     """
+    # A data frame with one column for each head counts as a dict.
     if heads and {*getattr(y, "columns", ())} == {head.name for head in heads}:
         y = dict(y.items())
     given = list_head_labels(y, count)
+    # Without heads, a list with one entry for each example is a list of rows, even if each has that length, too.
     if given is None or (not heads and not isinstance(y, Mapping) and len(given) == count):
         return convert(where, y)
     if not heads:
@@ -74,6 +76,7 @@ def _name_parts(where: str, given: Mapping[Any, Any], heads: Sequence[Head]) -> 
     names = [head.name for head in heads]
     needed = [head.name for head in heads if head.has_loss]
     expected = f"expected labels for each of the model's outputs: {', '.join(needed)}"
+    # A list has arrived with its positions as keys. It may leave out the heads that have no loss.
     if given and [*given] == [*range(len(given))]:
         if len(given) not in (len(names), len(needed)):
             raise DataFileInvalid(f"{where}: y has {len(given)} arrays: {expected}")
@@ -107,6 +110,7 @@ def expand_class_numbers(where: str, y: Array, heads: Sequence[Head]) -> Array:
         DataFileInvalid: they have neither width, or a class is invalid.
     """
     full = sum(head.size for head in heads)
+    # The columns of each head if its classes are given as numbers: one for each step.
     widths = [prod(head.steps) if head.is_one_hot else head.size for head in heads]
     if y.dtype.kind not in "fiub" or y.shape[1:] not in ((full,), (sum(widths),)):
         short = f", or {sum(widths)} with class numbers" if sum(widths) < full else ""
@@ -149,6 +153,7 @@ def _number_classes(where: str, y: Array, names: Sequence[str]) -> Array:
     classes = Classes(names)
     numbers, wrong = classes.numbers_of(written)
     if wrong is not None:
+        # `wrong` is a position among the labels of all steps.
         sample = wrong // (y.size // len(y))
         raise DataFileInvalid(f"{where}, sample {sample} {classes.refusal(written[wrong].item())}")
     return numbers

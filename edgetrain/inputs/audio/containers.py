@@ -25,6 +25,8 @@ PIECE_BYTES: Final = 2**16
 def is_chained_ogg(file: BinaryIO) -> bool:
     """Return whether a further stream begins after an Ogg file's first pages, even within a page that is cut off."""
     file.seek(0)
+    # Streams that play together all have their first pages at the start, so those are skipped. The bytes after a page's
+    # header are the lengths of its segments.
     while (header := file.read(PAGE_HEADER_BYTES)).startswith(FIRST_PAGE):
         file.seek(sum(file.read(header[-1])), os.SEEK_CUR)
     held = b""
@@ -39,6 +41,7 @@ def is_chained_ogg(file: BinaryIO) -> bool:
 def exceeds_wav_header(file: BinaryIO) -> bool:
     """Return whether a WAV file goes on after its stated length, with something other than chunks, tags or zeros."""
     end = file.seek(0, os.SEEK_END)
+    # The loop follows the chunks, and leaves `position` at the first byte that belongs to none.
     position = file.seek(RIFF.size)
     bytes_per_second = stated_bytes = 0
     for _ in range(MAX_CHUNKS):  # further ones count as other bytes

@@ -29,6 +29,7 @@ def fit_clip(samples: Float32, length: int) -> Float32:
     # Triangular weights make the window with the sound in its middle the loudest.
     rising = np.arange(1, length // STEP + 1)
     loudest = int(np.correlate(energies, np.minimum(rising, rising[::-1])).argmax())
+    # `-lack` is the last start at which a whole window fits.
     return samples[min(loudest * STEP, -lack) :][:length]
 
 
@@ -49,6 +50,7 @@ class SoundCutter:
 
     def feed(self, samples: Float32) -> ExampleBatch:
         """Return the windows that these further samples complete."""
+        # Enough earlier samples are kept for a whole clip, or for a last window.
         self._held = np.concatenate([self._held[-CLIP_WINDOWS * self.length :], samples])
         self._count += len(samples)
         if not self._covered and self._count <= CLIP_WINDOWS * self.length:
@@ -68,6 +70,8 @@ class SoundCutter:
     def _take(self, starts: Sequence[int]) -> ExampleBatch:
         x = np.empty((len(starts), self.length), np.float32)
         for row, start in zip(x, starts, strict=True):
+            # `start` counts from the sound's beginning. The index is negative, and so counts back from the newest
+            # sample.
             row[:] = self._held[start - self._count :][: self.length]
             self._next = start + self.hop
             self._covered = start + self.length

@@ -32,10 +32,11 @@ OTHER_FORMATS: Final = {
 #: libsndfile's error for a file in none of its formats.
 UNRECOGNISED: Final = 1
 BLOCK_FRAMES: Final = 65_536
+# Enough for `WAV_24`, the longest pattern of a file's start.
 START_BYTES: Final = 36
 #: libsndfile's length of a file that states none.
 NO_LENGTH: Final = np.iinfo(np.int64).max
-#: The most samples that a decoder drops because the encoder has added them.
+#: The most samples that a decoder drops because the encoder has added them: four MP3 frames.
 MAX_PADDING: Final = 4 * 1152
 #: The start of a plain WAV file of 24 bits, with its channels and the bytes of a frame.
 WAV_24: Final = re.compile(rb"RIFF....WAVEfmt ....\x01\x00(.)\x00.{8}(.)\x00\x18\x00", re.DOTALL)
@@ -67,6 +68,8 @@ def decode_file(file: BinaryIO, where: str) -> Iterator[Block]:
 
 
 def _read_blocks(file: BinaryIO, where: str) -> Iterator[Block]:
+    # The phases: refuse files that libsndfile would misread, decode, check that nothing is missing, and read a WAV file
+    # that states no length as a stream.
     start = file.read(START_BYTES)
     file.seek(0)
     for pattern, name in OTHER_FORMATS.items():

@@ -43,6 +43,7 @@ class SoundFollower(Follower):
     def write_example(self, x: Array, label: tuple[str, str]) -> bytes:  # noqa: ARG002 (its folder is its label)
         """Return a window as WAV with 16 bits, which every player opens."""
         file = io.BytesIO()
+        # A window that exceeds full scale is scaled down, because 16 bits cannot hold it.
         soundfile.write(file, x / max(1, abs(x).max()), RATE, "PCM_16", format="WAV")
         return file.getvalue()
 

@@ -20,6 +20,7 @@ TAG_HEADER_BYTES: Final = 10
 SEARCHED_BYTES: Final = 4096
 #: Among other bytes, such as those of an image, only this many headers in a row are no coincidence.
 MIN_RUN: Final = 3
+# The header's codes for the version MPEG-1, and for one channel.
 MPEG_1: Final = 3
 MONO: Final = 3
 #: By the header's code for the version.
@@ -56,12 +57,14 @@ def restate_length(file: BinaryIO) -> BinaryIO:
     header[1] |= 1  # no checksum
     header[2] = header[2] & 0x0F | 0xE0  # the highest bit rate, so that the number fits
     copy = io.BytesIO(header)
+    # The new first frame is empty, and the old frames follow it. Its size follows from its header.
     copy.seek(next(_follow_frames(copy, 0)).size)
     count = 0
     for frame in find_frames(file):
         copy.write(_read_at(file, frame.start, frame.size))
         count += 1
     copy.seek(HEADER_BYTES + SIDE_BYTES[first.samples, first.channels])
+    # The tag's flags say that only the number of frames follows.
     copy.write(b"Xing\0\0\0\1" + count.to_bytes(4, "big"))
     copy.seek(0)
     return copy
@@ -72,6 +75,7 @@ def _find_run(file: BinaryIO, position: int) -> int | None:
     while piece := _read_at(file, position, SEARCHED_BYTES + TAG_HEADER_BYTES):
         step = SEARCHED_BYTES
         for found in ANY_START.finditer(piece):
+            # Only the pattern of a tag has a group.
             if found[1] is not None:
                 # An ID3 tag states its size with seven bits in each byte.
                 size = sum(part << 7 * place for place, part in enumerate(reversed(found[1])))

@@ -71,6 +71,8 @@ class Resampler:
         if count <= 0:
             return samples[:0]
         weights = design_filter(up, down)
+        # Output sample k lies at the input position k * down / up. `first` is that position, rounded down, for the next
+        # one, and row i of `taps` has the input samples around the position `first` + i.
         first = self._written * down // up
         taps = sliding_window_view(self._held, 2 * self._reach)
         output = np.empty(count, np.float32)

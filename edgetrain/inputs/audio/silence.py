@@ -40,6 +40,7 @@ def find_background(labels: Sequence[str]) -> str | None:
 def measure_level(x: Any, ops: Any) -> Any:
     """Return the level of the last axis in dB relative to full scale, without a constant offset."""
     centred = x - ops.mean(x, axis=-1, keepdims=True)
+    # The small addend keeps the logarithm finite: zeros have -140 dB, which is below `PADDING_DB`.
     return ops.log(ops.mean(centred * centred, axis=-1) + 1e-14) * (10 / log(10))
 
 
@@ -50,6 +51,8 @@ def detect_silence(x: Any, below_db: float, ops: Any) -> Any:
     levels = measure_level(frames, ops)
     # A frame next to padding may be partly padding.
     around = ops.concatenate([levels[:, :1], levels, levels[:, -1:]], axis=1)
+    # `levels` and `recorded` are [n, frames]. `recorded` is 1 for a frame of real sound, and 0 for padding and its
+    # neighbours, so `total` counts the real frames.
     recorded = ops.clip(ops.minimum(levels, ops.minimum(around[:, :-2], around[:, 2:])) - PADDING_DB, 0.0, 1.0)
     total = ops.sum(recorded, axis=1)
     room = ops.minimum(total * STEADY_DB_PER_FRAME, STEADY_DB)

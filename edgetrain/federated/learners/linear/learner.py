@@ -160,6 +160,7 @@ class LinearLearner(Learner):
         used = np.flatnonzero(covariance.diagonal() > rounding)
         covariance = covariance[np.ix_(used, used)]
         variances = squares - means * means
+        # `repeats` examples are made from the same data, as overlapping windows are, and so count as one.
         independent = max(1.0, examples / (self._settings.repeats or 1))
         is_series = bool(self._settings.is_series)
         ridge = fit_ridge(
@@ -192,6 +193,7 @@ def _check_task(spec: TaskSpec, features: int) -> None:
     """Raise `TaskInvalid` unless the model trains only a last Dense layer with a bias, of a size that can be solved."""
     start = f"task {spec.task!r}: Linear"
     shapes = [one.shape for one in spec.weights]
+    # `masked` means that the model ignores some outputs as padding. It is unrelated to secure aggregation.
     if spec.kind == "detection" or spec.steps or spec.masked:
         raise TaskInvalid(f"{start} needs one answer for each example, without boxes, steps or masks: remove `learner`")
     outputs = {len(spec.labels)}
