@@ -254,6 +254,7 @@ class Assessment(AnswerResults):
 
     def shortened(self) -> Self:
         """See `AnswerResults`."""
+        # The nested results are shortened in the same way: only the first rows of long tables, and no single examples.
         new_clients = None if self.new_clients is None else self.new_clients.shortened()
         heads = {name: head.shortened() for name, head in self.heads.items()}
         return super().shortened().model_copy(update={"new_clients": new_clients, "heads": heads})

@@ -28,6 +28,7 @@ _VersionInJson = Annotated[int, Field(ge=1)] | Literal["live"]
 def _parse_version(value: Any) -> int:
     if value == "live":
         return LIVE_VERSION
+    # `isinstance` would accept True as version 1.
     if type(value) is not int or value < 1:
         raise ValueError("expected a version's number, which is 1 or more, or live")
     return value

@@ -75,6 +75,7 @@ class TrainedModel(Contract):
     carried: Carried = ()
     #: Only jobs of earlier releases wrote it.
     golden: Annotated[GoldenTest | None, SINGLE_EXAMPLES] = None
+    # For a detector: the score below which a detection is doubtful.
     doubt_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
     quality: ModelResults | None = optional()
 

@@ -47,4 +47,5 @@ def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | No
 
 
 def _is_notation(name: str, value: Any) -> bool:
+    """Return whether a column's field is stored among the notations. `day_first` stays in the column if it is true."""
     return name in ("decimal", "thousands", "zone") or (name == "day_first" and not value)

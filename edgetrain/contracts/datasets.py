@@ -128,6 +128,7 @@ class DataIndex(Contract):
     @property
     def file_keys(self) -> set[str]:
         """Return the keys of the files that it names, which may be those of an earlier data set."""
+        # Iterating over a contract gives pairs of a field's name and its value.
         common = (self.test, self.validation, *(file for _, file in self.pictures or ()))
         return {client.key for client in (*self.clients, *self.client_tests)} | {file.key for file in common if file}
 

@@ -21,7 +21,7 @@ Version = Annotated[int, Field(ge=1)]
 Pem = Annotated[str, Field(max_length=1_000, description="A public key on the curve P-256, PEM.")]
 Base64 = Annotated[str, Field(max_length=200, pattern=r"^[A-Za-z0-9+/]+={0,2}$")]
 Reason = Annotated[str, Field(max_length=limits.DEVICE_REASON_CHARACTERS)]
-#: What keeps a device from running a version: a later Edgetrain, or ONNX Runtime.
+#: What a device lacks to run a version: ONNX Runtime, a later Edgetrain, or one of the features that a later one has.
 Lack = Literal[
     "edgetrain",
     "onnxruntime",
@@ -200,7 +200,8 @@ class Rollout(Contract):
     input_kinds: tuple[tuple[Version, str], ...] | None = optional()
     #: The `sequence` of the roll-out's first order, if the order has been renewed since.
     first_sequence: int | None = optional()
-    #: See `number`. In rows of earlier releases, that is the order's sequence.
+    #: Its place among the task's roll-outs and rollbacks. Rows of earlier releases lack it, and `number` then returns
+    #: the sequence of the first order.
     ordinal: int | None = optional()
     stages: Stages | None = optional()
     halt_reason: str | None = optional()

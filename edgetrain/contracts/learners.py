@@ -114,6 +114,7 @@ class LearnerSpec(Contract):
 
     def count_masked_bytes(self, examples: int) -> int:
         """Return the bytes that a masked sum needs in a round with at most this many examples: 6 if it fits, or 8."""
+        # 6 bytes are 48 bits, of which one is the sign.
         return 6 if examples * self.max_term < 2**47 else 8
 
 

@@ -150,6 +150,7 @@ def _title_own_metric(name: str) -> str:
     After one of Keras's names, the ending is left out: `acc_share` is "Accuracy".
     """
     words = name.split("_")[:-1]
+    # Find the longest known name at the end. The words before it stay as they are.
     for begin in range(len(words)):
         last = "_".join(words[begin:])
         if (known := METRICS.get(SHORT_METRICS.get(last, last))) is not None:
@@ -190,6 +191,7 @@ def choose_score(metrics: Iterable[str], classes: int | None = None) -> str:
 def choose_shared_score(*results: Mapping[str, float]) -> str | None:
     """Return the metric that decides between the results of several models. None: they have no score in common."""
     shared = [name for name in results[0] if all(name in result for result in results)]
+    # With the lowest value of each metric, a top-k accuracy counts as trivial only if it is perfect in all results.
     score = choose_score({name: min(result[name] for result in results) for name in shared})
     return score if score in shared else None
 
@@ -201,7 +203,7 @@ def main_metric(metrics: Collection[str], classes: int | None = None) -> str:
 
 
 def metric_of(name: str) -> Metric:
-    """Return the metric of this name. One that is stored and not known here is a score."""
+    """Return the metric of this name. For an unknown name, higher values count as better."""
     return find_metric(name) or BASELINES.get(name) or Metric(name.replace("_", " ").capitalize())
 
 

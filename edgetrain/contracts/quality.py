@@ -48,6 +48,7 @@ class BoxCounts(Contract):
     @property
     def f1(self) -> float:
         """Return the F1 score."""
+        # F1 is twice the right boxes, divided by the objects plus all boxes.
         return 2 * self.right / max(1, self.objects + self.right + self.wrong)
 
 

@@ -178,11 +178,14 @@ class RunRecord(Contract):
         """
         if given.base_version == LIVE_VERSION and self.input.base_version is not None:
             given = given.model_copy(update={"base_version": self.input.base_version})
+        # Without imported data, an input that names no clients gets the number of devices that this run has.
         if self.dataset_id == AT_SITES and self.input.devices and not (self.input.sites or given.names_clients):
             given = given.with_devices(self.input.devices)
         filled = given.fitted_to(self.clients, self.defaults)
+        # A run's start raises the default of `max_examples` if an imported client has more examples.
         if "max_examples" not in given.model_fields_set and self.input.max_examples > given.max_examples:
             filled = filled.model_copy(update={"max_examples": self.input.max_examples})
+        # With a learner, masks are the default if the deployment can provide them, so the run's own choice is taken.
         if self.learner is not None and "secure_aggregation" not in given.model_fields_set:
             filled = filled.model_copy(update={"secure_aggregation": self.input.secure_aggregation})
         return filled if self.site_needs is None else self.site_needs.filled_into(filled)

@@ -277,14 +277,16 @@ class RunInput(Contract):
             }
             for name, value in of_sites.items():
                 self._default(name, value)
+            # They count as given from now on, so that a task's defaults in `fitted_to` do not replace them.
             self.model_fields_set.update(of_sites)
         if self.cohort is not None and self.functions + self.devices:
             self._default("clients_per_round", self.functions + self.devices)
         self._default("round_timeout_seconds", self.default_deadline)
-        if self.privacy is not None:
+        if self.privacy is not None:  # no noise would cover the statistics of normalisation layers
             self._default("norm_statistics", "local")
         if self.patience is not None:
             self._default("keep", "best")
+        # In a private run, a client's weight must not depend on its number of examples.
         is_uniform = self.privacy is not None or self.counts_clients_alike
         if is_uniform and "weighting" not in self.strategy.model_fields_set:
             object.__setattr__(self, "strategy", self.strategy.model_copy(update={"weighting": "uniform"}))
@@ -332,10 +334,12 @@ class RunInput(Contract):
         fitted = dict[str, Any]()
         if defaults and defaults.max_device_examples and self.devices and "max_device_examples" not in given:
             fitted["max_device_examples"] = defaults.max_device_examples
+        # A recipe, `dp_sgd` or `fedsgd`, sets the clients and the server together, and replaces the defaults below.
         if defaults is not None and defaults.dp_sgd is not None:
             return self._fill_dp_sgd(clients, defaults.dp_sgd).model_copy(update=fitted)
         if defaults is not None and defaults.fedsgd is not None:
             return self._fill_fedsgd(clients, defaults.fedsgd).model_copy(update=fitted)
+        # Otherwise each default is filled in separately. Explicit `cohorts` keep the task's rounds and cohort size out.
         if clients is not None and self.cohort is None and "clients_per_round" not in given:
             task_cohort = defaults.clients_per_round if defaults is not None and self.cohorts is None else None
             fitted["clients_per_round"] = min(task_cohort or self.clients_per_round, clients)
@@ -365,6 +369,7 @@ class RunInput(Contract):
         """Return the input with these defaults. Each setting that was given replaces its default."""
         client = dp_sgd.make_client_settings()
         given = self.client.model_dump(exclude_none=True)
+        # The default steps would take precedence over the user's epochs.
         if "epochs" in given:
             del client["steps"]
         fitted: dict[str, Any] = {"client": client | given}
@@ -420,6 +425,7 @@ class RunInput(Contract):
             sizes if sizes and self.privacy is None and not self.sites else [1], per_round
         )
         # Derived here, because earlier devices and sites could not read a task.json with this field.
+        # Such a batch size means one step on all examples, so DP-SGD draws all of them, too.
         if defaults.sampling_rate is None and spec.client.batch_size >= limits.WHOLE_BATCH:
             return defaults.model_copy(update={"sampling_rate": 1.0})
         return defaults
@@ -432,6 +438,7 @@ class RunInput(Contract):
     @property
     def default_deadline(self) -> int:
         """Return the default of `round_timeout_seconds`, which grows with the clients that each function trains."""
+        # Each of `max_concurrency` functions gets `BATCH_SECONDS` for every `BATCH_CLIENTS` clients, rounded up.
         turns = max(1, -(-self.functions // (self.max_concurrency * limits.BATCH_CLIENTS)))
         return min(turns * limits.BATCH_SECONDS, limits.MAX_ROUND_TIMEOUT_SECONDS)
 
@@ -491,6 +498,7 @@ class RunInput(Contract):
         """Return the minimum number of clients whose sum the mask keeper reveals."""
         if self.privacy is None or self.sites:
             return self.quorum
+        # A private round draws a random number of clients, which may be far below the usual quorum.
         return self.min_clients or MIN_MASKED
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:

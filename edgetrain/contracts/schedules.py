@@ -157,6 +157,7 @@ class TaskSchedule(Contract):
 
     def explain_pause(self) -> str:
         """Return why it is paused and how to resume it, worded to follow "It is"."""
+        # This option makes the command select the schedule that only evaluates.
         choice = " --rounds 0" if self.purpose == "evaluate" else ""
         if self.is_paused_by_operator:
             return f"paused by an operator. To resume it, run `edgetrain schedule {self.task}{choice} --resume`."

@@ -113,6 +113,7 @@ class StrategySettings(Contract):
         is_robust = (isinstance(name, str) and name in ROBUST_RULES) or given.get("rule")
         if is_robust:  # a malicious client could claim many examples
             defaults = defaults | {"weighting": "uniform"}
+        # The settings that only some strategies have. A null among them is dropped, so that the default applies.
         specific = {field for settings in STRATEGY_DEFAULTS.values() for field in settings} - {"server_learning_rate"}
         return defaults | {field: value for field, value in given.items() if value is not None or field not in specific}
 
@@ -146,6 +147,7 @@ class StrategySettings(Contract):
         """Return the given fields that conflict with a task's `fedsgd`. The name `fedmuon` and the weighting do not."""
         if self.name != "fedmuon":
             return [*self.model_dump(exclude_unset=True, exclude={"weighting"})]
+        # Validation has filled in the defaults of `fedmuon`, so they count as set. Only other values are conflicts.
         usual = StrategySettings(name=self.name, weighting=self.weighting)
         return [field for field, value in self if value != getattr(usual, field)]
 

@@ -72,6 +72,7 @@ ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
 #: A threshold for each class, in the order of the labels. `edgetrain.common.decisions` applies them.
 Thresholds = tuple[Annotated[float, Field(gt=0, lt=1)], ...]
 
+# Sentences for the user about a model that continues a version of a task that has changed since.
 Carried = Annotated[
     tuple[str, ...],
     Field(
@@ -204,6 +205,7 @@ class TaskSpec(Contract):
     def _unpack_stowed_fields(cls, document: Any) -> Any:
         """Move the stowed fields out of `preprocessing`, to their own places."""
         match document:
+            # The pattern makes a copy of the dictionary, so `pop` leaves the caller's document unchanged.
             case {"preprocessing": {**preprocessing}}:
                 fields = {
                     name: preprocessing.pop(STOWED + name) for name in STOWED_FIELDS if STOWED + name in preprocessing
@@ -216,6 +218,7 @@ class TaskSpec(Contract):
 
     @model_validator(mode="after")
     def _describes_its_examples(self) -> Self:
+        # `y` may be empty, but it has to be given.
         has_both = self.x != NO_INPUT and "y" in self.model_fields_set
         has_neither = self.x == NO_INPUT and not self.y
         if not (has_neither if self.reads_own_data else has_both):
@@ -329,6 +332,7 @@ class TaskSpec(Contract):
             return {"learner": self.learner.name, **self.learner.settings}
         if self.trainer is None:
             return None
+        # The parameters of the trainer's `train` decide which client settings reach it.
         used = {*settings_read(self.trainer.takes), "strategy", "example_privacy"}
         if self.trainer.uses_sgd:
             used.add("optimizer")
@@ -409,6 +413,7 @@ class TaskSpec(Contract):
     @property
     def feature_bytes(self) -> int:
         """Return the size of an example's features in a cache."""
+        # Rounded features take one byte each, and others are float32.
         return self.seen.size * (1 if self.has_rounded_features else 4)
 
     @property
@@ -437,6 +442,7 @@ class TaskSpec(Contract):
 
     def as_trained(self, settings: ClientSettings) -> Self:
         """Return the spec as a run with these settings trains it: without its learner, if DP-SGD trains that layer."""
+        # Only a run with DP-SGD has `scaling`.
         return self.model_copy(update={"learner": None}) if self.is_solved and settings.scaling is not None else self
 
     def exchanged(self, settings: ClientSettings) -> Self:
@@ -453,6 +459,7 @@ class TaskSpec(Contract):
             return self.model_copy(update={"weights": (sums,), "statistics": ()})
         auxiliary: list[TensorSpec] = []
         for group, shape in sorted(settings.auxiliary_groups.items()):
+            # A group has one tensor like each learned weight, or a single one of its own shape.
             members = self.learned if shape == "weights" else (TensorSpec(name=ONLY, shape=shape),)
             auxiliary += [TensorSpec(name=group + AUXILIARY + tensor.name, shape=tensor.shape) for tensor in members]
         if not auxiliary:

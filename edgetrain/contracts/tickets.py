@@ -386,5 +386,5 @@ class TicketRow(Contract):
     #: True if the work is to measure the round's model, after the round.
     is_evaluation: bool = Field(default=False, exclude_if=lambda is_evaluation: not is_evaluation)
     #: The time of its last heartbeat, or 0 if it was handed back.
-    #: It is stored beside the row, and only read with all of a round.
+    #: It is stored next to the row's JSON, not in it, and is only read together with all tickets of a round.
     seen_at: float | None = Field(default=None, exclude=True)

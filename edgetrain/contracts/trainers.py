@@ -102,6 +102,7 @@ def contents_of(trainer: TrainerSpec | None) -> dict[str, TrainerFile]:
     """Return the files that are delivered with a program, by name. Files with equal content appear only once."""
     if trainer is None:
         return {}
+    # The mapping is inverted and inverted back, which leaves one name for each content.
     names = {file: name for name, file in trainer.files.items()}
     if trainer.frozen is not None:
         names.setdefault(trainer.frozen.file, "the file of the frozen weights")

@@ -179,6 +179,7 @@ class ClientSettings(OptimizerSettings):
             given: The new values by the names of their fields, such as `{"epochs": 2}`.
         """
         optimizer_defaults = OPTIMIZERS[given.get("optimizer", self.optimizer)]
+        # The settings that the resulting optimiser does not have become None.
         removed: dict[str, Any] = dict.fromkeys(OptimizerSettings.model_fields.keys() - optimizer_defaults.keys())
         if given.get("momentum") == 0:
             removed["nesterov"] = None
@@ -256,6 +257,8 @@ class FedSgd(Contract):
         return {
             "full_batch": True,
             "optimizer": "adamw",
+            # With `unit` 1, epsilon / sqrt(1 - beta_2) is 10 / 0.1 = 100, and 4 / 100 gives the factor 0.04. The weight
+            # decay is divided by the same 100, because AdamW multiplies it only by the learning rate.
             "learning_rate": 4.0,
             "beta_2": 0.99,
             "optimizer_epsilon": float(f"{10 * unit:.3g}"),
@@ -355,6 +358,7 @@ class RunDefaults(Contract):
         """
         if self.momentum is None:
             return self
+        # `counted` is k. The steps may grow by sqrt(k), and 1 / (1 - m) = sqrt(k) gives the largest momentum.
         counted = max(1.0, per_round * sum(sizes) ** 2 / (len(sizes) * sum(size * size for size in sizes)))
         return self.model_copy(update={"momentum": min(self.momentum, round(1 - counted**-0.5, 2))})
 

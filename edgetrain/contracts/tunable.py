@@ -49,6 +49,7 @@ class Tunable(Contract):
         """
         number = _parse_number(value)
         for choice in self.choices or ():
+            # In Python, True equals 1, so booleans are compared by identity or by their word.
             if isinstance(choice, bool):
                 is_meant = value is choice or (isinstance(value, str) and value.lower() == str(choice).lower())
             else:

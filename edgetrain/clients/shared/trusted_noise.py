@@ -46,8 +46,8 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
     if privacy.noise_multiplier is None:
         _check_keeper(ticket, mask_keeper)
     fraction_bits = ticket.number_format.fraction_bits
-    # The sensitivity holds only for the clipped update. Each of these terms would send more, make a refusal depend on
-    # the data, or use a number format outside the supported range.
+    # The sensitivity holds only for the clipped update. Edgetrain's private runs have none of these terms. The first
+    # three would send numbers in addition to that update.
     uncovered = {
         "shared_moments": ticket.settings.shared_moments,
         "auxiliary tensors": ticket.settings.strategy is not None and bool(ticket.settings.strategy.further),

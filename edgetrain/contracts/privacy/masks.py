@@ -69,6 +69,7 @@ class MaskedRound(Contract):
     round: RoundNumber
     nonce: Nonce
     fewest: int = Field(ge=2)
+    # In a private run: the standard deviation of the noise that the keeper adds, in steps of the fixed-point sum.
     noise: int | None = Field(default=None, ge=1, le=2**52, exclude_if=lambda noise: noise is None)
     version: MasksVersion = Field(default=1, exclude_if=lambda version: version == 1)
     masked_bytes: MaskedBytes | None = Field(default=None, exclude_if=lambda size: size is None)

@@ -64,6 +64,7 @@ class Tally(Contract):
     """Counts and sums that add exactly over sites or devices. With a `seed` or a `context`, they are masked."""
 
     numbers: str = Field(
+        # Base64 takes 4 characters for every 3 bytes, rounded up.
         max_length=4 * -(-8 * limits.TALLY_NUMBERS // 3),
         pattern=r"^[A-Za-z0-9+/]*={0,2}$",
         description="Little-endian integers of 8 bytes, in base64.",

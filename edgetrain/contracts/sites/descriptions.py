@@ -99,6 +99,7 @@ class ColumnQuestion(Contract):
     @property
     def sizes(self) -> tuple[int, int, int, int]:
         """Return the lengths of its counts, sums, words and bins."""
+        # Each of the two sums takes `SUM_DIGITS` integers. n edges make n + 1 bins, and no edges make none.
         return COUNTS, 2 * limits.SUM_DIGITS * self.sums, len(self.words), len(self.edges) + bool(self.edges)
 
 

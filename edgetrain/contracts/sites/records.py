@@ -116,8 +116,10 @@ class Spent(Contract):
 
     day: str = ""
     today: dict[Identifier, int] = Field(default_factory=dict)
-    #: As `edgetrain.federated.privacy.gaussian` defines it.
+    #: What is charged to `max_epsilon`: the sum of (sensitivity / noise deviation)^2 over all updates.
+    #: `edgetrain.federated.privacy.gaussian` converts it into an epsilon.
     cost: float = 0.0
+    # What is charged to `max_example_epsilon`: all steps of DP-SGD, and all measurements with noise.
     example_steps: Steps = ()
     #: The latest results, each by the beginnings of its name and of its SHA-256.
     #: Sending one of them again reveals nothing new.
@@ -170,6 +172,7 @@ class Spent(Contract):
         last = dict(self.sums)
         for run, number in sums:
             last[run] = max(number, last.get(run, 0))
+        # Pairs compare by their cost first, so an outdated part never lowers the totals.
         part = max(part, known)
         return self.model_copy(
             update={"cost": self.cost + (part[0] - known[0]), "sums": last, "parts": {**self.parts, name: part}}
