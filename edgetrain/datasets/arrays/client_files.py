@@ -108,6 +108,8 @@ class ClientFolder:
         else:
             self._remarks = deepcopy(listing[1])
             files = dict(listing[0])
+        # Drop accidental copies, assign the other files to clients, and then leave out an owner's test files, or with
+        # `trains=False` all but these.
         hashes = {name: hash_file(path) for name, path in files.items()}
         for name in sorted(find_copies(hashes)):
             self._remarks.name(SKIPPED_COPIES, name)
@@ -166,7 +168,7 @@ class ArrayFiles:
             # Files may shape the same numbers differently. One of another size is refused against the earlier shape.
             if shape is None or x[0].size == prod(shape):
                 shape = x.shape[1:]
-            checked_inputs(str(path), x, shape)
+            checked_inputs(str(path), x, shape)  # only to raise for invalid inputs
             if y.dtype.kind == "f" and not np.isfinite(y).all():
                 sample = np.argwhere(~np.isfinite(y))[0][0]
                 raise DataFileInvalid(f"{path}, sample {sample}: y is {y[sample]}: expected a label")
@@ -191,6 +193,8 @@ class NpzSource(ClientSource):
     def __init__(
         self, task: Task, files: Path | ArrayFiles, hold_out: HoldOut, *, skips_new_classes: bool = False
     ) -> None:
+        # With `skips_new_classes`, examples of classes that the task lacks are left out and counted, not refused. That
+        # needs a single class for each example.
         self._skips_new_classes = skips_new_classes and task.kind == "classification" and not task.y[0].shape
         self._task = task
         self._files = ArrayFiles(ClientFolder(files, (NPZ,))) if isinstance(files, Path) else files
@@ -204,7 +208,7 @@ class NpzSource(ClientSource):
         return {"kind": self.kind, "files": self._folder.hashes, "hold_out": asdict(self._hold_out)}
 
     def __len__(self) -> int:
-        """Return the number of parts: two for each client (one for a client with one example)."""
+        """Return two parts for each client. There are fewer if a client has no examples, or none are held out."""
         return 2 * self._hold_out.clients
 
     def __iter__(self) -> Iterator[ClientPart]:
@@ -214,11 +218,15 @@ class NpzSource(ClientSource):
         paths_by_client = defaultdict[str, list[Path]](list)
         for key, path in self._folder.files.items():
             paths_by_client[self._folder.clients[key]].append(path)
+        # `sides` keeps each example in the training or the test set where an earlier import has put it. `neighbours`
+        # notices examples from a log, whose random test set would resemble the training set.
         sides = Sides(self.earlier_sides)
         counts = SourceCounts()
         self._counts = counts
         neighbours = Neighbours(self._hold_out)
+        # `_read` fills this with the runs of consecutive rows, each as its top-level file or folder and its length.
         self.origins = {"train": [], "test": []}
+        # `contents` has ((x, y, weights), test) for each file, where test is (x, y) or None.
         for client, paths in paths_by_client.items():
             contents = {
                 path: content
@@ -279,6 +287,7 @@ def _skip_new_classes(arrays: dict[str, Array], labels: Sequence[str], counts: S
 
     Invalid arrays stay as they are.
     """
+    # `y` is the name of an array of labels, and `others` are the names of the arrays with the same rows.
     for y, *others in (("y", "x", SAMPLE_WEIGHT), ("test_y", "test_x")):
         names = name_labels(arrays.get(y, np.empty(0)), labels)
         is_new = np.isin(names, Classes(labels).find_new(np.unique(names).tolist()))
@@ -286,6 +295,7 @@ def _skip_new_classes(arrays: dict[str, Array], labels: Sequence[str], counts: S
         if is_new.any() and all(arrays[name].shape[:1] == names.shape for name in others):
             counts.add(0, Counter(names[is_new].tolist()), is_test=y == "test_y")
             arrays = {**arrays, y: names[~is_new], **{name: arrays[name][~is_new] for name in others}}
+            # Nothing is left of the file's test set, so the file counts as having none.
             if y == "test_y" and is_new.all():
                 arrays = {name: array for name, array in arrays.items() if name not in (y, *others)}
     return arrays
@@ -293,6 +303,7 @@ def _skip_new_classes(arrays: dict[str, Array], labels: Sequence[str], counts: S
 
 def _assign_clients(folder: Path, paths: Sequence[str], remarks: Remarks) -> dict[str, str]:
     """Return the client of each file, by the first part of its path."""
+    # `tops` has each path's first part, with a slash if that is a folder. `names` has the client's name for each.
     tops = {path: path.partition("/")[0] + "/" if "/" in path else path for path in paths}
     names = {top: top[:-1] if top.endswith("/") else Path(top).stem for top in tops.values()}
     if len(names) > 1 and are_splits(names.values()):
@@ -320,6 +331,8 @@ def _assign_clients(folder: Path, paths: Sequence[str], remarks: Remarks) -> dic
 def _find_test_files(paths: Sequence[str], remarks: Remarks) -> list[str]:
     """Return the files of a test or validation split, and add those that only resemble one to the remarks."""
     parts = {path: Path(path).with_suffix("").parts for path in paths}
+    # Whether a name such as `test` means a split depends on the names next to it. So the names are collected for each
+    # folder, and a file is a test file if any part of its path is such a split.
     siblings = defaultdict[tuple[str, ...], set[str]](set)
     for names in parts.values():
         for depth, name in enumerate(names):

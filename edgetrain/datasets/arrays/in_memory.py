@@ -42,6 +42,7 @@ class ArraySource(ClientSource):
         ids = client_ids(clients)
         self._names = [*clients]
         empty = self._empty = [name for name, (x, y, *_) in clients.items() if x.shape[:1] == y.shape[:1] == (0,)]
+        # `weights` is a list that is empty, or has the one array.
         self.weighted = any(weights for _, _, *weights in clients.values())
         self._task = task
         self._hold_out = replace(hold_out, clients=len(clients))
@@ -60,15 +61,16 @@ class ArraySource(ClientSource):
         return {"kind": self.kind, "sha256": total.hexdigest(), "hold_out": asdict(self._hold_out)}
 
     def __len__(self) -> int:
-        """See `ClientSource`."""
+        """Return the number of parts: a training part for each client, and a test part if a share is held out."""
         return len(self._clients) * (2 if self._hold_out.share else 1)
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """See `ClientSource`."""
-        client_ids(self._names, remarks := Remarks())
+        """Yield each client's parts, in the order of their ids. The notes and caveats are complete afterwards."""
+        client_ids(self._names, remarks := Remarks())  # only for its remarks about renamed clients
         for name in self._empty:
             remarks.name("Skipped, because they have no examples", name)
         sides = Sides(self.earlier_sides)
+        # If Edgetrain has made up the clients, an example's set must not depend on that division.
         sides.pooled = None if self.has_owners else sum(len(y) for _, y, *_ in self._clients.values())
         for client, (x, y, *weights) in self._clients.items():
             if self.weighted and not weights:
@@ -99,16 +101,17 @@ class WithTestSet(ClientSource):
         self.weighted = source.weighted
 
     def description(self) -> Mapping[str, Any]:
-        """See `ClientSource`."""
+        """Return the other source's description, with the hash of the test set."""
+        # Callers set what is known of earlier imports on this wrapper, so it is passed on, here and in `__iter__`.
         self._source.earlier_columns = self.earlier_columns
         return {**self._source.description(), "test_sha256": hash_arrays(self._test)}
 
     def __len__(self) -> int:
-        """See `ClientSource`."""
+        """Return the number of the other source's parts, and one for the test set."""
         return len(self._source) + 1
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """See `ClientSource`."""
+        """Yield the other source's parts, and then the test set as a part that belongs to no client."""
         self._source.earlier_sides = self.earlier_sides
         yield from self._source
         self.notes = self._source.notes

@@ -102,6 +102,7 @@ def _files(folder: Path) -> list[tuple[Path, bool]]:
 
 
 def _scan_file(path: Path, folder: Path, held_out: bool, most: int) -> LeafFile:
+    """Read a file's hash and its list of users, of whom each may have at `most` this many samples."""
     if not path.stat().st_size:
         raise DataFileInvalid(f"{path} is empty: expected {LAYOUT}")
     with path.open("rb") as opened:
@@ -136,6 +137,7 @@ def _name(user: Any) -> str | None:
 
 def _shorten_name(name: str) -> str:
     """Replace the end of a long name by a hash."""
+    # A name that would not be a valid id anyway stays whole, and is refused later.
     if len(name) <= MAX_NAME_LENGTH or not is_id(name[:MAX_NAME_LENGTH]):
         return name
     digits = hashlib.sha256(name.encode()).hexdigest()[:8]
@@ -143,6 +145,7 @@ def _shorten_name(name: str) -> str:
 
 
 def _check_once(files: list[LeafFile]) -> None:
+    """Raise `DataFileInvalid` if a user is in two of these files, which are those of one half."""
     seen: dict[str, Path] = {}
     for file in files:
         for user in file.users:
@@ -180,6 +183,7 @@ def _parts(task: Task, file: LeafFile) -> Iterator[ClientPart]:
         samples = read_user_lists(where, data)
         samples_found = len(samples[0])
         counted = file.users[user]
+        # Texts slide by one character, so one fewer than their length overlap with the training half.
         is_shortened_text = file.held_out and task.characters and samples_found == counted - task.x.size + 1
         if samples_found != counted and not is_shortened_text:
             raise DataFileInvalid(

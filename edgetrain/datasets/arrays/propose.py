@@ -45,8 +45,9 @@ def propose_task(request: TaskRequest) -> Proposal:
     if request.model is not None:
         raise UsageError(f"--model is {request.model!r}, but arrays get a small network: expected no --model")
     arrays = request.folder.arrays
-    arrays.load()
+    arrays.load()  # it checks all files
     files = {str(path): file for path in arrays.names if len((file := arrays.read(path))["y"])}
+    # The first file decides an example's shape. A single number for each example gets the shape (1,).
     shape = next(iter(files.values()))["x"].shape[1:] or (1,)
     for where, file in files.items():
         if file["y"].size != len(file["y"]):
@@ -87,7 +88,8 @@ def _find_classes(y: Array, request: TaskRequest) -> tuple[str, ...]:
         return ()
     counts = Counter(str(int(label)) for label in np.sort(y))
     if not user_wants_classes:
-        check_whole_labels("y", counts)
+        check_whole_labels("y", counts)  # it raises if the sample cannot show that these numbers are classes
+    # The labels are positions, so the largest one needs that many names before it. A sample may lack a class.
     if int(y.max()) >= len(request.classes or counts):
         raise UsageError(
             f"y goes up to {int(y.max())}, and classes count from 0: expected --classes with all their names, "
@@ -107,6 +109,7 @@ def _format_scales(x: Array) -> tuple[str, str]:
 
     Each position on the last axis has its own. One that is constant in the sample gets those of all numbers.
     """
+    # [positions on the last axis, all values at that position]
     columns = x.reshape(-1, x.shape[-1]).T
     if len(columns) > MAX_SCALES:
         mean, deviation = _measure_spread(x).scale
@@ -118,6 +121,7 @@ def _format_scales(x: Array) -> tuple[str, str]:
 
 
 def _write_source(x: Array, y: Array, classes: tuple[str, ...], request: TaskRequest, *, is_weighted: bool) -> str:
+    """Return the text of the task's file. Without `classes`, the task predicts one number."""
     scales, scaling = _format_scales(x)
     imports = ["ClientSettings", "DpSgd", "RunDefaults", "Schedule", "TaskOrigin"]
     stack = [f"layers.Input({x.shape[1:]}),", f"layers.{scaling},"]

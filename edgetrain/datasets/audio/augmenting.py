@@ -21,12 +21,14 @@ def add_copies(x: Float32, copies: int) -> Float32:
 
     The random numbers are seeded by the example itself, so it gets the same copies in every import.
     """
+    # [n, 1 + copies, samples]. The loop below writes into views of this array.
     examples = np.repeat(x[:, None], 1 + copies, 1)
     length = x.shape[1]
     frequencies = np.maximum(np.fft.rfftfreq(length, 1 / RATE), CORNER_HZ)
     for original, *others in examples:
         rng = np.random.default_rng(zlib.crc32(original.tobytes()))
         for copy in others:
+            # White noise, whose amplitudes are divided by f^a: a = 0 leaves it white, and a = 0.5 makes it pink.
             noise = np.fft.irfft(np.fft.rfft(rng.normal(size=length)) / frequencies ** rng.uniform(0, 0.5), length)
             level = np.abs(original - original.mean()).max() * 10 ** (rng.uniform(*NOISE_DB) / 20)
             shift = round(length * rng.uniform(-MAX_SHIFT, MAX_SHIFT))

@@ -47,18 +47,23 @@ def propose_task(request: TaskRequest) -> Proposal:
         raise UsageError(f"--model is {network!r}: expected {' or '.join(networks)} for a new task from sound")
     labels, files, reasons = _find_classes(request)
     background = find_background(labels)
+    # Only the recordings of the other classes are measured, and not those of the background.
     events = {name: paths for name, paths in files.items() if name != plain(background or "")}
     seconds = float(survey.MIN_CHOSEN_SECONDS)
     highest_hz = survey.compute_highest_frequency(RATE)
     if sample := [path for paths in events.values() for path in paths]:
         seconds, highest_hz = survey.choose_window_and_band(sample)
     settings = _make_settings(request, seconds, may_be_private=_may_be_private(request, network))
+    # Steady sound below `below_db` counts as silence. `steady` are the classes that are steady sounds themselves, and
+    # so lower that level.
     below_db, steady = survey.choose_silence_level(settings, events) if events else (DEFAULT_SILENCE_DB, [])
     if len(files) < len(labels):  # a class that a sample lacks may be steady
         below_db = min(below_db, DEFAULT_SILENCE_DB)
+    # A window whose only sound is within this many samples of its ends counts as silence, too.
     edge = survey.choose_edge(settings, sample, below_db) if sample else 0
     if network != SMALL:
         try:
+            # The result is not needed. This fetches the pretrained weights now, so that a failure can name the remedy.
             BACKBONES[network].read_files(request.say)
         except HubUnavailable as error:
             raise HubUnavailable(f"{error}. --model {SMALL} needs no download, but is less accurate") from error
@@ -125,6 +130,7 @@ def _make_settings(request: TaskRequest, seconds: float, *, may_be_private: bool
     if request.options.hop is not None:
         hop = count_samples("hop", request.options.hop)
     if fault := explain_lengths(window, hop):
+        # The sentence begins with the setting's name, which the dashes turn into the option.
         raise UsageError(f"--{fault}")
     return Sound(window=window, hop=hop, copies=0 if may_be_private else 1)
 

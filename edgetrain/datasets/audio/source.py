@@ -74,7 +74,10 @@ class SoundFolders(ClassFolders):
         super().__init__(task, folder, options)
 
     def hash_file(self, path: Path) -> bytes:
-        """Return the digest of a file's samples, so that no setting changes its side, also at a site or on a device."""
+        """Return the digest of a file's samples, which decides whether it is in the training or the test set.
+
+        It does not depend on the window or the hop, so changing these moves no file, also at a site or on a device.
+        """
         digest = hashlib.sha256()
         with path.open("rb") as file:
             for block in decode_file(file, str(path)):
@@ -88,6 +91,7 @@ class SoundFolders(ClassFolders):
         """
         settings = self._settings
         examples = list[Array]()
+        # The most windows that fit into the limit, as float32 and with their copies.
         most = limits.RECORDING_EXAMPLES_BYTES // (4 * settings.window * (1 + settings.copies))
         with path.open("rb") as file:
             for batch in encode_file(settings, file, InputOrigin(str(path))):
