@@ -142,6 +142,8 @@ _SUBMODULES: Final = {
     "tables": "tables",
 }
 
+# These run at every import of the package. They stop on an unsupported system, keep moved modules importable by their
+# earlier names, and switch off the usage reports of libraries, unless the user has set their variables.
 refuse_other_systems()
 accept_earlier_names()
 disable_usage_reports()

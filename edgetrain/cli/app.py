@@ -139,6 +139,7 @@ def main(
     _version: Annotated[
         bool, typer.Option("--version", callback=version, is_eager=True, help="Print the version and exit.")
     ] = False,
+    # Declared only for the help: `Application.main` takes this flag out of the command line before it is parsed.
     _verbose: Annotated[
         bool,
         typer.Option(

@@ -67,6 +67,7 @@ class Application(Group):
         verbose = VERBOSE in before_separator
         as_json = JSON in before_separator
         words = [word for word in before_separator if word != VERBOSE] + words[len(before_separator) :]
+        # The command sets this variable. It is reset only after an error was reported, whose advice needs it.
         running_token = advice.RUNNING.set(None)
         verbose_token = console.IS_VERBOSE.set(verbose)
         try:
@@ -75,6 +76,7 @@ class Application(Group):
         except Exception as error:
             code = report(error, verbose=verbose, as_json=as_json)
         else:
+            # Typer returns the code of a `typer.Exit`, and otherwise the command's own result, which is None.
             code = returned if isinstance(returned, int) else failures.DONE
         finally:
             advice.RUNNING.reset(running_token)

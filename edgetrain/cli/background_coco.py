@@ -35,6 +35,7 @@ def start_coco(folder: Path, *, report_end: bool) -> None:
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
+            # The process is detached from the terminal, so that it can outlive `edgetrain up --detach`.
             start_new_session=True,
             env=os.environ | {"HF_HUB_DISABLE_PROGRESS_BARS": "1"},
         )

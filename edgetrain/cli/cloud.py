@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from edgetrain.deployment.process import RunningCloud
     from edgetrain.sdk.deployment import Deployment
 
-#: See `load_ahead`.
+#: Modules that `edgetrain up` needs after the cloud has started, and that `load_ahead` imports meanwhile.
 LOADED_AHEAD = (
     "boto3.session",
     "edgetrain.sdk.cloud.setup",
@@ -32,7 +32,8 @@ def deploy_application(
 ) -> dict[str, str]:
     """Deploy the application into an embedded cloud, with progress in the console by default.
 
-    The arguments and the result are those of `edgetrain.sdk.cloud.clouds.deploy_embedded`.
+    `only` names the stacks to deploy with their dependencies; by default all are. `context` has settings, as
+    `cdk deploy -c` takes them. Returns the status of each stack.
     """
     return deploy_embedded(endpoint, progress, only, context=context)
 

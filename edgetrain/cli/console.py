@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from rich.console import Console
     from rich.table import Table
 
-#: Maximum width of tables in a pipe or a file.
+#: Maximum width of tables in a pipe or a file, unless COLUMNS is set.
 WIDTH_WITHOUT_TERMINAL = 160
 IS_VERBOSE = ContextVar("verbose", default=False)
 
@@ -79,6 +79,7 @@ def result_with_advice(text: str) -> None:
     result(completed(text))
 
 
+# With this mark, long work that gets `note` as its callback may draw its progress on standard error.
 @on_standard_error
 def note(text: str) -> None:
     """Print a line of progress, or a hint, to standard error. A `Detail` needs `--verbose`."""

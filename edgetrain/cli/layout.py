@@ -93,6 +93,7 @@ def _name_argument(parameter: Any) -> str:
 
 
 def _describe_bounds(parameter: Any) -> str:
+    # A minimum of 0 or 1 is not worth a sentence, unless there is a maximum too.
     least = parameter.min or 0
     if parameter.max is None:
         return f" At least {least}." if least > 1 else ""

@@ -139,6 +139,7 @@ def _make_parameter(name: str, annotation: Any) -> inspect.Parameter:
     assert option is not None, name  # noqa: S101
     types = list_types(annotation)
     settings: dict[str, Any]
+    # An option that accepts "live" is a version. A parser replaces Typer's own conversion and its bounds.
     if Literal["live"] in types:
         settings = {"parser": parse_version}
     elif option.is_share:

@@ -26,6 +26,7 @@ def shared(endpoint: str, web: str, host: str | None, say: Say) -> Iterator[str]
     with translated_errors(), open_doors(endpoint, web, host or own_address()) as address:
         say(f"Open {address}/ on a phone in the same network.")
         say("The browser warns about the certificate, because this machine has just created it: continue.")
+        # This prints the address as a QR code.
         say(in_squares(f"{address}/"))
         yield address
 

@@ -33,6 +33,7 @@ def app(
     """
     write_application(folder)
     has_node = shutil.which("npm") and is_new_enough(shutil.which("node"))
+    # Without a recent Node.js on the PATH, the advised commands get a prefix that runs them with Edgetrain's own.
     node = "" if has_node else f"{shlex.quote(sys.executable)} -m edgetrain.common.application.node "
     console.result(str(folder))
     console.note(NEXT.format(folder=folder, node=node))

@@ -74,6 +74,7 @@ def _show(document: "ImportDocument", task: str) -> None:
     for group, counts in (("class", document.examples_per_label), ("client", document.examples_per_client)):
         if counts and not (is_text and group == "class"):
             console.result(f"examples per {group}: {_format_counts(counts)}")
+    # The source "split" is the task's own data, divided over clients.
     if document.source != "split":
         console.result(f"source: {document.source}")
     console.result(f"data set {document.dataset_id}, program {document.program_id}")

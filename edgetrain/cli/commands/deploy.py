@@ -91,10 +91,12 @@ def deploy(
     from edgetrain.sdk.users.accounts import check_name
     from edgetrain.server.setup.invitation import check_address
 
+    # First check all that needs no cloud. Then connect, plan and ask under a lock, and only then run the steps.
     folder = _find_application()
     written = _read_project_settings(folder)
     typed = parse_settings(settings or ())
     read_context_file(folder)  # the CDK would fail on a damaged one, and name no remedy
+    # An invalid operator is refused now, and not by `edgetrain setup` after the stacks are deployed.
     if operator is not None and "@" in operator:
         check_address(operator)
     elif operator is not None:
@@ -124,6 +126,7 @@ def deploy(
         try:
             with signals_interrupt():
                 needs_bootstrap = steps.check_requirements()
+                # The synthesis reads the choice of `--coco` from the environment.
                 variables = {}
                 if typed_coco is not None:
                     variables[COCO_VARIABLE] = "yes" if typed_coco else "no"
@@ -133,6 +136,7 @@ def deploy(
                 if needs_bootstrap:
                     steps.bootstrap()
                 if upgrade is not None:
+                    # Stored in the state table, so that the doctor can still name the upgrade's steps afterwards.
                     upgrade.record()
                 steps.deploy()
                 steps.set_up(setup_options)
@@ -155,6 +159,7 @@ def _find_application() -> Path:
             f"{STACK_VARIABLE} names your own stack {stack!r}: deploy that with `cdk deploy`, or unset the variable"
         )
     folder = application_dir()
+    # An application without this file does not record its settings in the outputs, from which the plan reads them.
     if not (folder / "stacks" / "recorded_settings.py").is_file():
         raise UsageError(
             f"{folder} has the application of an earlier version: "
@@ -174,6 +179,7 @@ def _read_project_settings(folder: Path) -> dict[str, str]:
         raise UsageError(
             f'{file} cannot be read ({error}): expected a JSON object with the settings in "context"'
         ) from error
+    # With a site's policy in the folder, the CDK would deploy that site. As a setting, the plan sees it and refuses.
     settings = {"site": POLICY_FILE} if (folder / POLICY_FILE).exists() else {}
     for name, value in written:
         if name.isidentifier():  # the CDK's own names have other characters

@@ -131,6 +131,7 @@ def detect(
         console.table(("label", "score", *SIDES), rows, right=("score", *SIDES))
     else:
         console.result(f"No objects detected in {image}.")
+    # Version 1 of the task `objects` is the small pretrained detector.
     if task == PRETRAINED_TASK and document.model_version in (None, 1):
         console.note("This detector is small. `--task coco` uses a better one.")
     if out is not None:

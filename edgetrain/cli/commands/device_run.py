@@ -239,6 +239,8 @@ def run(
         raise UsageError("--examples is for a personal model: add --personal, or use --train to take part in runs")
     if personal and model is not None:
         raise UsageError("--personal is given with --model: a personal model needs the version that is rolled out")
+    # The phases: choose the source and the owner's terms, lock the training if there is any, open the device, and
+    # answer. With `--once`, the training comes after the answers.
     own_model = None if model is None else OwnModel(model, task, delegate)
     home = choose_folder(folder)
     say = console.note
@@ -275,6 +277,7 @@ def run(
         take_part = None
         trained_on = None
         personal_options = None
+        # A policy may name the folder to train on, so it starts a training even without `--train`.
         if data is None and allowed.policy is None:
             # These two options also apply to the training of a personal model.
             limited: dict[str, object] = {} if personal else {"only_when": only_when, "cores": cores}
@@ -315,6 +318,7 @@ def run(
                 day_seconds=day_seconds,
                 is_personal=personal,
             ) as device,
+            # This closes first, so that the thread of the personal model ends while the device is still open.
             ExitStack() as personalising,
         ):
             personaliser = None

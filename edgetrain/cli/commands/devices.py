@@ -101,6 +101,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
             reasons += [f"{device.name}, task {report.task}: {reason}" for reason in report.reasons]
             if report.is_absent:
                 reasons.append(f"{device.name}, task {report.task}: it has missed a round, and has not returned since")
+            # The summary is added unless it is missing, or already among the reasons.
             if report.drift_summary not in (None, *report.reasons):
                 reasons.append(f"{device.name}, task {report.task}: {report.drift_summary}")
     columns = ("name", "device", "state", "task", "assigned", "running", "health", "last seen")
@@ -199,6 +200,7 @@ def clients(
             client.seen_at,
             client.counted,
             client.refused,
+            # `suspended_at` is a suspension by an operator, and `set_aside_at` one after too many refused updates.
             f"since {since}" if (since := client.suspended_at or client.set_aside_at) else None,
             client.reason,
         )

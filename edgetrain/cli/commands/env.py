@@ -32,6 +32,7 @@ def env(
 
     folder = locate_data_dir(data_dir)
     connection = connect_to_embedded(folder) if account is None else connect_account(folder, account)
+    # With the target "host", the CDK application packages its functions for this machine, and not for Lambda.
     variables = {**connection.environment(), TARGET_VARIABLE: "host"}
     if as_json:
         console.emit(variables)

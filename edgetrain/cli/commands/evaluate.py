@@ -61,6 +61,7 @@ def evaluate(
     Sites and devices measure as in a run, under their own policies and budgets.
     If files have their own test part, only that is used.
     """
+    # With data options, `--data` becomes one of them. Otherwise it is a plain path, or None if it was not given.
     files = replace(options, files=data) if options.given() else data
     if is_model_folder(model):
         from edgetrain.sdk.models.evaluating import evaluate as evaluate_folder

@@ -57,6 +57,7 @@ def federate(
     run = deployment.federate(
         task,
         read_input(input_file),
+        # A detached run may start with too few enrolled devices, and wait for them. A followed one is refused.
         require_enrolled=not detach,
         confirm=partial(confirm_change, yes=yes),
         **run_options,

@@ -123,6 +123,7 @@ def accept(
     """Accept feedback for the next training. A decision is final; repeating it has no effect."""
     if boxes is not None and len(ids) > 1:
         raise UsageError(f"--boxes applies to one image: expected one ID, not {len(ids)}")
+    # `dict.fromkeys` drops repeated ids. Each decision is made only when `_report` reaches it.
     _report((deployment.feedback.accept(each_id, task, boxes=boxes) for each_id in dict.fromkeys(ids)), as_json)
 
 

@@ -135,6 +135,7 @@ def show(
         facts.append(("deleted", document.deleted_at))
     for name, score in document.metrics.items():
         facts.append((heading_of(name, document.client_means), scores.decimal(score)))
+    # These entries of the lineage get no row of their own. The privacy and the verdict are printed below the table.
     unlisted = (
         "privacy",
         "example_uses",

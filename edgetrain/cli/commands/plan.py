@@ -55,6 +55,7 @@ def show(estimate: "PlanDocument", *, is_on_aws: bool) -> None:
             ("cost on AWS", numbers.dollars(estimate.dollars), numbers.dollars(estimate.dollars / estimate.rounds)),
         ],
     )
+    # A learner, such as boosted trees, reports its name and settings in the same field as a trainer does.
     has_learner = "learner" in (estimate.trainer_settings or {})
     if (settings := describe_trainer_settings(estimate.trainer_settings)) is not None:
         console.result(f"Settings: {settings}." if has_learner else f"The trainer's settings: {settings}.")
@@ -68,6 +69,7 @@ def show(estimate: "PlanDocument", *, is_on_aws: bool) -> None:
             f"clip norm in {numbers.counted(examples.steps, 'step')} a round at sampling rate "
             f"{examples.sampling_rate:g}."
         )
+    # These say how the weights of the base version are carried over to this run's model.
     for sentence in estimate.carried:
         console.result(sentence)
     if estimate.site_needs is not None:

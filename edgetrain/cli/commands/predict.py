@@ -83,6 +83,7 @@ def predict(
         raise UsageError(f"--out {out} is the table itself: expected another file")
     if out is not None:
         check_writable(out)
+    # Reading options are passed together with their file, as its `csv`. The check above has left exactly one path.
     rows = replace(options, csv=paths[0]) if options.given() else paths
     is_folder = belongs_to_device(folder) or is_model_folder(model)
     if is_folder and version is not None:
@@ -94,6 +95,7 @@ def predict(
         with naming_missing_folder(model):
             batches = deployment.models.predict_in_batches(model, rows, version=version, thresholds=threshold or None)
     if as_json:
+        # One JSON document needs all answers in memory.
         joined = predictions.join_predictions(batches)
         batches = [joined]
     # Nothing is printed before the whole input has been read: an error refuses all of it.

@@ -48,6 +48,7 @@ def plan(
     from edgetrain.sdk.runs.inputs import compose
     from edgetrain.server.validation.inputs import parse_input
 
+    # A run's input needs a task's name. "planned" is only a placeholder.
     wanted = compose("planned", run_options, None if delta is None else {"privacy": {"delta": delta}})
     planned = plan_privacy(parse_input(wanted.input).fitted_to(clients), clients)
     if as_json:
@@ -96,6 +97,7 @@ def budget(
     check_budget(epsilon, delta, prefix="--")
     if lost_epsilon is not None:
         deployment.privacy.set_lost_epsilon(task, lost_epsilon)
+    # With `--lift`, `epsilon` is None, which removes the budget.
     document = deployment.privacy.set_budget(task, epsilon, delta) if sets_limit else deployment.privacy.show(task)
     _show(document, as_json=as_json)
 

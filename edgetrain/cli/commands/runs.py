@@ -66,6 +66,7 @@ def follow(run: RunArgument, *, deployment: "Deployment", as_json: bool) -> None
 def stop(run: RunArgument, *, deployment: "Deployment", as_json: bool) -> None:
     """Stop a run. It keeps its finished rounds and can be resumed."""
     running = deployment.run(run)
+    # `stop` returns False only for a run that has succeeded. For one that has failed or was stopped, it raises.
     if not running.stop():
         raise UsageError(f"run {run!r} is not running: its status is SUCCEEDED")
     if as_json:
@@ -102,6 +103,7 @@ def _show(document: "RunDocument") -> None:
     from edgetrain.server.reports.work import describe_trainer_settings
 
     run_input = document.input
+    # A learner, such as boosted trees, reports its name and settings in the same field as a trainer does.
     has_learner = "learner" in (document.trainer_settings or {})
     rounds = [
         ("rounds", f"{len(document.rounds)} of {max(len(document.rounds), run_input.rounds)}"),

@@ -39,6 +39,7 @@ MORE: Final = "Roll-outs and central training"
 
 
 def _option(about: str, *names: str, metavar: str | None = None, default: str | None = None) -> Any:
+    """Return an option for the help's panel `MORE`, from which the layout moves those in `USUAL` to the first panel."""
     return typer.Option(*names, help=about, metavar=metavar, show_default=default or False, rich_help_panel=MORE)
 
 
@@ -79,6 +80,8 @@ def schedule(
 
     With --rounds 0, a second schedule only measures the live version.
     """
+    # `settings` are passed on to a new schedule. `typed` has all options that would set one, with None for each that
+    # was not given.
     settings: dict[str, Any] = {"at": at, "total_epsilon": total_epsilon, "stages": stages, "wait": wait}
     settings |= {"central": central, "min_feedback": min_feedback, **run_options}
     typed = {"every": every, "monthly_dollars": monthly_dollars, "input": input_file, **settings}
@@ -89,6 +92,7 @@ def schedule(
         del typed["rounds"]
     given = [name_option(name) for name, value in typed.items() if value is not None]
     if actions and (given or now or actions[1:]):
+        # The first other option that was given. If there is neither a setting nor a second action, it is `--now`.
         conflicting = (*given, *actions[1:], "--now")[0]
         raise UsageError(f"{actions[0]} and {conflicting}: expected only one of them")
     if task is None and (given or now or actions):
@@ -142,6 +146,7 @@ def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
         does = "measures" if row.purpose == "evaluate" else "retrains"
         if row.architecture == "central":
             does += " centrally"
+        # The schedule that the deployment's setting `retrain` defines has no interval.
         when = "at the times of `-c retrain`"
         if row.every_seconds is not None and row.next_at is not None:
             when = f"every {format_duration(row.every_seconds)}, next at {_format_minute(row.next_at)} UTC"

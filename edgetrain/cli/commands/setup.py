@@ -38,6 +38,7 @@ def setup(
         console.note("Without CloudFront, the web app answers while `edgetrain web serve` runs on this machine.")
     if document.coco != "failed":  # a failure has been reported already
         console.note(CocoOutcome(document.coco).describe())
+    # Only a deployment on AWS has a link to the AWS console.
     show_not_deployed(document.not_deployed, is_aws=document.console_url is not None)
     if document.run_input is None:
         console.note("Task digits is in use without imported data, so the sample data were left out.")

@@ -83,6 +83,7 @@ def new(
         data_dir=data_dir,
         progress=console,
     ).policy
+    # A policy without an account is for a server. An API on this machine is that of the embedded cloud.
     if not rules.account:
         steps = "`edgetrain site join`, and `edgetrain site serve`"
     elif is_on_this_machine(rules.api or ""):
@@ -245,6 +246,7 @@ def peer(
     """Pin a partner's key in the policy. The site then uses secure aggregation with its peers,
     and works only with all of them.
     """
+    # Exactly one of the two has to be given.
     if remove == (key is not None):
         raise UsageError(f"expected either the KEY of {name}, or --remove")
     site = _site(policy, data_dir, site_stack)

@@ -70,6 +70,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
             (
                 row.name,
                 row.account or "a server",
+                # `wake` names the function that wakes a site in an AWS account. A server has none.
                 row.wake and region_of(row.wake),
                 ", ".join(row.tasks),
                 _budget(row),

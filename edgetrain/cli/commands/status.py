@@ -91,6 +91,7 @@ def look(cloud: CloudName, data_dir: Path | None, stack: str | None) -> "StatusD
             running=False, cloud="embedded", data_dir=str(folder), accounts=additional_accounts(folder)
         )
     stacks, web = _deployed(cloud, data_dir, stack)
+    # AWS_ENDPOINT_URL names something other than this data directory's cloud.
     if running is None or endpoint not in {None, running.endpoint}:
         return StatusDocument(running=True, cloud="endpoint", endpoint=endpoint, stacks=stacks, web=web)
     return StatusDocument(

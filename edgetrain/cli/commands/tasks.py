@@ -88,6 +88,8 @@ def show(
     chosen = chosen.with_model(chosen_model(chosen, model))
     chosen, spec = described(chosen, model, console.note)
     document = describe(chosen)
+    # A built-in task is not compiled just to be shown, so its description is missing unless the program is cached. The
+    # same holds without Keras.
     if spec is None:
         document = document.model_copy(update={"engine": None})
     elif spec.trainer is not None:
@@ -101,6 +103,7 @@ def show(
     if as_json:
         console.emit(document)
         return
+    # This is None unless the task chooses its model by the user's images.
     model_for_real_data = chosen.model_for(is_generated=False)
     by_data = f" (your images decide the default; this table shows {document.models[0]}, and --model another)"
     rows = [
@@ -208,6 +211,8 @@ def new(
     from edgetrain.tasks.files.new_task import note_hidden_module, write_task
 
     _check_new_options(kind, options, model, has_sample=sample is not None or public, images=images, full=full)
+    # Any of these describes data, from which the task is generated. Otherwise a template is written for the user to
+    # edit.
     is_generated = any((sample, public, images, kind is not None, model is not None, options.given()))
     if is_generated:
         from edgetrain.sdk.tasks.creating import new_task
@@ -291,6 +296,7 @@ def update(
     if options.files is None and find_format(options) is None:
         step = f"import the data again, or train on sites or devices with --task {shlex.quote(document.file)}."
     else:
+        # Each of these options is set to None, so that the advised command leaves it out.
         import_options = replace(options, **dict.fromkeys(WRITTEN_TO_TASK))
         step = (
             f"`edgetrain data import {shlex.join(['--task', task, *format_options(import_options, with_paths=True)])}`"
@@ -375,6 +381,7 @@ def describe(task: "Task") -> "TaskDocument":
     from edgetrain.tasks.calls import models_of
     from edgetrain.tasks.kinds import loss_named
 
+    # Only a task whose file defines just a model has `shapes`, with the numbers of its sent and frozen parameters.
     shapes = getattr(task, "shapes", None)
     return TaskDocument(
         name=task.name,

@@ -262,6 +262,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     ):
         name = chosen.name  # `task` may be a file
         data = options.data(chosen, settings["seed"] or 0, console) if options.given() else None
+        # Anything else is a split of the task's own data over clients, which central training does not need.
         source = data if isinstance(data, ClientSource) else None
         if data is not None and source is None:
             console.note("--clients and --alpha have no effect: central training uses all of the task's own data.")

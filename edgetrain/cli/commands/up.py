@@ -104,6 +104,7 @@ def up(
             stopping.callback(stop_cloud, folder)
             console.note(f"The embedded cloud listens at {running.endpoint} (process {running.pid}).")
             say_restored(running)
+            # If the data directory is a copy, as from a backup, its schedules are paused at the first start.
             warning = warn_if_restored(folder, lambda: pause_schedules(Connection.embedded(running.endpoint)))
             if warning is not None:
                 console.note(warning)
@@ -113,6 +114,8 @@ def up(
             setup_result = None
             if deploy and web:
                 console.note("Setting up the detector, the sample data and the web app.")
+                # The download of `coco` is left to `start_coco` below. "skipped" there means that it can still be
+                # added.
                 setup_result = set_up(Connection.embedded(running.endpoint), _note_briefly, coco=False)
             _show_cloud(running, stacks, None if setup_result is None else setup_result.web_url, as_json=as_json)
             if coco and setup_result is not None and setup_result.coco == "skipped":

@@ -173,6 +173,7 @@ def changes(
         console.note("Nothing has been changed through the API or the console yet.")
         return
     has_scripts = any(change.kind == "script" for change in record.changes)
+    # The record names a script by its client id, which is replaced by the machine user's name if that still exists.
     scripts = {machine.client_id: machine.name for machine in deployment.users.list().machines} if has_scripts else {}
     rows = [
         (

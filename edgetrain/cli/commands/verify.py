@@ -73,6 +73,7 @@ def _describe_deletions(document: "VerifiedRunDocument") -> str:
 def _describe_outcome(round_: "VerifiedRound") -> str:
     if round_.recomputed:
         return "identical"
+    # The sums of a private round were recomputed, but not its noise.
     if round_.is_summed:
         return "identical sums"
     return "NOT RECOMPUTED" if round_.deleted is None else "updates deleted"

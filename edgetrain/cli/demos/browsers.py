@@ -175,8 +175,10 @@ def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
     for page in pages:
         page.join.click()
     for page in pages:
+        # Row 0 is the table's header, so this waits for `STAY_ROUNDS` rounds.
         page.report.get_by_role("row").nth(STAY_ROUNDS).wait_for()
     for page, name in zip(pages, ("desktop", "phone"), strict=True):
+        # The page lists the newest round first.
         first = page.rounds[-1]
         last = page.rounds[0]
         say(

@@ -72,6 +72,7 @@ def _end(process: "subprocess.Popen[bytes]") -> None:
     """Stop the process and its children: first by SIGTERM, and after a grace period by SIGKILL."""
     for number in (signal.SIGTERM, signal.SIGKILL):
         try:
+            # The process leads its own session, so its id is also that of the group with its children.
             os.killpg(process.pid, number)
             process.wait(GRACE_SECONDS)
         except (ProcessLookupError, subprocess.TimeoutExpired):

@@ -32,6 +32,7 @@ TASK: Final = "digits"
 #: The stacks of a federation; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainFederated",)
 CLIENTS = 20
+# The concentration of the Dirichlet split: the smaller it is, the more the clients' classes differ.
 ALPHA = 0.3
 SEED = 0
 ROUNDS = 10
@@ -230,6 +231,7 @@ def predicted_digits(model: Path) -> list[str]:
     answers = predict(model, digits)
     columns = []
     for digit, label, values in zip(digits, answers.classes or (), answers.values, strict=True):
+        # A digit is [height, width, 1], with values from 0 to 1. Each becomes one of the characters in `INK`.
         drawing = ["".join(INK[round(ink * (len(INK) - 1))] for ink in row) for row in digit[..., 0].tolist()]
         columns.append([*drawing, f"{label}: {100 * max(values):.0f} %"])
     return ["".join(f"{part:<12}" for part in parts).rstrip() for parts in zip(*columns, strict=True)]

@@ -118,6 +118,7 @@ def demonstrate(out: Path) -> "SitesDemoDocument":
             cloud = running.enter_context(fresh_cloud(folder))
             pool = running.enter_context(ThreadPoolExecutor(len(PLACES) + 1))
             shutil.rmtree(out / OWNERS, ignore_errors=True)
+            # The hospitals' accounts are created while the operator's application is deployed.
             stored = pool.submit(_store_tables, folder)
             deploy_application(cloud.endpoint, say, only=STACKS, context=keeper_context(folder, KEEPER, say))
             connection = connect_to_embedded(folder)

@@ -64,6 +64,7 @@ class Plan:
         concurrency = settings.get("serverless_concurrency", "")
         training_instance = settings.get("training_instance_type") or Wanted.training_instance
         tasks = list_served_tasks(settings.get("serve"), settings.get("endpoints"))
+        # The endpoints are one for each served task, and the shared one.
         default = divide_concurrency(len(tasks) + 1) if self.is_earlier_copy else None
         instances = [settings.get("instance_type")] * len(tasks) + [settings.get("shared_instance_type")]
         return Wanted(
@@ -139,6 +140,7 @@ def make_plan(
             deployment.
     """
     stacks = _choose_stacks(deployed, added)
+    # Every deployment has this output. One that records its settings also has their count among its outputs.
     is_new = "DataBucket" not in outputs
     if not (is_new or reset or f"{SETTING_OUTPUT}Count" in outputs):
         raise UsageError(
@@ -161,6 +163,7 @@ def _choose_stacks(deployed: Collection[str], added: Sequence[str]) -> tuple[str
         if name not in names:
             raise UsageError(f"there is no stack {name!r} to add: expected {' or '.join(LATER_STACKS)}")
     wanted = {MAIN_STACK, *(names[name] for name in (*deployed, *added) if name in names)}
+    # The stack of the alarms depends on that of central training, so the plan has to name and price both.
     if ALARMS in wanted:
         wanted.add(CENTRAL)
     return tuple(stack for stack in IDLE_DOLLARS if stack in wanted)
@@ -168,6 +171,7 @@ def _choose_stacks(deployed: Collection[str], added: Sequence[str]) -> tuple[str
 
 def _keep_endpoints(outputs: Mapping[str, str]) -> dict[str, str]:
     """Return the settings with which a deployment keeps its endpoints. A new one gets only the shared endpoint."""
+    # Tasks with their own endpoints keep them. An API without any endpoint was deployed with `endpoints=no`.
     if tasks := parse_endpoints(outputs):
         return {} if set(tasks) == set(DEFAULT_TASKS) else {"serve": ",".join(sorted(tasks))}
     if "ApiUrl" in outputs and "SharedEndpoint" not in outputs:
@@ -183,6 +187,7 @@ def _refuse_other_deployments(settings: Mapping[str, str]) -> None:
         raise UsageError(
             f"with a site's policy, run `npx cdk deploy {SITE_STACK}`; for the operator's application, add -c site=none"
         )
+    # A number is the id of an AWS account.
     if settings.get("mask_keeper", "").isdecimal():
         raise UsageError(
             f"a mask keeper for another account is deployed alone: run `npx cdk deploy {MASK_KEEPER}` with this setting"

@@ -56,6 +56,8 @@ class Steps:
         for check in (self._check_machine, self._check_account):
             failed = []
             for finding in check():
+                # Only an account without any bootstrap fails with this topic. That is no obstacle: the step `bootstrap`
+                # follows.
                 if (finding.what, finding.level) == ("bootstrap", "fail"):
                     needs_bootstrap = True
                     continue
@@ -75,6 +77,7 @@ class Steps:
         if self.plan.needs_docker and not self.connection.is_local and (docker := machine.docker()).level != "ok":
             yield replace(docker, level="fail")
             return
+        # Called to install the CDK's command line if it is missing, before its version is checked.
         npm_package("aws-cdk")
         yield from machine.of_every_target()
         if not self.connection.is_local:
@@ -92,6 +95,7 @@ class Steps:
                 training_instance=None,
             )
         yield from account.of_the_account(self.connection, wanted)
+        # In addition to the doctor's checks: no run or training may be in progress while its functions are replaced.
         outputs = read_outputs(self.connection)
         client = self.connection.client("stepfunctions")
         for arn in filter(None, map(outputs.get, MACHINES)):
@@ -179,7 +183,10 @@ class Steps:
         console.result(f"The deployment works: {passed} of {len(document.findings)} checks are ok.")
 
     def _run_cdk(self, *words: str, **variables: str) -> bool:
-        """Run the CDK's command line in the confirmed account and region, and return whether it has succeeded."""
+        """Run the CDK's command line in the confirmed account and region, and return whether it has succeeded.
+
+        `words` are its arguments, and `variables` are added to its environment.
+        """
         _announce(*(f"{name}={value}" for name, value in variables.items()), "npx", "cdk", *words)
         command = [str(npm_package("aws-cdk") / "bin" / "cdk"), *words]
         environment = self._make_environment() | variables

@@ -51,6 +51,7 @@ def _distribution(column: ColumnDescription) -> str:
     if any(column.bins):
         bars = "".join(BARS[math.ceil((len(BARS) - 1) * count / max(column.bins))] for count in column.bins)
         filled = [index for index, count in enumerate(column.bins) if count]
+        # Bin i lies between the edges i - 1 and i. `first` and `last` are the edges around the filled bins.
         first = max(filled[0] - 1, 0)
         last = min(filled[-1], len(column.edges) - 1)
         low, high = (f"{column.edges[index]:.12g}" for index in (first, last))

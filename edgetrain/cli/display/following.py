@@ -51,6 +51,7 @@ def follow_started(run: "Run", *, as_json: bool) -> None:
         Interrupted: Ctrl-C; the run continues.
         EdgetrainError: the run failed; the class is that of the run's error.
     """
+    # `how` says what `federate` or `resume` has found: a complete run, a running one ("attached"), or one to start.
     if run.how == "complete":
         console.note(f"Run {run.run_id} is already complete.")
         show_result(_read_document(run, succeeded=True), as_json=as_json)
@@ -132,6 +133,7 @@ def describe_long_wait(snapshot: "RunProgress") -> str | None:
     live = snapshot.live
     if live is None or not snapshot.devices or snapshot.seconds < LONG_WAIT_SECONDS:
         return None
+    # The clients that Lambda functions train in this round, and the requested number of remote ones.
     wanted = live.functions + snapshot.devices
     if len(live.receipts) + len(live.refused) >= wanted:
         return None
@@ -194,6 +196,7 @@ def rounds_table(snapshot: "RunProgress", *, lines: int | None = None) -> "Table
         trained = f"{len(live.receipts)}/{live.functions + snapshot.devices}"
         examples = sum(receipt.num_examples for receipt in live.receipts)
         counts = (str(live.number), trained, str(len(live.refused)), f"{examples:,}")
+        # The current round has no loss and no score yet. The last column has its seconds.
         without_scores = [""] * (len(columns) - len(counts) - 1)
         table.add_row(*counts, *without_scores, f"{snapshot.seconds:.0f}", style="dim")
     return console.fit_numbers(table)

@@ -47,6 +47,7 @@ def show_result(document: "RunDocument | None", *, as_json: bool) -> None:
         if not promotion.is_promoted and command not in promotion.why:
             console.note(f"To promote it anyway: {command}.")
     console.note(f"Download the model with `edgetrain models download {model.task} --version {model.version}`.")
+    # A learner, such as boosted trees, reports its settings in the same field as a task's own trainer does.
     has_trainer = document.trainer_settings is not None and "learner" not in document.trainer_settings
     # A trainer's version needs its file, and one that has lost a comparison is not recommended.
     if document.input.devices and not has_trainer and (promotion is None or promotion.is_promoted):
@@ -146,6 +147,8 @@ def personal_words(document: "RunDocument", *, is_simulated: bool = False) -> st
     """
     if not document.rounds:
         return None
+    # There are two kinds. With `client.is_personal`, the strategy trains a model for each client in the rounds. With
+    # only `input.personal`, each client makes one from the final model.
     if not document.client.is_personal:
         return _locate_personal_models(document, is_simulated=is_simulated) if document.input.personal else None
     if (score := personal_score(document.rounds[-1])) is not None:
@@ -190,9 +193,12 @@ def spent_privacy(document: "RunDocument") -> str | None:
         return None
     last = document.rounds[-1]
     if last.privacy_loss is None:
+        # The condition "counts" is broken for runs of earlier releases, which have only the run's own epsilon. For any
+        # other run, a missing loss means that no epsilon holds.
         is_earlier = any(condition.name == "counts" and condition.state != "holds" for condition in document.privacy)
         return f"epsilon {last.epsilon or 0:.3g} at delta {settings.delta:g}" if is_earlier else "no epsilon"
     description = describe_privacy_loss(last.privacy_loss)
+    # `privacy_loss` includes the task and the base versions, whereas `epsilon` covers only this run's rounds.
     if last.privacy_loss.epsilon > (last.epsilon or 0):
         description += f"; this run alone has {last.epsilon:.3g}"
     return description

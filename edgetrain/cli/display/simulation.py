@@ -27,13 +27,16 @@ class SimulationProgress:
 
     @on_standard_error
     def note(self, text: str) -> None:
-        """See `Reporter`."""
+        """Print a note of the simulation, after the one that was held back."""
         self._note_first()
         self._display.note(text)
 
     @contextmanager
     def counting(self, title: str) -> Iterator[Counter]:
-        """See `Reporter`."""
+        """Yield a function that takes the done and the total number of `title`, and shows them on a terminal.
+
+        The total is kept as the number of rounds, for `show_round`.
+        """
 
         def count(done: int, total: int) -> None:
             self._total = total

@@ -190,6 +190,7 @@ def _describe_sent(record: "AuditRecord") -> str:
         if update.loss is not None:
             parts.append("loss")
     if result.tally is not None:
+        # A masked tally has a `seed` for the mask keeper, or the `context` of its masks among peers.
         parts.append("masked tally" if result.tally.seed or result.tally.context else "tally")
         if result.tally.omissions is not None:
             parts.append("counts of left-out examples")

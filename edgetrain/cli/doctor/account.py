@@ -172,6 +172,7 @@ def _lambda(connection: "Connection", max_concurrency: int | None) -> Iterator[F
     # A run adapts to less than a new account's quota, too, but that deserves the warning.
     max_concurrency = max_concurrency or choose_concurrency(max(free, limits.DEFAULT_MAX_CONCURRENCY))
     found = f"{free} of {whole} unreserved; a run with max_concurrency {max_concurrency} needs {max_concurrency}"
+    # The spare executions are for the API, and for the functions that run each minute.
     if free >= max_concurrency + limits.SPARE_EXECUTIONS:
         yield ok(what, found)
     elif free >= max_concurrency:
@@ -183,6 +184,7 @@ def _lambda(connection: "Connection", max_concurrency: int | None) -> Iterator[F
 
 def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
     """Compare SageMaker's quotas with the training instance and the endpoints that are wanted."""
+    # The number of serverless endpoints. Those on instances have other quotas.
     count = wanted.endpoints if wanted.are_own_serverless else 0
     if wanted.is_shared_serverless:
         count += 1

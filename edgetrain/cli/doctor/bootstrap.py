@@ -128,6 +128,7 @@ def _explain_missing(connection: "Connection", expected: Expected) -> Finding:
 def _list_qualifiers(connection: "Connection") -> list[str]:
     pages = connection.client("ssm").get_paginator("get_parameters_by_path").paginate(Path=PARAMETERS, Recursive=True)
     names = (parameter["Name"] for page in pages for parameter in page["Parameters"])
+    # The names are /cdk-bootstrap/QUALIFIER/version.
     return sorted(name.split("/")[2] for name in names if name.endswith("/version"))
 
 
@@ -164,6 +165,7 @@ def _check_boundary(connection: "Connection", expected: Expected) -> Iterator[Fi
     if arn := role.get("PermissionsBoundary", {}).get("PermissionsBoundaryArn"):
         policy = arn.partition(":policy/")[2]
         found = f"the bootstrap has the boundary {policy}, which may forbid creating roles without it"
+        # The CDK looks a name up in the account itself, so a policy that AWS manages needs its ARN.
         setting = {"arn": arn} if ":aws:policy/" in arn else {"name": policy}
         yield warn(BOUNDARY_TOPIC, found, _advise_context(BOUNDARY_KEY, setting))
 

@@ -136,6 +136,7 @@ def _system() -> Finding:
         found = f"macOS {version} on {machine}"
     else:
         name, version = platform.libc_ver()
+        # The newest manylinux tag among the wheels is the oldest glibc that can run all of them.
         oldest = MAX_MANYLINUX
         found = f"Linux on {machine}, " + (f"{name} {version}" if name else "without glibc")
     if machine not in MACHINES or sys.maxsize < 2**32:

@@ -57,6 +57,7 @@ def find_quota(quotas: Mapping[str, int], words: str) -> int | None:
 def read_existing(connection: "Connection") -> Existing:
     """Return the serverless endpoints of the account."""
     outputs = stack_outputs(connection, f"{prefix_of()}EdgetrainInference")
+    # For this deployment's endpoints: the name in SageMaker -> the id, with which the name of its output begins.
     ids = {value: name.removesuffix(ENDPOINT) for name, value in outputs.items() if name.endswith(ENDPOINT)}
     sagemaker = connection.client("sagemaker")
     concurrencies = {}
@@ -88,6 +89,7 @@ def check_quotas(
     """Check that the `wanted` endpoints fit beside those of others, and if so, that every moment of the update does."""
     concurrency = find_quota(quotas, CONCURRENCY_QUOTA)
     number = find_quota(quotas, NUMBER_QUOTA)
+    # The concurrency of each wanted endpoint.
     shares = sorted(wanted.allocate().values(), reverse=True)
     at_the_end = (
         _check_concurrency(concurrency, sum(existing.others), shares),
@@ -95,6 +97,7 @@ def check_quotas(
     )
     yield from at_the_end
     if existing.deployed and all(finding.level != "fail" for finding in at_the_end):
+        # What the quotas leave to this deployment: concurrent requests, and endpoints. An unknown quota limits nothing.
         free = Usage(
             sys.maxsize if concurrency is None else concurrency - sum(existing.others),
             sys.maxsize if number is None else number - len(existing.others),
@@ -129,6 +132,7 @@ def _check_number(quota: int | None, used: int, endpoints: int) -> Finding:
     )
     if free >= endpoints:
         return ok(what, found)
+    # One of the free endpoints is the shared one.
     less = f"name at most {free - 1} in -c serve" if free > 1 else WITHOUT_SERVERLESS
     return fail(what, found, f"{MORE}, or {less}")
 
@@ -142,6 +146,7 @@ def _check_update(existing: Existing, wanted: EndpointChoice, free: Usage, descr
     left = f"{free.endpoints} endpoints" if peak.endpoints > free.endpoints else f"{free.concurrency} requests"
     found += f", and the quota leaves {left}"
     steps = find_steps(existing.deployed, existing.tasks, wanted, free)
+    # Steps avoid the risk only if the first of them fits together with its own rollback.
     is_avoidable = bool(steps) and count_peak(existing.deployed, steps[0]).fits(free)
     if not is_avoidable and count_peak(existing.deployed, wanted, with_rollback=False).fits(free):
         return warn(UPDATE, f"the update fits, but its rollback may not: {found}", f"{MORE}, to be safe")

@@ -28,7 +28,7 @@ class Device:
         self._run("enrol", "--api", url, "--code", code)
 
     def look(self, images: Sequence[Sight], *, send: str) -> tuple[int, Found]:
-        """Update to the newest version and detect objects.
+        """Update to the version that is rolled out, and detect objects. `send` is the value of `--send`.
 
         Returns the version, and rows [class, score, box...] by image name.
         """
@@ -43,6 +43,7 @@ class Device:
         return int(lines[-1]["version"]), found
 
     def _run(self, *words: str) -> str:
+        # `-P` keeps the current folder out of the import path.
         command = [sys.executable, "-P", "-m", "edgetrain.cli", "device", *words]
         done = subprocess.run(
             command,

@@ -70,6 +70,7 @@ def sights(first: int, count: int) -> tuple[Sight, ...]:
 def score(images: Sequence[Sight], found: Found, labels: Sequence[str]) -> float:
     """Return the AP50 of detections."""
     most = max(len(sight.objects) for sight in images)
+    # [images, objects, 6]: the class, the four edges of the box, and a mark for crowds, which stays 0.
     truths = np.zeros((len(images), most, OBJECT_NUMBERS), np.float32)
     truths[:, :, 0] = -1  # the class of the rows that only pad an image's objects
     for image, sight in zip(truths, images, strict=True):

@@ -66,6 +66,7 @@ def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDoc
         with steps.step("Detect objects on the device, which has a night camera, and upload the images") as say:
             version, found = machine.look(seen, send="all")
             _, before = machine.look(measured, send="none")
+            # The reviewer recognises an uploaded image by its hash, and takes the true boxes from here.
             wrong = {sight.sha256: sight for sight in seen if is_wrong(sight, found.get(sight.name, []))}
             say(f"version {version} makes mistakes in {len(wrong)} of {len(seen)} images")
         with steps.step("Correct some of them as a reviewer") as say:
