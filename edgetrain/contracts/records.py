@@ -91,6 +91,8 @@ class RunRow(Contract):
 class MeasuredAs(Contract):
     """The plan for evaluating a version that does not fit the task's current program (ADR 65)."""
 
+    # What is measured: the version's own model file (`export`), its weights in the task's current program (`carried`),
+    # or its weights in the program that it was trained with (`own_program`).
     model: Literal["export", "carried", "own_program"]
     caveats: Caveats = ()
     caveat_codes: NoteCodes = Field(default_factory=dict)

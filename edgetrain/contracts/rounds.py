@@ -235,6 +235,7 @@ class TileResult(Contract):
     sha256: Sha256
     size: int | None = None
     examples: int = Field(ge=0)
+    # The sum of the accepted updates' weights in the mean: their examples, or 1 each with uniform weighting.
     weight: int = Field(ge=0)
     accepted: tuple[Identifier, ...]
     refused: tuple[Refusal, ...]

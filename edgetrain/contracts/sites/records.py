@@ -199,6 +199,8 @@ class AuditRecord(Contract):
     number: int = Field(default=0, ge=0)
     previous: Sha256 | None = None
     at: str = Field(default="", description="UTC, ISO 8601.")
+    # `opened` carries a device's earlier spending into this log. `not accepted` means that the API has refused an
+    # answer, and `renewed` that the site has a new key for its peers.
     event: Literal[
         "joined",
         "opened",
@@ -232,6 +234,7 @@ class SiteStep(Contract):
     policy: SitePolicy
     run_id: Identifier | None = None
     attempt: Identifier | None = None
+    # For the step `join`: the invitation's code, and the ARN of the function that wakes the site.
     code: str | None = None
     wake: str | None = None
     program: tuple[Identifier, Sha256] | None = optional("For the step `program`: its task and its hash.")
@@ -244,6 +247,7 @@ class Asked(Contract):
     """
 
     attempt: Identifier | None = optional()
+    # Whether the worker afterwards trains on the site's data alone, for a comparison or a personal model.
     compares: bool = False
     seconds: int | None = optional()
     key: str | None = optional("The reply of the steps `key` and `renew`: the site's public key for its peers.")
