@@ -69,7 +69,7 @@ def show(estimate: "PlanDocument", *, is_on_aws: bool) -> None:
             f"clip norm in {numbers.counted(examples.steps, 'step')} a round at sampling rate "
             f"{examples.sampling_rate:g}."
         )
-    # These say how the weights of the base version are carried over to this run's model.
+    # If the task has changed since the base version, these say what is carried over from it, and what starts fresh.
     for sentence in estimate.carried:
         console.result(sentence)
     if estimate.site_needs is not None:

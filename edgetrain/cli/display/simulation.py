@@ -35,7 +35,7 @@ class SimulationProgress:
     def counting(self, title: str) -> Iterator[Counter]:
         """Yield a function that takes the done and the total number of `title`, and shows them on a terminal.
 
-        The total is kept as the number of rounds, for `show_round`.
+        The latest total is kept for `show_round`: while the rounds are counted, it is their number.
         """
 
         def count(done: int, total: int) -> None:
