@@ -32,6 +32,7 @@ CLASS_FOLDER_OPTIONS: Final = (*TEST_OPTIONS, "clients", "classes")
 #: The settings that say where the classes of files are, and the data options for such files.
 LABEL_SETTINGS: Final = ("labels_from", "label_column")
 LABELLED_FILE_OPTIONS: Final = (*CLASS_FOLDER_OPTIONS, *LABEL_SETTINGS, "client_column")
+#: The module that summarises the examples of a kind without its own `summaries.py`.
 ARRAY_SUMMARIES: Final = "edgetrain.inputs.arrays.summaries"
 
 

@@ -47,6 +47,7 @@ def check_count(interface: ModelInterface, count: int, what: str) -> None:
 
 def check_lines(interface: ModelInterface, body: bytes) -> None:
     """Refuse text with far more lines than a request may have rows."""
+    # The bound is loose on purpose, because a line need not be a row. The caller counts the rows exactly after parsing.
     if (lines := count_lines(body)) > 2 * interface.most_instances + MAX_NON_ROW_LINES:
         check_count(interface, lines, "lines")
 
@@ -75,6 +76,8 @@ def check_nesting(text: str) -> None:
 
 def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None:
     """Refuse parsed JSON with too many instances, or with a row that has too many columns."""
+    # Usually each instance gets one answer. The exception is a log, which reads tables but has no `columns`: its
+    # instances are the rows of one recording, and have a limit of their own.
     are_arrays = interface.kind != "detection" and instances and isinstance(instances[0], list)
     if are_arrays or interface.columns or not find_served_kind(interface).reads_tables:
         check_count(interface, len(instances), "arrays" if are_arrays else name_instances(interface))
@@ -99,6 +102,7 @@ def check_array(interface: ModelInterface, body: bytes) -> None:
         raise _make_too_large_error(
             f"the array has {header.size_bytes:,} bytes: expected at most {limits.PREDICTION_BYTES:,}"
         )
+    # A task that was generated from arrays has columns called `x[0]`, `x[1]` and so on, and reads an array as a table.
     is_table = len(header.shape) in (1, 2) and are_positions(column.name for column in interface.columns)
     if is_table and header.shape[-1] > compute_max_columns(interface):
         raise _make_too_large_error(str(TooWide("the array", header.shape[-1], compute_max_columns(interface))))

@@ -49,6 +49,7 @@ def parse_settings(entry: Mapping[str, Any]) -> InputSettings:
         ProgramInvalid: this version does not know the kind, or one of its settings.
     """
     try:
+        # The result has no "kind", which chooses the class and is not one of its fields.
         return get_kind(entry["kind"]).settings.model_validate({key: entry[key] for key in entry if key != "kind"})
     except (KeyError, ValidationError) as error:
         raise ProgramInvalid(
@@ -72,6 +73,7 @@ def require_settings(task: TaskLike, expected: type[Settings]) -> Settings:
 def describe_encoding(task: TaskLike) -> dict[str, Any]:
     """Return the settings of a task's `input_kind` that stored examples depend on, as JSON."""
     settings = find_settings(task)
+    # The round trip through JSON turns tuples into lists, so that the result can be compared with a stored one.
     return {} if settings is None else json.loads(json.dumps(settings.describe_encoding()))
 
 
@@ -100,10 +102,14 @@ def find_kind(task: TaskLike) -> InputKind:
 
 def guess_kind(task: TaskLike) -> InputKind:
     """Return the kind of a task that declares none: images if it seems to take pixels from 0 to 255, else arrays."""
+    # `FROM_ARRAYS` marks examples that have the shape of images, but came as arrays, so that the scale of their pixels
+    # is unknown. A range of exactly 0 to 255 settles that, and a wider one counts only without the mark.
     if (bounds := task.preprocessing.get(X_RANGE)) is not None:
         may_be_images = bounds[0] <= 0 and bounds[1] >= WHITE and FROM_ARRAYS not in task.preprocessing
         has_pixels = may_be_images or tuple(bounds) == (0, WHITE)
     else:
+        # Without a range, only a classifier with one class for the whole example is taken for one of images. Labels
+        # with a shape mean a class for each step or pixel, and such a task takes arrays unless it declares otherwise.
         has_steps = any(labels.shape for labels in task.y[:1])
         has_pixels = task.kind == "classification" and not has_steps and FROM_ARRAYS not in task.preprocessing
     return IMAGES if has_pixels and is_like_image(task.x.shape) else ARRAYS
@@ -111,6 +117,8 @@ def guess_kind(task: TaskLike) -> InputKind:
 
 def find_served_settings(interface: ModelInterface) -> InputSettings:
     """Return the settings of a published model's input. Raises as `parse_settings` does."""
+    # The API has other names for some kinds, such as "pictures". A task that declares no settings gets its kind's
+    # defaults.
     names = {kind.takes: kind.name for kind in KINDS}
     return parse_settings(interface.input or {"kind": names.get(interface.takes, interface.takes)})
 
@@ -120,6 +128,8 @@ def find_served_kind(interface: ModelInterface) -> InputKind:
     for kind in KINDS:
         if kind.takes == interface.takes:
             return kind
+    # This version does not know the kind's name in the API. The settings name it, or else raise the error that asks for
+    # an upgrade.
     return get_kind(find_served_settings(interface).kind)
 
 

@@ -78,6 +78,7 @@ class EncodedInputs:
 
     def name_row(self, at: int) -> str:
         """Return how a message refers to the example at an index: by its line or row in the table, or by that index."""
+        # With one file for all examples, the remainder is always 0.
         file = self.files[at % len(self.files)] if self.files else None
         if self.instances and file is None:
             file = f"instance {self.instances[at]}"
@@ -197,6 +198,7 @@ class InputEncoder:
             raise InputInvalid(f"the array has the type {inputs.dtype}: expected numbers")
         with as_input_invalid():
             x = checked_inputs(UNNAMED_INPUT, inputs, self.interface.shape, self.interface.x_range)
+        # A detector takes its pixels as bytes, and any other model takes floats.
         return iter([EncodedInputs(x.round().astype(np.uint8) if self.interface.kind == "detection" else x)])
 
     def encode_raw(self, inputs: Inputs, _words: Words, /) -> Iterator[EncodedInputs]:
@@ -214,6 +216,8 @@ def decode_base64_file(interface: ModelInterface, instance: Any, row: str) -> by
     """Return the bytes in `{"data": "<base64>"}`, which may be a data URL or lack padding, or raise `InputInvalid`."""
     if not isinstance(instance, Mapping) or set(instance) != {"data"} or not isinstance(instance["data"], str):
         raise InputInvalid(f"{row} is something else: expected {describe_expected_instance(interface)}")
+    # Drop the prefix of a data URL, all white space and any padding. The padding is then restored to a multiple of
+    # four.
     text = "".join(instance["data"].rpartition(";base64,")[2].split()).rstrip("=")
     try:
         return base64.b64decode(text + "=" * (-len(text) % 4), validate=True)

@@ -31,6 +31,7 @@ def add_series(spans: tuple[Span, ...], series: str | None) -> tuple[Span, ...]:
     """Return the times of spans with the name of their series, if it has one."""
     if series is None:
         return spans
+    # The series is always the fourth field, so a span without a forecast gets None as its third.
     return tuple((start, end, forecast[0] if forecast else None, series) for start, end, *forecast in spans)
 
 

@@ -18,6 +18,7 @@ RATE: Final = 16_000
 #: A sound of up to so many windows is a clip, and gets one answer.
 CLIP_WINDOWS: Final = 2
 FORMATS: Final = "WAV, FLAC, Ogg or MP3"
+#: The remedy with which a message about an undecodable file ends.
 CONVERT: Final = "convert it, as with `ffmpeg -i FILE sound.wav`"
 #: The endings of sound files that cannot be decoded.
 OTHER_ENDINGS: Final = (".3gp", ".aac", ".amr", ".m4a", ".mka", ".mp4", ".pcm", ".raw", ".webm", ".wma", ".wv")
@@ -27,6 +28,8 @@ def explain_lengths(window: int, hop: int) -> str | None:
     """Return what is wrong with a window or a hop of so many samples, or None."""
     for name, samples, least, most in (
         ("window", window, limits.MIN_SOUND_WINDOW_SECONDS * RATE, limits.MAX_SOUND_WINDOW_SECONDS * RATE),
+        # With a shorter hop, a sample would be in more than about `MAX_SOUND_OVERLAP` windows. A longer one would skip
+        # samples.
         ("hop", hop, window // limits.MAX_SOUND_OVERLAP, window),
     ):
         if not least <= samples <= most:
@@ -72,6 +75,7 @@ class Sound(InputSettings):
         return self.copies
 
     def describe_meaning(self) -> dict[str, Any]:
+        # `hop` and `copies` are missing on purpose: they change which examples exist, but not what their numbers mean.
         """Return the settings on which trained weights depend."""
         return {"rate": self.rate, "window": self.window}
 

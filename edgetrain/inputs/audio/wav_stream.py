@@ -20,8 +20,12 @@ from edgetrain.errors import InputInvalid
 WAV_START: Final = re.compile(rb"(RIFF|RF64)....WAVE", re.DOTALL)
 #: The last bytes of a piece, if the next one may complete them to `WAV_START`.
 POSSIBLE_START: Final = re.compile(rb"(R|RI|RIF|RF|RF6|(RIFF|RF64).{0,7})\Z", re.DOTALL)
+#: The file's header: "RIFF", the number of bytes after this length field, and "WAVE".
 RIFF = struct.Struct("<4sI4s")
+#: The beginning of a chunk: its name, and the number of bytes that follow.
 CHUNK = struct.Struct("<4sI")
+#: The chunk "fmt ": the format's tag, channels, rate, bytes a second, bytes of a frame (one sample of each channel),
+#: and bits of a sample.
 FORMAT = struct.Struct("<HHIIHH")
 #: A format's tag and the bytes of a sample -> libsndfile's name.
 ENCODINGS: Final = {
@@ -34,8 +38,9 @@ ENCODINGS: Final = {
     (6, 1): "ALAW",
     (7, 1): "ULAW",
 }
-#: Usual files have fewer than ten. Every eight zeros look like one.
+#: The most chunks of a header. Usual files have fewer than ten, but every eight zero bytes look like an empty one.
 MAX_CHUNKS: Final = 1_000
+#: This tag says that the real one is in bytes 24 and 25 of the chunk "fmt ".
 EXTENSIBLE: Final = 0xFFFE
 #: arecord, SoX, GStreamer and FFmpeg state at least this length if they know none.
 UNKNOWN_LENGTH: Final = 0x7F000000
@@ -69,6 +74,7 @@ def check_format(rate: int, channels: int, where: str) -> None:
 
 def mix_channels(frames: Float32, where: str) -> Float32:
     """Return the mean of the channels of `frames` [n, channels]. Raise `InputInvalid` for an unusable sample."""
+    # NaN fails the comparison, too.
     if not (np.abs(frames) <= MAX_SAMPLE).all():
         raise InputInvalid(f"{where} has samples that are huge or not numbers: expected -1 to 1; export it again")
     return np.asarray(frames.mean(1))
@@ -81,6 +87,7 @@ class WavStream:
 
     def __init__(self, where: str) -> None:
         self._where = where
+        # The bytes that have arrived, but are not yet decoded.
         self._held = b""
         self._is_at_header = True
         self._rate = 0
@@ -100,6 +107,8 @@ class WavStream:
         """Return the samples that these further bytes complete, or raise `InputInvalid` if they are no such WAV."""
         self._held = self._held + piece
         blocks = []
+        # Each turn handles one file: its header if one is due, and then its samples up to the next header or the last
+        # byte.
         while not self._is_at_header or self._read_header():
             header = WAV_START.search(self._held)
             # Bytes that may be the beginning of a header are held back until the next piece shows what they are.
@@ -133,6 +142,9 @@ class WavStream:
             if name == b"data":
                 self._set_format(described)
                 self._count_header()
+                # The stated end of the file, counted from the first sample. Between the end of the samples and there, a
+                # finished file has tags such as its title, which must not be decoded as sound. A recorder's invented
+                # lengths give no such range.
                 end = CHUNK.size + RIFF.unpack_from(held)[1] - at
                 self._tags = range(size, end) if 0 < size < end < UNKNOWN_LENGTH else range(0)
                 self._held = held[at:]
@@ -141,16 +153,19 @@ class WavStream:
                 return True
             if name == b"fmt ":
                 described = held[at : at + size]
+            # A chunk of odd size is followed by a byte of padding.
             at += size + size % 2
             if at > limits.WAV_HEADER_BYTES:
                 raise InputInvalid(f"{self._where} has no samples in {limits.WAV_HEADER_BYTES:,} bytes: {EXPECTED}")
         raise InputInvalid(f"{self._where} has no samples in {MAX_CHUNKS:,} chunks: {EXPECTED}")
 
     def _set_format(self, chunk: bytes) -> None:
+        # A missing chunk is padded with zeros, whose rate of 0 `check_format` refuses.
         tag, channels, rate, _, frame_bytes, bits = FORMAT.unpack_from(chunk.ljust(FORMAT.size, b"\0"))
         check_format(rate, channels, self._where)
         if tag == EXTENSIBLE:
             tag = int.from_bytes(chunk[24:26], "little")
+        # The bytes of a sample, rounded up.
         width = -(-bits // 8)
         if (tag, width) not in ENCODINGS or frame_bytes != width * channels:
             raise InputInvalid(f"{self._where} has compressed or padded samples: {EXPECTED}", code="input_type")
@@ -172,11 +187,13 @@ class WavStream:
 
     def _decode(self, count: int) -> Block:
         """Decode and drop so many of the held bytes."""
+        # The tags are cut out: `first` and `last` are their bounds within these `count` bytes.
         first, last = (min(max(at - self._position, 0), count) for at in (self._tags.start, self._tags.stop))
         data = self._partial_frame + self._held[:first] + self._held[last:count]
         self._held = self._held[count:]
         self._position = self._position + count
         self._sample_bytes += count
+        # A piece may end within a frame, whose beginning then waits for the next piece.
         whole = len(data) - len(data) % self._frame_bytes
         self._partial_frame = data[whole:]
         raw = {"format": "RAW", "endian": "LITTLE", "samplerate": self._rate, "channels": self._channels}

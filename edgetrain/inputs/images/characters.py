@@ -29,6 +29,7 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
         PictureInvalid: the image has no strokes.
     """
     grey = rgb.sum(2, dtype=np.float64) / 3
+    # The partition finds the median, which is the brightness of the paper.
     contrast = np.abs(grey - np.partition(grey, grey.size // 2, axis=None)[grey.size // 2])
     if contrast.max() < MIN_CONTRAST:
         raise PictureInvalid("it is blank: expected one character on plain paper")
@@ -41,6 +42,7 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
         _compute_overlaps(size, (found[0] + found[-1] + 1 - side) / 2, side, cells)
         for size, found, cells in zip(strokes.shape, (rows, columns), shape[:2], strict=True)
     )
+    # [cells down, height] @ [height, width] @ [width, cells across] gives the inked area of each cell.
     covered = down @ strokes @ across.T
     inked = np.minimum(1, covered / (FULL_SHARE * covered.max()))
     return np.asarray(background + (ink - background) * inked)[..., None]

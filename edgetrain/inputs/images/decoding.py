@@ -55,10 +55,12 @@ __all__ = [
 Rgb = npt.NDArray[np.uint8]
 #: The grey of an image with more than 8 bits, [height, width].
 Levels = npt.NDArray[np.float32]
-#: `Image.open` would also refuse large images, which `essence` already checks.
+#: Pillow's readers are called directly, because `Image.open` would apply its own limit on the size, which `essence` has
+#: already checked.
 READERS: Final = {JPEG: JpegImageFile, PNG: PngImageFile}
 #: Quality of scaled JPEGs, without chroma subsampling: it changes detection scores by about 0.01.
 QUALITY: Final = 92
+#: The number of EXIF's tag for the orientation.
 ORIENTATION: Final = 0x0112
 #: EXIF's orientation -> the operation that makes the image upright.
 TURNS: Final = {
@@ -72,6 +74,7 @@ TURNS: Final = {
 }
 #: A small image with more bytes has other data after its pixels, and may exceed the endpoint's payload.
 MAX_UNCHANGED_BYTES: Final = limits.SAGEMAKER_SERVERLESS_PAYLOAD_BYTES // 2
+#: The orientations that exchange width and height.
 SIDES_SWAPPED: Final = frozenset({5, 6, 7, 8})
 WITH_ALPHA: Final = frozenset({"LA", "PA", "RGBA"})
 #: How the names of Pillow's modes for grey with more than 8 bits begin.
@@ -166,6 +169,7 @@ def read_pixels(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb | L
         levels = np.asarray(image, np.float32)
         if not np.isfinite(levels).all():
             raise PictureInvalid("a pixel is NaN or infinite: expected numbers")
+        # Dividing by 256 brings 16 bits into the usual range, below 256.
         levels = levels if image.mode == "F" else levels / np.float32(256)
         if size is None:
             return levels
@@ -178,6 +182,8 @@ def read_thumbnail(file: ImageFile, side: int) -> Rgb | Levels:
     It is faster, because a JPEG is decoded at a fraction of its size.
     """
     with _open_file(file) as image:
+        # `draft` returns None unless the format can be decoded at a smaller size. Otherwise it returns the mode, and
+        # the box that the picture fills in the smaller image.
         if drafted := image.draft(None, (side, side)):
             small = _rgb(_loaded(image)).resize((side, side), Image.Resampling.BILINEAR, drafted[1])
             return np.asarray(_upright(small, orientation_of(image)))
@@ -209,6 +215,7 @@ def _decode(image: Image.Image) -> Image.Image:
 
 def is_deep(start: bytes) -> bool:
     """Return whether a file that starts with these bytes is a PNG with 16 bits per channel."""
+    # A PNG's first chunk has its name at byte 12, and the bit depth at byte 24.
     return start[12:16] == b"IHDR" and start[24:25] == bytes((16,))
 
 
@@ -220,6 +227,8 @@ def _open_file(file: ImageFile) -> Iterator[Image.Image]:
     """
     if isinstance(file, Path) and file.is_fifo():  # Pillow would read it to its end, however far that is
         file = OwnImage(_read_pipe(file))
+    # Anybody's bytes, and an owner's bytes of a JPEG or PNG, are reduced to their essence. Paths and other formats go
+    # to Pillow as they are.
     if isinstance(file, bytes) or (isinstance(file, OwnImage) and media_type(file.body)):
         yield open_image(essence(file) if isinstance(file, bytes) else own_essence(file.body))
         return
@@ -233,6 +242,7 @@ def _open_file(file: ImageFile) -> Iterator[Image.Image]:
                     image = Image.open(source, formats=sorted({*own_formats().values()}))
             except Exception as error:  # see open_image
                 raise _undecodable(error) from error
+            # Only the search for the header is limited. The pixels may take any number of reads.
             source.reads_left = math.inf
             with image:
                 _check_pixels(image.width, image.height)
@@ -313,6 +323,7 @@ def shrink_parts(source: Essence, side: int = limits.DETECTION_SIDE) -> Shrunk:
     orientation = orientation_of(image)
     loaded = _loaded(image)
     width, height = original[::-1] if orientation in SIDES_SWAPPED else original
+    # Compressing again would lose quality, so a JPEG that needs no scaling, turning or change of colours is kept.
     as_it_is = source.media_type == JPEG and target == original and orientation == 1 and loaded.mode in {"RGB", "L"}
     if as_it_is and len(source.body) <= MAX_UNCHANGED_BYTES:
         return Shrunk(source.body, width, height)

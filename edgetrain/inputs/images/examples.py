@@ -23,6 +23,8 @@ def image_to_example(interface: ModelInterface, image: "bytes | Path | OwnImage 
     from edgetrain.inputs.images.decoding import read_rgb
     from edgetrain.inputs.images.resizing import example_of, fit_image
 
+    # `fit` is set for a trainer that reads its own images, and says how it scales and crops them. `ink` is set for the
+    # task `digits`, and has the values of paper and ink.
     if interface.fit is not None:
         return fit_image(image if isinstance(image, np.ndarray) else read_rgb(image), interface.shape, interface.fit)
     if interface.ink is not None:
@@ -30,6 +32,7 @@ def image_to_example(interface: ModelInterface, image: "bytes | Path | OwnImage 
         return draw_character(rgb, interface.shape, *interface.ink).astype(np.float32)
     if interface.kind == "detection" and not isinstance(image, np.ndarray):  # detectors learn from 8 bits
         return read_rgb(image, (interface.shape[0], interface.shape[1]))
+    # The result's second part only says whether the image had more than 8 bits.
     return example_of(image, interface.shape)[0]
 
 

@@ -46,6 +46,7 @@ def read_header(body: bytes) -> Header:
         PictureInvalid: it is neither JPEG nor PNG, is truncated, or has more pixels than can be decoded.
     """
     image = own_essence(body)
+    # `essence` accepts a JPEG without its final marker, and nothing is decoded here that would notice the truncation.
     if image.media_type == JPEG and not image.body.endswith(bytes((0xFF, END_OF_IMAGE))):
         raise damaged("it ends too early")
     is_large = len(body) > limits.IMAGE_BYTES or max(image.width, image.height) > limits.IMAGE_SIDE
@@ -58,6 +59,8 @@ def scale(body: bytes) -> bytes:
     Raises:
         PictureInvalid: see `read_header`, or a pixel cannot be decoded.
     """
+    # Formats other than JPEG and PNG are decoded whole. An empty body goes on to `own_essence`, which refuses it as
+    # empty.
     if body and media_type(body) is None:
         image = Image.fromarray(read_rgb(OwnImage(body)))
         return to_jpeg(image.resize(fitting(image.size, limits.DETECTION_SIDE), Image.Resampling.BILINEAR))

@@ -11,6 +11,7 @@ from edgetrain import limits
 from edgetrain.contracts.predictions import ImageFit
 from edgetrain.inputs.images.decoding import ImageFile, Rgb, read_pixels, resize
 
+#: The channels of a colour image. It is also the number of axes of an image that has an axis of colours.
 COLOURED: Final = 3
 
 
@@ -43,12 +44,14 @@ def fit_image(rgb: Rgb, shape: Sequence[int], fit: ImageFit) -> Rgb:
     method = Image.Resampling.BICUBIC if fit.interpolation == "bicubic" else Image.Resampling.BILINEAR
     if fit.resize is None:
         return np.asarray(image.resize((width, height), method)).reshape(shape)
+    # The size after the shorter side has been scaled to `fit.resize`. The crop is the middle of that.
     wide, high = (int(fit.resize * side / min(image.size)) for side in image.size)
     left = round((wide - width) / 2)
     top = round((high - height) / 2)
     if wide * high <= limits.IMAGE_SIDE**2:
         image = image.resize((wide, high), method).crop((left, top, left + width, top + height))
     else:  # a narrow strip would not fit into memory when it is enlarged
+        # So only the crop is scaled: `box` is its place in the original's pixels.
         scale = min(image.size) / fit.resize
         box = (
             left * scale,
