@@ -18,12 +18,14 @@ SIGNATURES: Final = {JPEG: b"\xff\xd8\xff", PNG: b"\x89PNG\r\n\x1a\n"}
 
 #: Some cameras write a few bytes between two segments of a header, which decoders skip.
 STRAY_BYTES: Final = 16
+#: The next marker of a JPEG's header: stray bytes, one or more 0xFF, and the marker's code, which is the group.
 MARKER: Final = re.compile(rb"(?:[^\xff]|\xff\x00){,%d}\xff++([^\x00\xff])" % STRAY_BYTES)
 #: The next marker in a scan's data, in which 0xFF is written as FF 00 and restarts may occur.
 #: With `\xff+` it takes 20 times as long.
 MARKER_IN_SCAN: Final = re.compile(rb"\xff([\x02-\xcf\xd8-\xfe])")
 START_OF_SCAN: Final = 0xDA
 END_OF_IMAGE: Final = 0xD9
+#: The segments that state the image's size. The three other codes in this range belong to tables and extensions.
 START_OF_FRAME: Final = frozenset(range(0xC0, 0xD0)) - {0xC4, 0xC8, 0xCC}
 #: Markers without a length: none of them may occur before the first scan.
 STANDALONE: Final = frozenset({0x01, *range(0xD0, 0xDA)})
@@ -33,7 +35,9 @@ METADATA: Final = frozenset({*range(0xE0, 0xF0), 0xFE}) - {0xE0, 0xEE}
 EXIF_HEADER: Final = b"Exif\x00\x00"
 EXIF_BYTES: Final = 65_535  # the largest that a JPEG can contain; the same limit applies to PNG
 
+#: The chunks of a PNG that determine its pixels: header, palette, transparency, data and end.
 CHUNKS_THAT_COUNT: Final = frozenset({b"IHDR", b"PLTE", b"tRNS", b"IDAT", b"IEND"})
+#: The length of a PNG's chunk IHDR.
 HEADER_BYTES: Final = 13
 
 
@@ -81,6 +85,7 @@ def damaged(why: str) -> PictureInvalid:
 
 def _jpeg(body: bytes) -> Essence:
     """Return a JPEG file without its metadata. A segment is a marker, a length of two bytes, and its content."""
+    # The first two bytes are the marker for the start of the image.
     kept = [body[:2]]
     at = 2
     size = None
@@ -94,6 +99,7 @@ def _jpeg(body: bytes) -> Essence:
             if size is None:
                 raise damaged("its pixels begin before their number is known")
             return Essence(JPEG, size[0], size[1], b"".join([*kept, _scans(body, match.end() - 2)]))
+        # The length counts its own two bytes, but not the two of the marker before `begin`.
         begin = match.end()
         length = int.from_bytes(body[match.end() : match.end() + 2])
         at = begin + length
@@ -102,6 +108,7 @@ def _jpeg(body: bytes) -> Essence:
         if marker in START_OF_FRAME:
             if size is not None or length < 8:
                 raise damaged("its size is not said once")
+            # After the length and a byte of precision come the height and then the width, each in two bytes.
             size = int.from_bytes(body[begin + 5 : begin + 7]), int.from_bytes(body[begin + 3 : begin + 5])
         is_exif = marker == EXIF and body.startswith(EXIF_HEADER, begin + 2)
         if marker not in METADATA or (is_exif and not exif):
@@ -117,12 +124,14 @@ def _scans(body: bytes, begin: int) -> bytes:
     for _ in range(limits.IMAGE_PARTS):
         match = MARKER_IN_SCAN.search(body, at)
         if match is None:
+            # The file is truncated. That is left to the decoder, or to the caller, to refuse.
             return body[begin:]
         if match[1][0] == END_OF_IMAGE:
             return body[begin : match.end()]
         scans += match[1][0] == START_OF_SCAN
         if scans > limits.IMAGE_SCANS:
             raise damaged(f"it has more than {limits.IMAGE_SCANS} scans")
+        # Skip the segment by its length, because its content may look like a marker.
         at = match.end() + int.from_bytes(body[match.end() : match.end() + 2])
     raise damaged(f"its scans have more than {limits.IMAGE_PARTS} parts")
 
@@ -136,6 +145,7 @@ def _png(body: bytes) -> Essence:
     for _ in range(limits.IMAGE_PARTS):
         length = int.from_bytes(body[at : at + 4])
         name = body[at + 4 : at + 8]
+        # The length, the name and the checksum take four bytes each.
         end = at + 12 + length
         if end > len(body):
             raise damaged("it ends too early")
@@ -146,7 +156,8 @@ def _png(body: bytes) -> Essence:
         if name in CHUNKS_THAT_COUNT:
             kept.append(body[at:end])
         elif name == b"eXIf" and not exif and length <= EXIF_BYTES:
-            # Some programs write it after the pixels, where a reader of the header would miss the orientation.
+            # Some programs write it after the pixels, where a reader of the header would miss the orientation. So it is
+            # moved directly behind the signature and IHDR.
             kept.insert(2, body[at:end])
             exif = True
         if name == b"IEND":

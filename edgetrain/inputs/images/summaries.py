@@ -14,15 +14,18 @@ MAX_SIDE: Final = 64
 
 def summarize(_settings: InputSettings, x: Array) -> dict[str, Array]:
     """Return the light, sharpness, orientation and colour of images [examples, height, width, channels]."""
+    # Sample the rows and the columns. A side of one pixel is doubled, because differences and halves need two.
     for axis in (1, 2):
         side = min(max(x.shape[axis], 2), MAX_SIDE)
         x = x.take(np.arange(side) * x.shape[axis] // side, axis)
+    # `planes` is [channels, examples, height, width], and `grey` is [examples, height, width].
     planes = np.moveaxis(x, -1, 0).astype(float, order="C")
     grey = planes.mean(0)
     pixels = (1, 2)
     contrast = grey.std(pixels)
     top = grey.shape[1] // 2
     left = grey.shape[2] // 2
+    # The mean difference between neighbouring pixels, vertically and horizontally.
     down, across = (np.abs(np.diff(grey, axis=axis)).mean(pixels) for axis in pixels)
     summaries = {
         "brightness": grey.mean(pixels),

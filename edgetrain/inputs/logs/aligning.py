@@ -25,6 +25,7 @@ def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Ar
     if len(times) == len(seconds):
         return seconds, values
     is_known = ~np.isnan(values)
+    # `readings` [times, width] counts each column's values at each time. A time becomes `sizes` rows, from `starts` on.
     readings = np.add.reduceat(is_known, firsts, dtype=np.int64)
     sizes = np.maximum(readings[:, :channels].max(1), 1)
     starts = sizes.cumsum() - sizes
@@ -32,6 +33,8 @@ def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Ar
     for column, counts in enumerate(readings.T):
         rows = np.flatnonzero(is_known[:, column])
         row_groups = groups[rows]
+        # A value's rank among those of its column and time. Of `counts` values, rank k goes into row k * sizes //
+        # counts.
         ranks = np.arange(len(rows)) - (counts.cumsum() - counts)[row_groups]
         merged[starts[row_groups] + ranks * sizes[row_groups] // counts[row_groups], column] = values[rows, column]
     return np.repeat(times, sizes), merged
@@ -55,6 +58,8 @@ class SlowReadings:
             time, value = self._latest.get(channel, (-np.inf, np.nan))
             times = np.append(time, seconds[is_known])
             readings = np.append(value, values[is_known, channel])
+            # Entry 0 is the reading from earlier calls, so the number of readings up to a row is the position of its
+            # latest.
             latest = is_known.cumsum()
             values[:, channel] = np.where(seconds - times[latest] <= max_age, readings[latest], np.nan)
             self._latest[channel] = times[-1], readings[-1]

@@ -37,9 +37,12 @@ def read_local_times(table: Table, place: int, settings: Windows, *, alone: bool
     """
     zones = settings.zones if settings.steps else ()
     notation = Notation.detect(table, place)
+    # The default notation is that of plain numbers.
     if notation == Notation():
         utc = _read_unix_times(table, place)
         return restore_midnights(utc, utc, zones)
+    # The clock is parsed again here, on a copy whose notes are discarded, so that the log gets none twice. Without a
+    # zone, a notation takes each time as it is written.
     quiet = replace(table, notes=[])
     local = Notation("date").read_seconds(quiet, place, settings.day_first, alone=alone)
     if not zones or notation is None or notation.zone is None:
@@ -55,6 +58,7 @@ def _read_unix_times(table: Table, place: int) -> Array:
     """
     numbers = table.numbers(place).values
     seconds = np.full(len(numbers), np.nan)
+    # The ranges of Unix times in different units do not overlap, so a number fits at most one unit.
     for unit in UNITS:
         fits = (UNIX_TIMES[0] < numbers / unit) & (numbers / unit < UNIX_TIMES[1])
         seconds[fits] = numbers[fits] / unit
@@ -72,11 +76,13 @@ def read_seasons(table: Table, place: int, settings: Windows, *, alone: bool) ->
     local = read_local_times(table, place, settings, alone=alone)
     if settings.steps == "months":
         return np.asarray(place_times(settings.calendar, local) // MONTH % MONTHS_IN_YEAR)
+    # Local times count from a Saturday, so five days are added to count from a Monday.
     return np.asarray((local + START.weekday() * DAY) % WEEK / HOUR)
 
 
 def _refuse_numbers(table: Table, place: int, seconds: Array) -> None:
     """Raise `DataFileInvalid` for the first number of a column that gave no `seconds`."""
+    # The loop runs at most once.
     for row in np.flatnonzero(np.isnan(seconds) & ~np.isnan(table.numbers(place).values))[:1]:
         raise DataFileInvalid(
             f"{table.cell(row, place)}, and the forecast needs its hour and weekday: "
@@ -92,8 +98,11 @@ def sort_dated_rows(seconds: Array, rows: Array, step: float) -> Array:
     times = seconds[rows]
     newest = np.maximum.accumulate(times)
     keys = times.copy()
+    # Find the rows after which the clock goes back by an hour, less the usual step.
     for before in np.flatnonzero((np.abs(np.diff(times) + HOUR - step) < step / 2) & (step < HOUR)):
         if times[before] == newest[before]:
+            # The rows until the clock passes its earlier maximum get that maximum as their key, if they are within the
+            # hour before it. The stable sort then leaves them where they are.
             repeated = slice(before, np.searchsorted(newest, newest[before], side="right"))
             keys[repeated] = np.where(times[repeated] > newest[before] - HOUR, newest[before], times[repeated])
     return np.asarray(rows[np.argsort(keys, kind="stable")])

@@ -79,6 +79,7 @@ class Grid:
         self._origin = 0.0
         self._latest = np.nan
         self._next = 0
+        # The positions [n] and the values [n, channels] of the rows that a later window may still need.
         self._positions: Array = np.empty(0)
         self._values: Array = np.empty((0, len(settings.channels)))
 
@@ -94,6 +95,7 @@ class Grid:
         seconds = rows.seconds[has_values]
         values = rows.values[has_values]
         is_gap = np.diff(seconds, prepend=self._latest) * self._settings.rate > self._settings.max_gap + SLACK
+        # Handle each stretch between two gaps. A gap closes the last windows of the stretch before it.
         for begin, end in pairwise(sorted({0, *np.flatnonzero(is_gap).tolist(), len(seconds)})):
             if is_gap[begin]:
                 self._counts[GAPS] += 1
@@ -108,6 +110,7 @@ class Grid:
             self._origin = float(seconds[0])
             self._next = 0
         positions = np.floor((seconds - self._origin) * self._settings.rate * RESOLUTION + 0.5) / RESOLUTION
+        # Forget the rows that lie before the margin of the next window.
         kept = self._positions >= self._next - self.margin
         self._positions = np.concatenate([self._positions[kept], positions])
         self._values = np.concatenate([self._values[kept], values])
@@ -146,6 +149,7 @@ class Grid:
         length = self._settings.length
         is_known = ~np.isnan(values)
         is_inside = (positions >= 0) & (positions < length)
+        # A part is a set of positions with their values. With missing values, each channel has its own positions.
         if is_known.all():
             parts = [(positions, values)]
         else:
@@ -154,12 +158,14 @@ class Grid:
             if lacking:
                 self._counts[INCOMPLETE.format(self._settings.channels[lacking[0]])] += 1
                 return None
+            # Where several sensors make a log, empty cells are normal, and get no remark.
             self._counts[FILLED] += not self._settings.joins_sensors and not is_known[is_inside].all()
         readings = int(is_known[is_inside].sum(0).max())
         self._counts[FASTER] += readings > length * OTHER_RATE
         self._counts[SLOWER] += readings < length / OTHER_RATE
         channels = []
         for known_positions, numbers in parts:
+            # Rounding can give two rows the same position, but the spline needs rising ones.
             is_new = np.diff(known_positions, prepend=-np.inf) > 0
             channels.append(resample(known_positions[is_new], numbers[is_new], length))
         return np.hstack(channels)
@@ -167,6 +173,7 @@ class Grid:
     def _has_gap(self, positions: Array) -> bool:
         """Return whether one channel's readings leave too long a part of the window empty."""
         length = self._settings.length
+        # The window's two edges count as readings, so that an empty beginning or end is a step, too.
         steps = np.diff(np.clip(positions, -1, length), prepend=-1, append=length)
         return bool(steps.max() > self._settings.max_gap + SLACK)
 

@@ -36,6 +36,7 @@ class DipFinder:
         for row, reading in enumerate(readings.tolist()):
             if math.isnan(reading):
                 continue
+            # A reset is confirmed by a rise from the last low reading, or by enough low readings in a row.
             is_reset = bool(self._low) and (reading > self._low[-1] or len(self._low) == MAX_DIP_READINGS)
             if reading < self._share * self._level and not is_reset:
                 self._low.append(reading)

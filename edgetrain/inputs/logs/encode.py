@@ -42,14 +42,18 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
     Memory is bounded, unless its rows are sorted or joined.
     """
     reading = make_reading(settings, origin.reading or Reading())
+    # There are three cases: a pipe or a request's body is read once, a large file in order is read in pieces, and any
+    # other file is read whole.
     if not (isinstance(name := getattr(file, "name", None), str) and (path := Path(name)).is_file()):
         body = read_piped_text(file, origin.where)
         table = read_table(Path(origin.where), reading, body, max_columns=origin.options.get("max_columns"))
         return encode_table(settings, table, origin)
+    # Finding totals and joining sensors both need all rows.
     if path.stat().st_size > WHOLE_FILE_BYTES and reading.totals in (None, "keep") and not settings.sensors:
         first = next(pieces := read_pieces(path, reading))
         options = _read_clock_options(origin)
         columns = choose_series_columns(settings, first, *options)
+        # The second result has the rows' positions in the order of time. The parser's counts are discarded.
         order = RowParser(settings, Counter(), *options).order_whole(select_largest_series(first, columns))[1]
         # Pieces cannot be sorted, so this works only if the first one shows that the rows are in order.
         if (np.diff(order) > 0).all():
@@ -83,6 +87,7 @@ def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterat
     lacking: list[str] = []
     first_refusal = None
     has_windows = False
+    # A series without a window is only noted. The table is refused if no series has one.
     for series, log in split_series(table, choose_series_columns(settings, table, *options)):
         reader = LogReader(settings, *options)
         try:

@@ -95,6 +95,7 @@ class LogFolder:
         One that only lacks a column, or is damaged, is refused when it is read.
         """
         if len(self.files) == 1:
+            # A single file is always taken as a log, so that reading it says what is wrong.
             return set()
         heads = {name: head for name, path in self.files.items() if (head := self.read_head(path)) is not None}
         side_files = {name for name, path in self.files.items() if not path.stat().st_size}
@@ -105,6 +106,8 @@ class LogFolder:
         for name, head in heads.items():
             if head.names == usual.names:
                 continue
+            # A file with other columns than the usual ones is still a log if it names one of the channels, or if it has
+            # as many columns, and enough of them have readings.
             has_channels = head.has_header and not wanted.isdisjoint(map(plain, head.names))
             is_alike = _has_readings(head) and len(list_measurements(head)) >= len(wanted)
             if not has_channels and not (is_alike and len(head.names) == len(usual.names)):
@@ -126,6 +129,7 @@ def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
     folder: `anna/anna.csv`.
     """
     path = PurePosixPath(name)
+    # The longest name is tried first, in case it contains that of another sensor.
     for sensor in sorted(sensors, key=len, reverse=True):
         # The name must not be part of a longer word: `acc` is not in `accel`, and `imu1` is not in `imu12`.
         longer = r"[^\W_]" if sensor[-1].isdigit() else r"[^\W\d_]"
@@ -134,6 +138,7 @@ def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
         if count:
             parts = [part.strip(" ._-") for part in RATE.sub("", rest).split("/")]
             kept = [*filter(None, parts)]
+            # The file was named only after its sensor, so it takes the name of its folder.
             if not parts[-1]:
                 kept.append(kept[-1] if kept else "log")
             return sensor, "/".join(kept) + path.suffix.lower()
@@ -161,6 +166,7 @@ def _is_readme(name: str) -> bool:
 def _find_usual_head(heads: Collection[Table], channels: Collection[str]) -> Table | None:
     """Return a table with the columns that most logs have. Those with the task's channels come first."""
     counts = Counter(head.names for head in heads)
+    # For each set of columns, the longest head comes last, and so stays.
     examples = {head.names: head for head in sorted(heads, key=len)}
 
     def rank(head: Table) -> tuple[int, ...]:
@@ -173,6 +179,7 @@ def _find_usual_head(heads: Collection[Table], channels: Collection[str]) -> Tab
 def _read_head(path: Path, reading: Reading) -> Table | None:
     try:
         layout = find_layout(path, reading)
+        # Rows of another width would be refused, and the head only has to show the columns.
         rows = [row for row in read_top_rows(layout.sheet) if len(row[1]) == len(layout.header.names)]
         head = build_table(path, reading, layout, rows)
     except DataFileInvalid:

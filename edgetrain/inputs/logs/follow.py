@@ -81,6 +81,7 @@ class LogStream:
                 batches.append(ExampleBatch(np.empty((0, *self._readers.settings.shape), np.float32), faults=(fault,)))
                 continue
             reader = self._readers.open(series)
+            # `counts` is a copy, so the difference after feeding has what these rows have added.
             before = reader.counts
             outcomes = [*_try_rows(reader, log)]
             # The first reading after a short gap gets its forecast at once, although it may turn out to be a stray.
@@ -171,6 +172,7 @@ class LogFollower(Follower):
         self.window_seconds = settings.length / settings.rate
         self.hop_seconds = settings.answer_hop / settings.rate
         columns = Columns(*map(Number, settings.list_columns()), missing=settings.missing)
+        # A device needs only the form's columns, to read the rows. Its kind is a placeholder, and it has no labels.
         self.form = Form("classification", (), (), columns)
 
     def open_cutter(self, origin: InputOrigin) -> LogStream:
@@ -184,6 +186,8 @@ class LogFollower(Follower):
         with path.open("rb") as file:
             head = file.read(HEAD_BYTES)
         encoding, mark = encoding_of(head)
+        # The head may end within a line, so its last one is dropped. The rest is encoded again as UTF-8, to which the
+        # user's `encoding` no longer applies.
         lines = head[mark:].decode(encoding, "replace").splitlines()[:-1]
         reading = replace(make_reading(self.settings, origin.reading or Reading()), encoding=None)
         try:
@@ -194,9 +198,11 @@ class LogFollower(Follower):
         except DataFileInvalid:  # its lines are then named one by one
             return True
         max_late = MAX_LATE_ROWS * max(1, len(self.settings.sensors))
+        # `rows` has the positions in the order of time, so this is how far each row would have to move.
         if (np.abs(rows - np.sort(rows)) <= max_late).all():
             return True
         # A whole log of a forecast is sorted across the restarts of its clock, too.
+        # The sorted place of each row, in the order of the file. It falls where the clock has jumped back.
         steps = np.diff(np.argsort(rows))
         return self.settings.is_forecast and bool((steps < 0).sum() <= MAX_RESTARTS)
 
@@ -215,6 +221,8 @@ class LogFollower(Follower):
         columns |= {channel: [*values] for channel, values in zip(settings.channels, x.T, strict=True)}
         columns[label_column] = [label_value] * len(x)
         names = self._list_header(label_column)
+        # Without a header, columns are called by their numbers, so all up to the highest are written, the unused ones
+        # empty.
         order = names or number_columns(max(map(int, columns)))
         gaps = [None] * len(x)
         return format_header(names) + format_rows(zip(*(columns.get(name, gaps) for name in order), strict=True))
@@ -256,4 +264,5 @@ def _parse_options(origin: InputOrigin) -> tuple[float | None, str | None]:
     return parse_rate(origin.options.get("rate")), origin.options.get("time_column")
 
 
+# The name by which a device finds a kind's follower (`inputs/following.py`).
 make_follower = LogFollower

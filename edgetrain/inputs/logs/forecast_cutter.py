@@ -118,11 +118,13 @@ class ForecastCutter:
     def __init__(self, settings: Windows) -> None:
         self._settings = settings
         self._step = 1 / settings.rate
+        # The seconds from a window's last sample to each of its samples, [length]. They rise to 0.
         self._offsets = np.arange(1 - settings.length, 1) * self._step
         self.counts = Counter[str]()
         self._begin_anew()
 
     def _begin_anew(self) -> None:
+        # There is a history for each channel, and a last one for the calendar's channel, if the task has it.
         self._histories = [_History() for _ in range(self._settings.shape[1])]
         self._dips = DipFinder()
         self._previous = np.nan
@@ -145,6 +147,7 @@ class ForecastCutter:
         if is_wanted is None:
             is_wanted = np.ones(len(seconds), np.bool_)
         is_restart = mark_restarts(self._settings, seconds, self._previous)
+        # The empty cut lets `Cut.join` work if no row gives a window.
         cuts = [Cut.collect(self._settings, ())]
         for begin, end in pairwise(sorted({0, *np.flatnonzero(is_restart).tolist(), len(seconds)})):
             if is_restart[begin]:
@@ -172,11 +175,15 @@ class ForecastCutter:
         self._count_rows(seconds, values[:, 0], is_new)
         lasts = [history.add(seconds, column) for history, column in zip(self._histories, values.T, strict=True)]
 
+        # `rows` are those that end a window. `wanted` [windows, length] has the times of the samples, and `places` the
+        # position of each one's reading in the history of the first channel.
         rows = np.flatnonzero(is_new & is_wanted)
         wanted = seconds[rows, None] + self._offsets
         places = find_readings(series.times, wanted, self._step, lasts[0][rows, None])
         # A sample's age is the number of steps since the reading that it repeats.
         ages = (wanted - series.times[places]) / self._step
+        # Between two readings that are `max_gap` steps apart, the oldest sample has the age `max_gap - 1`. A sample
+        # before the log's first reading has an infinite age.
         is_whole = (ages < self._settings.max_gap - 1 + NEAR).all(1)
         rows, wanted, places, ages = (one[is_whole] for one in (rows, wanted, places, ages))
         self._count_windows(places, ages)
@@ -192,11 +199,14 @@ class ForecastCutter:
     def _sample_channel(self, channel: int, wanted: Array, last: Array) -> Array:
         """Return the samples of a further channel. Those before its first reading in a window repeat that reading."""
         history = self._histories[channel]
+        # `first` and `last` [windows, 1] are the positions of the first reading in each window, and of the last that it
+        # may use.
         first = np.searchsorted(history.times, wanted[:, :1] - NEAR * self._step)
         places = np.maximum(find_readings(history.times, wanted, self._step, last), first)
         is_absent = first > last
         if is_absent.any() and channel < len(self._settings.channels):
             self.counts[ABSENT.format(self._settings.channels[channel])] += int(is_absent.sum())
+        # A window without any reading gets entry 0 of the history, which is 0.
         return np.asarray(history.values[np.where(is_absent, 0, places)])
 
     def _count_rows(self, seconds: Array, readings: Array, is_new: Array) -> None:
@@ -219,10 +229,13 @@ class ForecastCutter:
         samples = self._histories[0].values[places]
         held = (ages >= NEAR).sum(1)
         self.counts[OUTLIER] += _count_with_outliers(samples)
+        # Daily counts, such as sales, often have no row for a day with 0. Repeating the day before is then wrong, so
+        # these windows get a remark of their own.
         may_lack_zeros = np.zeros(len(samples), np.bool_)
         if settings.steps == "days" and settings.calendar.size == 1 and not settings.is_total:
             may_lack_zeros = (held > 0) & _mark_counts(samples)
         self.counts[ABSENT_DAYS] += int(may_lack_zeros.sum())
+        # Among working days, a few days without a reading are probably holidays, and get no remark.
         holidays = MAX_HOLIDAYS if settings.working_days else 0
         self.counts[HELD] += int(((ages >= holidays + NEAR).any(1) & ~may_lack_zeros).sum())
         self.counts[SPARSE] += int((held >= length // 2).sum())

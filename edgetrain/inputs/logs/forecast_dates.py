@@ -61,6 +61,8 @@ class ForecastDates:
             readings: Their readings of the first channel, with NaN for missing ones.
             counts: Receives the numbers of skipped rows, by remark.
         """
+        # The seconds by which each row's clock is ahead of UTC. For a clock of numbers, their unit has to be found
+        # first, as the ratio between a number and its Unix time in seconds.
         offsets = np.zeros(len(times))
         if self._notation.form != "number":
             offsets = local - times + (parse_zone(self._notation.zone) or 0)
@@ -74,6 +76,7 @@ class ForecastDates:
             seconds = place_times(self.calendar, local)
             counts[STRAYS] += int((np.isnan(local) & ~np.isnan(times)).sum())
             counts[DAYS_OFF] += int((np.isnan(seconds) & ~np.isnan(local) & ~np.isnan(readings)).sum())
+        # A working day whose row has no reading counts as a holiday, so no forecast gets that row's date.
         is_holiday = np.isnan(readings) & skips_holidays(self.calendar, settings.ahead)
         self._timetable.add(np.where(is_holiday, np.nan, seconds), local, offsets)
         return seconds

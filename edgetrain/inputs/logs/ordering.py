@@ -54,6 +54,7 @@ class Timeline:
         self._period = 1 / settings.rate
         self._max_gap = settings.max_gap
         self._slow = SlowReadings(settings)
+        # The rows that are held back, sorted by time.
         self._seconds: Array = np.empty(0)
         self._values: Array = np.empty((0, len(settings.channels) + labels))
         #: The seconds from the last released time to the next, and the rows that had it.
@@ -99,6 +100,7 @@ class Timeline:
         order = np.argsort(seconds, kind="stable")
         most = limits.MAX_ROWS_AT_ONCE
         seconds = seconds[order]
+        # Rows wait until the clock has advanced, so without this limit they would fill the memory.
         if (seconds[most:] - seconds[:-most] <= MAX_DELAY * self._period).any():
             raise ClockStandsStill(f"over {most:,} rows have nearly the same time: expected a clock that advances")
         self._seconds = seconds
@@ -113,11 +115,14 @@ class Timeline:
         are_last = before == math.inf
         if self._settings.joins_sensors:
             self._merge_sensors(before)
+        # A group is the rows with one time: it begins at `firsts`, and has `sizes` rows. The first `ready` groups are
+        # released.
         times, firsts, sizes = np.unique(self._seconds[self._seconds < before], return_index=True, return_counts=True)
         ready = len(times) if are_last else len(times) - 2
         if ready <= 0:
             return Rows(self._seconds[:0], self._values[:0], are_last)
         taken = int(sizes[:ready].sum())
+        # `taken` has counted the copies, which leave the buffer, too. A group of copies now shrinks to its first row.
         for at in np.flatnonzero((sizes > 1) & (sizes <= MAX_COPIES)):
             group = self._values[firsts[at] : firsts[at] + sizes[at]]
             if np.array_equal(group[1:], group[:-1], equal_nan=True):
@@ -125,6 +130,7 @@ class Timeline:
         steps = np.diff(times, append=math.inf)
         starts, spacings = self._space(times, steps, sizes)
         sizes = sizes[:ready]
+        # For each released row: its group, and its place within that.
         groups = np.repeat(np.arange(ready), sizes)
         places = np.arange(len(groups)) - (sizes.cumsum() - sizes)[groups]
         rows = Rows(starts[groups] + places * spacings[groups], self._values[firsts[groups] + places], are_last)
@@ -162,11 +168,15 @@ class Timeline:
         even_spacing = steps / sizes
         spacing_before = step_before / size_before
         spacing_after = step_after / size_after
+        # `pace` is the closer spacing of the two neighbouring groups. A group `is_first` if it follows a gap and runs
+        # on into the next group. It `is_sparse` if filling its step would spread its rows much wider than that pace.
         pace = np.minimum(spacing_before, spacing_after)
         joins_next = (size_after > 1) & (steps <= UNUSUAL * step_after)
         is_first = joins_next & (step_before > UNUSUAL * steps)
         is_sparse = (sizes > 1) & (even_spacing > UNUSUAL * pace)
         spacings = np.where(is_first | is_sparse, np.minimum(even_spacing, pace), even_spacing)
+        # A spacing that would itself be a gap, such as the infinite one of the last group, is replaced by the task's.
         spacings[spacings > self._max_gap * self._period] = self._period
+        # These groups end where the next one begins. All others begin at their own time.
         ends_at_next = is_first | (is_sparse & joins_next & (spacing_after < spacing_before))
         return np.where(ends_at_next, times + steps - sizes * spacings, times), spacings

@@ -28,4 +28,5 @@ class Places:
         return listed(self._places.get(remark, ()))
 
     def _add(self, remark: str, places: Sequence[str]) -> None:
+        # One place more than a message shows is kept, so that `listed` ends with "...".
         self._places[remark] = [*self._places.get(remark, ()), *places][: SHOWN + 1]
