@@ -61,11 +61,13 @@ class LogReader:
         self._cutter = make_cutter(settings)
         self._parser = RowParser(settings, self._cutter.counts, rate, time_column)
         self._strays = StrayFilter(settings, self._cutter.counts)
+        # The rows that give about `BATCH_NUMBERS` numbers: a window has length * channels, and one follows every hop.
         self._batch_rows = settings.answer_hop * BATCH_NUMBERS // (settings.length * len(settings.channels))
 
     @property
     def counts(self) -> Counter[str]:
         """How often each irregularity has occurred so far."""
+        # The unary plus makes a copy without the remarks whose count is 0.
         return +self._cutter.counts
 
     @property
@@ -117,6 +119,7 @@ class LogReader:
 
     def finish(self) -> Cut:
         """Return the windows that the end of the log completes."""
+        # Empty the three stages in their order: the parser, the filter of strays, and the cutter.
         rows = self._strays.feed(*self._parser.release(is_last=True), is_last=True)
         return Cut.join([self._cutter.feed(*rows), self._cutter.finish()])
 
@@ -131,6 +134,7 @@ class LogReader:
         seconds, rows = self._parser.order_whole(table)
 
         def cut_all() -> Iterator[Cut]:
+            # The last batch is held back, so that the windows from `finish` are joined to it.
             held: list[Cut] = []
             for place, values in self._parser.read_values(table, rows):
                 for cut in self._cut_in_batches(table, seconds[place], values):
@@ -153,6 +157,8 @@ class LogReader:
         """Return the times of each window as the log writes them."""
         settings = self._settings
         dates = self._parser.dates
+        # A span has a start, an end, and for a forecast the time that it is for. With `steps`, the cutter's seconds are
+        # positions on an even axis, which only `dates` can turn back into dates.
         if dates is not None and settings.steps:
             columns = [dates.format_times(cut.ends, steps) for steps in (1 - settings.length, 0)]
         else:

@@ -21,6 +21,7 @@ def resample(positions: Array, values: Array, length: int) -> Array:
     Denser ones pass a Lanczos filter, so that fast vibration does not look slow.
     """
     inside = np.count_nonzero((positions >= 0) & (positions < length))
+    # The readings to a sample, rounded up. Without more than one, no filter is needed.
     factor = math.ceil((inside - 1) / length - TOLERANCE)
     if factor <= 1:
         return _interpolate(positions, values, np.arange(length))

@@ -124,8 +124,11 @@ class RowParser:
         Raises:
             DataFileInvalid: a column is missing, or a time is invalid.
         """
+        # The result is not needed: this refuses a log that lacks a channel.
         self._find_channels(table)
         times = self.read_times(table, alone=False)
+        # First, order each sensor's rows, find the unit of the times, and drop the strays. A log without sensors is one
+        # group.
         by_sensor = [positions[order_rows(times[positions])] for positions in self.sensors.group_rows(table).values()]
         ordered = by_sensor or [order_rows(times)]
         self._choose_unit(times[max(ordered, key=len)[:PIECE_CELLS]])
@@ -134,12 +137,15 @@ class RowParser:
         rows = _interleave_sensors(times, kept) if by_sensor else kept[0]
         self.is_dated = bool(self.settings.steps) or (self._notation or Notation()).has_dates(times[rows])
         step = 1 / self.settings.rate
+        # Dates say where a row belongs. So a forecast takes back the strays that are only misplaced in the file, and
+        # sorts all rows.
         if self.settings.is_forecast and self.is_dated:
             misplaced = [
                 find_misplaced(seconds, positions, all_positions, step)
                 for positions, all_positions in zip(kept, ordered, strict=True)
             ]
             rows = sort_dated_rows(seconds, np.concatenate([rows, *misplaced]), step)
+        # Record the dropped rows for the notes. `LONE` ones are at an end of the log, and their times may be right.
         if sum(map(len, ordered)) > len(rows):
             lone = np.concatenate([find_lone_rows(seconds, *pair) for pair in zip(kept, ordered, strict=True)])
             skipped = np.setdiff1d(np.concatenate(ordered), rows)
@@ -151,6 +157,7 @@ class RowParser:
             self._require_one_series(table, times, readings, rows)
             if self.settings.is_total:  # the cutter skips and counts them
                 self.places.add_rows(DIPS, table, np.sort(rows[DipFinder().mark(readings[rows])]))
+        # Interleaving sensors changes the order anyway, so only a log without them gets this remark.
         if not by_sensor and (rows[1:] < rows[:-1]).any():
             self.counts[SORTED] += len(rows)
         return seconds[rows], rows
@@ -211,6 +218,7 @@ class RowParser:
 
     def release(self, *, is_last: bool) -> tuple[Array, Array]:
         """Return the rows that wait, if the unit of their times is known, or if no more will come."""
+        # `nothing` gives the concatenation its shapes if no rows wait.
         nothing = np.empty(0), np.empty((0, self.settings.shape[1]))
         times, values = map(np.concatenate, zip(nothing, *self._waiting, strict=True))
         if self._unit is None:
@@ -219,6 +227,7 @@ class RowParser:
                 steady = max(
                     (times[is_known] for is_known in ~np.isnan(values.T[: len(self.settings.channels)])), key=len
                 )
+            # Keep waiting until enough steps show the unit, unless the log ends or too many rows have piled up.
             if len(measure_steps(steady)) < FIRST_STEPS and not is_last and len(times) <= limits.MAX_ROWS_AT_ONCE:
                 self._waiting = [(times, values)]
                 return nothing
@@ -272,6 +281,8 @@ class RowParser:
         Raises:
             DataFileInvalid: neither the log nor the user says when the rows were measured, or both do.
         """
+        # The user's `time_column` has to exist. If the task's is missing, a single column that is named like a clock
+        # takes its place. Without one, `Table.place` raises the error, unless a given rate can replace the times.
         usual = self.settings.time_column
         place = None
         if self._time_column is not None:
@@ -300,6 +311,8 @@ class RowParser:
         for row, channel in np.argwhere(np.abs(values) > MAX_VALUE)[:1]:
             raise DataFileInvalid(f"{table.cell(row, places[channel])}: expected at most {MAX_VALUE:g}{for_gaps()}")
         if self.settings.has_calendar:
+            # The calendar's channel comes last. The settings have a calendar only with a time column, so there is a
+            # clock.
             table, clock = self._prepare_clock(table)
             return np.column_stack([values, read_seasons(table, cast("int", clock), self.settings, alone=alone)])
         return values
@@ -311,6 +324,7 @@ class RowParser:
         if place is None:
             self._unit = "s"
             return self._number_rows(table) / (self._rate or settings.rate)
+        # The notation is detected once, and then holds for all pieces. It is None while no value has shown it.
         notation = self._notation or Notation.detect(table, place)
         if notation is None or notation.form == "number":
             times = read_clock_numbers(table, place, settings.decimal, alone=alone)
@@ -321,6 +335,7 @@ class RowParser:
         seconds = self._follow_calendar(table, place, notation, times, alone=alone)
         self._notation = notation
         self.counts[WITHOUT_TIME] += int(np.isnan(times).sum())
+        # With `steps`, the zones only say where days begin, and another zone gets no remark.
         zones_of_hours = () if settings.steps else settings.zones
         if notation is not None and (remark := describe_other_zone(name_zone(notation), zones_of_hours)):
             self.counts[remark] += int((~np.isnan(times)).sum())
@@ -379,8 +394,11 @@ def choose_series_columns(
     parser = RowParser(settings, Counter(), rate, time_column)
     clock = parser.find_clock_columns(table)
     taken = {*clock, *map(table.find, [*known, *settings.channels, *ignored])} - {None}
+    # Without a clock or without further columns, there is nothing to search.
     if not clock or len(taken) == len(table.names):
         return known
+    # The task's columns may not be all, so the search looks for further ones within the largest known series. The notes
+    # of this extra reading are discarded.
     log = replace(select_largest_series(table, known), notes=[])
     return [*known, *find_series_columns(log, parser.read_times(log, alone=False), taken, has_exact_times=True)]
 
@@ -390,6 +408,7 @@ def _interleave_sensors(times: Array, by_sensor: Sequence[Array]) -> Array:
 
     Those after a sensor's nth restart of the clock stay together.
     """
+    # For each row, the number of times that its sensor's clock has restarted before it. That is the first sorting key.
     restarts = []
     for sensor_rows in by_sensor:
         steps = np.diff(times[sensor_rows], prepend=times[sensor_rows[:1]])
@@ -429,6 +448,7 @@ def order_rows(times: Array) -> Array:
     changes = np.count_nonzero(steps)
     if back <= UNSORTED * changes:
         return rows
+    # Nearly all steps go back, so the log begins with its newest row.
     if back >= (1 - UNSORTED) * changes:
         return rows[::-1]
     return rows[np.argsort(times[rows], kind="stable")]

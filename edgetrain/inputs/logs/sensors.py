@@ -64,12 +64,14 @@ class Sensors:
                 f"{table.where} does not have the sensors {listed(self.names)}: expected a column {self.column} that "
                 "names each row's, or a folder with a file for each, which has the sensor in its name"
             )
+        # `distinct` gives the different cells, and for each row the position of its cell among them.
         cells, codes = distinct(table.columns[place])
         sensor_names = np.array([plain(read_cell_text(cell)) for cell in cells], object)
         rows = {name: np.flatnonzero((sensor_names == plain(name))[codes]) for name in self.names}
         joined = self.join_tables({name: table.rows(positions) for name, positions in rows.items()})
         for name in sorted({*sensor_names} - {*map(plain, self.names)}):
             joined.notes.append((OTHER_SENSOR, name or "(no name)"))
+        # The joined table has the rows sensor by sensor. This restores the order of the file.
         return joined.rows(np.argsort(np.concatenate([*rows.values()])))
 
     def group_rows(self, table: Table) -> dict[str, Array]:
@@ -85,6 +87,8 @@ class Sensors:
         return all(any(name.startswith(f"{plain(sensor)}.") for name in names) for sensor in self.names)
 
     def _name_channels(self, sensor: str, table: Table) -> Table:
+        # These columns keep their names: clocks and their parts, the sensor's column, and the shared ones. A column `t`
+        # may be a temperature, so its name alone does not make it a clock.
         shared = {*list_named_clocks(table, [TEMPERATURE]), *map(table.find, (self.column, *self.shared))}
         shared |= {table.find(part) for name in self.shared for part in list_clock_columns(table, name)}
         names = [name if at in shared or not name else f"{sensor}.{name}" for at, name in enumerate(table.names)]

@@ -25,6 +25,7 @@ def list_present(table: Table, columns: Iterable[str]) -> list[str]:
 def number_values(table: Table, place: int) -> Array:
     """Return for each row a number, from 0, that only rows with the same text in a column share."""
     cells, codes = distinct(table.columns[place])
+    # Different cells may have the same text, such as `a` with and without a space, so the texts are numbered again.
     return np.asarray(np.unique([*map(read_cell_text, cells)], return_inverse=True)[1][codes])
 
 
@@ -32,6 +33,7 @@ def combine_numbers(columns: Sequence[Array]) -> Array:
     """Number the rows from 0, so that two rows get the same number only if they agree in all of the columns."""
     keys = columns[0]
     for codes in columns[1:]:
+        # Each pair becomes one number. Numbering them again from 0 keeps the next product small.
         keys = np.unique(keys * (codes.max() + 1) + codes, return_inverse=True)[1]
     return keys
 
@@ -46,6 +48,7 @@ def split_series(table: Table, columns: Iterable[str]) -> Iterator[tuple[str | N
         yield None, table
         return
     keys = combine_numbers([number_values(table, place) for place in places])
+    # Sort the rows by their key, and cut where it changes. The rows of a series keep their order.
     groups = np.split(np.argsort(keys, kind="stable"), np.bincount(keys).cumsum()[:-1])
     groups.sort(key=lambda rows: rows[0])
     for log in table.split(groups):

@@ -30,6 +30,7 @@ class SeriesReaders:
         twin = copy(self)
         twin._readers = dict(self._readers)
         twin._unshared = set()
+        # The original now shares its readers, too, and has to copy one before it changes it.
         self._unshared = set()
         return twin
 

@@ -81,6 +81,7 @@ def find_series_columns(
     if not candidates:
         return ()
     times = times[rows]
+    # The two cases of the module's docstring are tried in turn. In the second, only the best candidate is taken.
     found: tuple[_Candidate, ...] = ()
     if len(np.unique(times)) < (1 - MAX_SIMULTANEOUS) * len(times):
         found = _separate_simultaneous(candidates, times)
@@ -104,10 +105,12 @@ def _list_candidates(
         is_id = bool(ID_NAME.fullmatch(plain(name))) and not COUNTER_NAME.search(plain(name))
         numbers = table.numbers(place)
         has_words = bool(numbers.words.mean() > 1 / 2) if len(rows) else False
+        # Fractions, and gaps, rule out a column of numbers that is not named like an id.
         if not (is_id or has_words) and (not has_exact_times or (numbers.values % 1 != 0).any()):
             continue
         codes = np.unique(number_values(table, place)[rows], return_inverse=True)[1]
         sizes = np.bincount(codes)
+        # There have to be at least two series of a usual size, which together have most of the rows.
         if (sizes >= MIN_ROWS).sum() > 1 and sizes[sizes >= MIN_ROWS].sum() > len(rows) / 2:
             found.append(_Candidate(name, codes, is_id, has_words))
     return sorted(found, key=lambda one: (not one.is_id, not one.has_words))[:MAX_CANDIDATES]
@@ -116,6 +119,7 @@ def _list_candidates(
 def _separate_simultaneous(candidates: list[_Candidate], times: Array) -> tuple[_Candidate, ...]:
     """Return the fewest columns that leave each series one row at a time; none if no columns do."""
     tried = np.flatnonzero(times >= np.sort(times)[-MAX_TRIED_ROWS:][0])
+    # A tick is the rank of a row's time, so a step of 1 means that a series has a row at the very next time.
     ticks = np.unique(times[tried], return_inverse=True)[1]
     # There have to be at least as many series as a time has rows on average.
     needed = (1 - MAX_REPEATED) * len(tried) / (ticks.max() + 1)
@@ -124,6 +128,7 @@ def _separate_simultaneous(candidates: list[_Candidate], times: Array) -> tuple[
             if math.prod(int(one.codes.max()) + 1 for one in chosen) < needed:
                 continue
             steps = _measure_own_steps(combine_numbers([one.codes[tried] for one in chosen]), ticks)
+            # Reject groups that have at most two rows on average, or that still repeat too many times.
             if len(steps) <= len(tried) / 2 or (steps == 0).mean() > MAX_REPEATED:
                 continue
             # A measurement with many values tells rows apart, too, but its groups skip most times.
@@ -136,6 +141,8 @@ def _has_own_times(column: _Candidate, times: Array) -> bool:
     """Return whether a column's groups are series whose rows have different times."""
     codes = column.codes
     own_steps = _measure_own_steps(codes, times)
+    # First come three conditions for all columns: the groups rarely repeat a time (unless the column is named like an
+    # id), they overlap in time, and they take turns. Then their pace decides.
     if (own_steps == 0).mean() > MAX_SIMULTANEOUS and not column.is_id:
         return False
     if _measure_overlap(codes, times) < MIN_OVERLAP:
@@ -146,11 +153,13 @@ def _has_own_times(column: _Candidate, times: Array) -> bool:
     group_regularity = _measure_regularity(own_steps)
     mixed_regularity = _measure_regularity(np.diff(times[order]))
     if column.is_id:
+        # The name is trusted, unless only the mixture of the groups keeps a pace.
         return group_regularity >= REGULAR or mixed_regularity < REGULAR
     usual = np.median(own_steps)
     # A weekday, a shift or an hour also returns at a steady pace: once a day, or once a week.
     if any(abs(usual / (days * SECONDS["d"]) - 1) < PACE_TOLERANCE for days in (1, 7)):
         return False
+    # The value changes only once for each further group, so the file has the groups one after the other.
     is_sorted_by_column = np.count_nonzero(np.diff(codes)) == codes.max()
     if is_sorted_by_column and mixed_regularity < REGULAR:
         return True
@@ -175,5 +184,7 @@ def _measure_overlap(codes: Array, times: Array) -> float:
     lasts = np.full(codes.max() + 1, -np.inf)
     np.minimum.at(firsts, codes, times)
     np.maximum.at(lasts, codes, times)
+    # The periods that contain each row's time: those that have begun, less those that have ended. Its own is always
+    # one.
     running = np.searchsorted(np.sort(firsts), times, side="right") - np.searchsorted(np.sort(lasts), times)
     return float((running > 1).mean())

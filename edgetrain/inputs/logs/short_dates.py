@@ -87,6 +87,7 @@ def expand_short_dates(table: Table, place: int, *, reads_digits: bool) -> Table
     texts = ["" if is_gap(cell, table.missing) else read_cell_text(cell) for cell in cells]
     columns = [*table.columns]
     columns[place] = np.array([*map(_expand_if_valid, texts)], np.dtypes.StringDType())[codes]
+    # `_read` caches the parsed numbers of the old cells, so it is emptied.
     return replace(table, columns=columns, _read={})
 
 
@@ -111,6 +112,7 @@ def _read_month(parts: dict[str, str]) -> int | None:
     if "name" in parts:
         return find_month(parts["name"])
     if "quarter" in parts:
+        # The first month of the quarter.
         return 3 * int(parts["quarter"]) - 2
     return int(parts.get("month", 1))
 

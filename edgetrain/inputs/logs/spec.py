@@ -31,7 +31,9 @@ from edgetrain.inputs.tables.spec import CSV, ENDINGS
 if TYPE_CHECKING:
     from edgetrain.common.array_types import Array
 
+#: The data options of tables that logs do not take.
 ONLY_FOR_ROWS: Final = ("public_test", "text_column", "categories", "statistics_epsilon")
+#: The default name of the column that says which sensor a row is from.
 SENSOR_COLUMN: Final = "sensor"
 #: The feature that clients need for `sensors` and `slow_channels`.
 SEVERAL_SENSORS: Final = "several_sensors"
@@ -156,6 +158,7 @@ class Windows(InputSettings):
         return self
 
     def __hash__(self) -> int:
+        # The default hash would fail on the dict `slow_channels`.
         return hash((self.channels, self.rate, self.length, self.hop))
 
     @property
@@ -228,6 +231,8 @@ class Windows(InputSettings):
         series = x[..., 0]
         answers = {LAST_VALUE: series[:, -1]}
         for distance, lag in self._list_seasonal_lags(has_year=True).items():
+            # A running total never returns to an earlier value, so its change a season before is repeated, if the
+            # window has it.
             if not self.is_total:
                 answers[f"the same time {distance} before"] = series[:, -1 - lag]
             elif lag + self.ahead < self.length:
@@ -284,9 +289,11 @@ class Windows(InputSettings):
         """
         if not self.is_forecast:
             return None
+        # The calendar's channel repeats every week, so it cannot measure a hop of a week or more.
         if not self.has_calendar or self.hop / self.rate >= WEEK or 0 < len(self.working_days) <= self.hop:
             days_per_step = len(WEEKDAYS) / len(self.working_days or WEEKDAYS)
             return [at * self.hop / self.rate * days_per_step for at in range(len(x))]
+        # `x[:, -1, -1]` is the calendar's channel at the end of each window: the hours since Monday began.
         steps = ((later - earlier) * SECONDS["h"] % WEEK for earlier, later in pairwise(x[:, -1, -1].tolist()))
         return [*accumulate(steps, initial=0.0)]
 
@@ -294,6 +301,8 @@ class Windows(InputSettings):
         """Return the features of the protocol that a device or site needs for these settings."""
         clock = self.time_column or ""
         has_parts = BETWEEN_COLUMNS.search(clock) is not None
+        # A column without a name is called by its number. If the channels are numbers, too, the log simply has no
+        # header.
         is_unnamed = clock.isdigit() and not all(map(str.isdigit, self.channels))
         needed = {
             SEVERAL_SENSORS: self.joins_sensors,
@@ -381,6 +390,7 @@ class Windows(InputSettings):
         row: dict[str, Any] = dict.fromkeys(filter(None, (self.time_column, *self.channels)), 0)
         if self.needs_dates and self.time_column:
             # 30 December 2024 was a Monday.
+            # The example takes the working day that is nearest to Tuesday (1), which is 31 December.
             weekday = min(self.calendar.working_days, key=lambda day: abs(day - 1), default=1)
             row[self.time_column] = f"{date(2024, 12, 30) + timedelta(days=weekday)} 14:00"
         return row
@@ -405,6 +415,7 @@ class Windows(InputSettings):
             return None
         chosen = [places[plain(name)] for name in self.channels]
         if self.has_calendar:
+            # The calendar's channel has no name, and is always the last.
             chosen.append(-1)
         return x if stored.channels == self.channels else x[..., chosen]
 
@@ -419,6 +430,7 @@ class Windows(InputSettings):
         added = self._list_new_channels(old)
         seconds = self.length / self.rate
         lost = [text for text in old.missing if text not in self.missing]
+        # Each phrase applies if its value is true, or is a list that is not empty.
         needs = {
             f"needs new channels ({listed(added)})": added,
             f"needs at least {describe_duration(seconds)} of a log": round(seconds - old.length / old.rate, 9) > 0,
