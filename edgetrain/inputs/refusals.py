@@ -24,6 +24,7 @@ LOG_OPTIONS: Final = ("rate", "time_column")
 REQUEST_ALTERNATIVES: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
 #: What messages call an input that has no file's name.
 UNNAMED_INPUT: Final = Note("the input", "unnamed_input")
+#: The codes of an image's errors that mean it is too large. Any other becomes "input_invalid".
 IMAGE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TOO_LARGE}
 
 
@@ -71,6 +72,8 @@ def describe_expected_instance(interface: ModelInterface) -> str:
 
 def make_wrong_input_error(interface: ModelInterface, what: str) -> InputInvalid:
     """Return the error for a kind of input that a model does not take. `what` names that kind, such as "images"."""
+    # A task that declares neither a kind nor a range may have been taken for one of arrays, although it has the shape
+    # of images.
     may_be_pixels = (
         what == "images" and interface.x_range is None and interface.input is None and is_like_image(interface.shape)
     )

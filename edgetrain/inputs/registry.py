@@ -67,6 +67,7 @@ def list_media_types() -> list[str]:
 
 def describe_media_types() -> str:
     """Name the usual content types of a request, to follow "expected" in an error message."""
+    # Unofficial types such as `application/x-image` are accepted, but not advertised.
     usual = [media_type for media_type in list_media_types() if "/x-" not in media_type]
     *others, last = dict.fromkeys(["application/json", "text/csv", *usual])
     return f"{', '.join(others)} or {last}"

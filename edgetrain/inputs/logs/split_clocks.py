@@ -15,6 +15,7 @@ from edgetrain.inputs.tables.table import Table
 
 PLUS: Final = "+"
 PARTS: Final = ("year", "month", "day", "hour", "minute", "second")
+#: The first three `PARTS` make a date.
 DATE_PARTS: Final = 3
 #: The names of columns that divide a year -> the letter before their numbers in a short date, as in `1990 Q1`.
 PERIODS: Final = {"month": "M", "monat": "M", "quarter": "Q", "qtr": "Q", "quartal": "Q", "week": "W"}
@@ -24,6 +25,7 @@ YEAR: Final = re.compile(r"[0-9]{1,4}")
 def list_clock_columns(table: Table, name: str | None) -> list[str]:
     """Return the names of the columns that make up a table's clock of this name; none unless there are several."""
     parts = [part.strip() for part in BETWEEN_COLUMNS.split(name or "")]
+    # A column that has the whole name, plus sign included, is the clock by itself.
     is_split = 1 < len(parts) <= len(PARTS) and table.find(name or "") is None
     return parts if is_split and all(table.find(part) is not None for part in parts) else []
 
@@ -45,9 +47,11 @@ def join_columns(table: Table, name: str, places: Sequence[int]) -> Table:
         cells, codes = distinct(table.columns[place])
         texts = ["" if is_gap(cell, ()) else drop_zero_fraction(read_cell_text(cell)) for cell in cells]
         columns.append(np.array(texts, object)[codes])
+    # The letter matters only for a year with its period, whose column is the second.
     letter = PERIODS.get(plain(table.names[places[1]]), "M")
     rows = zip(*columns, strict=True)
     times = np.array([_write_time(row, letter) if all(row) else "" for row in rows], np.dtypes.StringDType())
+    # `units` would no longer have an entry for each column, and `_read` is the cache of parsed numbers.
     return replace(table, names=(*table.names, name), columns=[*table.columns, times], units=(), _read={})
 
 
@@ -67,6 +71,7 @@ def _write_time(parts: tuple[str, ...], letter: str) -> str:
         date = "-".join(part.zfill(2) for part in parts[:DATE_PARTS])
         rest = parts[DATE_PARTS:]
     time = ":".join(part.zfill(2) for part in rest)
+    # A bare hour gets its minutes, and a time such as `14.30.00` gets colons.
     if time.isdigit():
         time += ":00"
     elif ":" not in time:

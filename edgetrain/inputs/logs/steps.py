@@ -19,6 +19,7 @@ MONTHS_IN_YEAR: Final = 12
 WEEKS_IN_YEAR: Final = 52
 #: The fraction by which a rate that was measured on months differs from that of mean months.
 MONTH_TOLERANCE: Final = 0.01
+#: The relative error within which a step counts as a whole number of days.
 EXACT: Final = 1e-9
 
 
@@ -76,6 +77,7 @@ class Calendar:
 
     def shift_weekday(self, weekday: int, steps: int) -> int:
         """Return the working day that is some steps after a weekday, or after the last working day before it."""
+        # `passed - 1` is the position of the weekday, or of the last working day before it, among the working days.
         passed = sum(day <= weekday for day in self.working_days)
         return self.working_days[(passed - 1 + steps) % len(self.working_days)]
 

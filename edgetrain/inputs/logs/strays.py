@@ -45,7 +45,10 @@ class Tolerances:
         """Return the tolerances of a task's logs."""
         step = 1 / settings.rate
         delay = MAX_DELAY * step
+        # A row beyond `reach` can neither share a window with the others, nor be the label of one.
         reach = max(delay, (max(settings.max_gap, settings.ahead) + 1) * step)
+        # A forecast of a single sensor is stricter (see `MAX_LEAD`). Any other log allows a row to be as early as it
+        # may be late.
         if settings.is_forecast and not settings.joins_sensors:
             return cls(MAX_LEAD * step, delay, 0, reach)
         return cls(delay, delay, delay / 2, reach)
@@ -89,6 +92,7 @@ class StrayFilter:
         if self.waiting is not None:
             seconds = np.concatenate([self.waiting[0], seconds])
             values = np.concatenate([self.waiting[1], values])
+        # A forecast judges its first row by the next two, so its first rows wait until there are three.
         is_beginning = self._settings.is_forecast and math.isnan(self._previous)
         if not len(seconds) or (is_beginning and len(seconds) < FIRST_ROWS):
             ready = len(seconds) if is_last else 0
@@ -98,11 +102,14 @@ class StrayFilter:
         is_kept = np.ones(len(seconds), np.bool_)
         if is_beginning:
             is_kept[0] = not self._tolerances.is_first_stray(*seconds[:FIRST_ROWS].tolist())
+        # A dropped first row that is in order may have the right time, so it gets the remark `LONE` and not `STRAYS`.
         is_lone = bool(not is_kept[0] and seconds[0] < seconds[1])
         self._mark_strays(seconds, is_kept)
         self._counts[LONE] += is_lone
         self._counts[STRAYS] += int((~is_kept).sum()) - is_lone
 
+        # The last row has no successor yet. If its time jumps, it waits for the next call; at the end of a forecast's
+        # log, it is dropped.
         ready = len(seconds)
         before = self._find_time_before(ready - 1, seconds, is_kept)
         if not is_last and self._tolerances.is_jump(before, seconds[-1]):
@@ -138,6 +145,7 @@ class StrayFilter:
 
 def drop_strays(settings: Windows, seconds: Array, rows: Array) -> Array:
     """Return the `rows` of a whole log without the strays. `seconds` has all of its times."""
+    # The filter passes on any values, so the rows' positions take their place.
     return StrayFilter(settings, Counter()).feed(seconds[rows], rows, is_last=True)[1]
 
 
@@ -166,6 +174,8 @@ def find_misplaced(seconds: Array, kept: Array, rows: Array, step: float) -> Arr
     strays = np.setdiff1d(rows, kept)
     times = np.sort(seconds[kept])
     stray_times = seconds[strays]
+    # The distance from each stray to the nearest kept time. Within half a step, it would repeat a row, and fill no
+    # hole.
     padded = np.concatenate([[-np.inf], times, [np.inf]])
     places = np.searchsorted(times, stray_times)
     distances = np.minimum(stray_times - padded[places], padded[places + 1] - stray_times)

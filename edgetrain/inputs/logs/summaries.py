@@ -28,6 +28,7 @@ def summarize(settings: Windows, x: Array) -> dict[str, Array]:
     """
     if settings.is_forecast:
         return {RELATIVE_STEP_OF + name: measure_relative_step(x[..., at]) for at, name in enumerate(settings.channels)}
+    # [channels, examples, length]
     channels = np.moveaxis(x, -1, 0).astype(float, order="C")
     deviations = take_log(channels.std(-1))
     roughness = take_log(np.abs(np.diff(channels)).mean(-1)) - deviations
@@ -37,6 +38,7 @@ def summarize(settings: Windows, x: Array) -> dict[str, Array]:
         for channel, values in zip(settings.channels, rows, strict=True)
     }
     squares = np.square(channels).mean(-1)
+    # `axes` has the positions of one sensor's channels, such as x, y and z. They are named by the first and the last.
     for axes in group_axes(settings.channels):
         name = " to ".join(settings.channels[at] for at in sorted({axes[0], axes[-1]}))
         summaries[MAGNITUDE_OF + name] = take_log(np.sqrt(squares[axes].sum(0)))

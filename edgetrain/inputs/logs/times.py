@@ -79,11 +79,15 @@ class Notation:
     def format(self, seconds: float, unit: TimeUnit) -> float | str:
         """Return a time to the microsecond: a number in this unit, or text in ISO 8601."""
         if self.form == "number":
+            # A microsecond is the sixth decimal of a second, and a longer unit needs a further decimal for each power
+            # of ten.
             return round(float(seconds) / SECONDS[unit], 6 + math.ceil(math.log10(SECONDS[unit])))
+        # A time beyond the year 9999 would overflow.
         moment = START + min(timedelta(seconds=seconds), datetime.max - START)
         if (offset := parse_zone(self.zone)) is not None:
             moment = moment.replace(tzinfo=timezone(timedelta(seconds=offset)))
         text = moment.isoformat(timespec="microseconds" if moment.microsecond % 1000 else "milliseconds")
+        # A notation without a date, or without hours, drops that part from the beginning.
         return text[{"date": 0, "time": len("2000-01-01T"), "minutes": len("2000-01-01T00:")}[self.form] :]
 
 
@@ -96,6 +100,7 @@ def list_named_clocks(table: Table, taken: Collection[str]) -> list[int]:
 def measure_steps(times: Array) -> Array:
     """Return the size of each change of a clock, divided among the rows that had the earlier time."""
     steps = np.diff(times)
+    # With a coarse clock, several rows share a time. The distance between two changes is their number.
     changes = np.flatnonzero(steps)
     return np.asarray(np.abs(steps[changes]) / np.diff(changes, prepend=-1))
 
@@ -104,6 +109,7 @@ def choose_unit(step: float, rate: float, usual: TimeUnit | None) -> TimeUnit:
     """Return the unit in which a clock's `step` comes nearest to that of this rate."""
 
     def measure_distance(unit: TimeUnit) -> float:
+        # This is |log(step in seconds * rate)|, which is 0 if the step is exactly one sample.
         return abs(math.log(step) + math.log(SECONDS[unit] * rate))
 
     if usual is not None and measure_distance(usual) < math.log(PLAUSIBLE):

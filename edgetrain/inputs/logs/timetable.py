@@ -35,6 +35,8 @@ def place_times(calendar: Calendar, local: Array) -> Array:
     is_known = ~np.isnan(local)
     days, seconds = np.divmod(np.where(is_known, local, 0), DAY)
     if calendar.unit == "months":
+        # The position is the whole months since 2000 plus the fraction of the month that has passed, in months of mean
+        # length. "M8[M]" and "M8[D]" are NumPy's dates in months and in days.
         first = np.datetime64(START, "D")
         dates = first + days.astype(np.int64)
         months = dates.astype("M8[M]")
@@ -42,6 +44,8 @@ def place_times(calendar: Calendar, local: Array) -> Array:
         lengths = ((months + 1).astype("M8[D]") - months).astype(np.int64)
         positions = ((months - first.astype("M8[M]")).astype(np.int64) + passed / lengths) * MONTH
     elif calendar.working_days:
+        # Weeks count from the Monday before `START`, and have only their working days. A day off has no rank, and
+        # becomes NaN.
         weeks, weekdays = np.divmod(days.astype(np.int64) + START.weekday(), len(WEEKDAYS))
         ranks = np.full(len(WEEKDAYS), np.nan)
         ranks[[*calendar.working_days]] = range(len(calendar.working_days))
@@ -108,6 +112,7 @@ class Timetable:
         """Remember rows. Those whose `seconds` are NaN are ignored."""
         rows = np.column_stack([seconds, local, offsets])[~np.isnan(seconds)]
         self._arrived = np.concatenate([self._arrived[-REMEMBERED_ROWS:], rows])
+        # Sort the rows by their seconds. Of several with the same, the first to arrive stays.
         firsts = np.unique(self._arrived[:, 0], return_index=True)[1]
         self._seconds, self._local, self._offsets = self._arrived[firsts].T
         self._positions = place_times(self.calendar, self._local)
@@ -115,6 +120,7 @@ class Timetable:
     def find_times(self, ends: Array, steps: int) -> list[tuple[float, float]]:
         """Return the local time and the offset from UTC that are some steps after the rows with the seconds `ends`."""
         step = 1 / self.calendar.rate
+        # With an infinite step, the nearest row is always near enough.
         rows = find_rows(self._seconds, ends, np.inf)
         wanted = self._positions[rows] + steps * step
         found = find_rows(self._positions, wanted, step, or_later=skips_holidays(self.calendar, steps))
@@ -128,6 +134,7 @@ class Timetable:
         calendar = self.calendar
         days, seconds = divmod(float(self._local[row]), DAY)
         if calendar.unit == "months":
+            # The row and its earlier ones, the latest first, show on which day of the month the log has its rows.
             step = 1 / calendar.rate
             shown = find_rows(self._positions, self._positions[row] - np.arange(SHOWN_STEPS) * step, step)
             dates = [START.date() + timedelta(days=local // DAY) for local in self._local[shown[shown >= 0]].tolist()]
@@ -151,6 +158,7 @@ def _add_months(dates: Sequence[date], months: int) -> date:
     def count_fits(rule: Callable[[int, int], int]) -> int:
         return sum(rule(one.year, one.month) == one.day for one in dates)
 
+    # The rule that explains most of the dates wins, and in a tie the first. A "weekday" here is Monday to Friday.
     rule = max(find_usual_day, _find_last_day, _find_last_weekday, _find_first_weekday, key=count_fits)
     year, month = divmod(latest.year * MONTHS_IN_YEAR + latest.month - 1 + months, MONTHS_IN_YEAR)
     year = min(max(year, MINYEAR), MAXYEAR)

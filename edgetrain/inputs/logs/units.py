@@ -58,6 +58,7 @@ def parse_length(given: object, name: str) -> Length:
 
 def find_named_unit(name: str) -> TimeUnit | None:
     """Return the unit in a name such as `time_ms`, `timeMs` or `Time (s)`."""
+    # Split a name such as `timeMs` at its capital. Two small letters have to precede it, so `mS` stays one word.
     words = re.findall(r"[a-zμ]+", plain(re.sub(r"(?<=[a-z]{2})(?=[A-Z])", " ", name)))
     return next((unit for unit, pattern in SPELLINGS.items() for word in words if re.fullmatch(pattern, word)), None)
 
@@ -72,8 +73,10 @@ def parse_rate(given: object) -> float | None:
         return None
     rows, slash, time = str(given).partition("/")
     number, word = split_quantity(rows)
+    # An unknown unit gives the rate 0, which is refused below.
     rate = number * HERTZ.get(word, 0)
     if slash:
+        # A period without a number, as in `1/h`, means one such unit.
         period = time if time.strip()[:1].isdigit() else f"1{time}"
         seconds = find_seconds(period) or MONTH * (find_months(period) or 0)
         rate = number / seconds if seconds and not word else 0

@@ -42,6 +42,7 @@ def restore_midnights(local: Array, utc: Array, zones: Sequence[str]) -> Array:
     For example, 23:00 UTC becomes 00:00 of the next day if the task has the zone +01:00.
     """
     offsets = [offset for offset in map(parse_zone, zones) if offset is not None]
+    # A row stays as it is if it is at midnight already, or if it is written in one of the task's zones other than UTC.
     may_be_converted = (local % DAY != 0) & ((local == utc) | ~np.isin(local - utc, offsets))
     for offset in offsets:
         local = np.where(may_be_converted & ((utc + offset) % DAY == 0), utc + offset, local)

@@ -18,6 +18,7 @@ from edgetrain.common.text.numbers import Cell
 
 #: A row's number in its file, and its cells.
 Row = tuple[int, Sequence[Cell]]
+# Unpacking bytes gives their codes as integers.
 LINE_END, SPACE, QUOTE = b'\n "'
 #: A column's cells are padded to the longest one. That may take this many bytes for each, or this multiple of the mean.
 FREE_WIDTH: Final = 64
@@ -80,6 +81,7 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
     Returns:
         None if the lines differ in width, or have quotes other than around cells.
     """
+    # A NUL would be lost in the padding of byte strings, and a separator has to be a single byte.
     if "\0" in text or not separator.isascii() or separator == '"':
         return None
     if "\r" in text:
@@ -87,6 +89,7 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
     body = (text if text.endswith("\n") else f"{text}\n").encode()
     data = np.frombuffer(body, np.uint8)
     quotes = np.flatnonzero(data == QUOTE)
+    # `starts` and `ends` will have the bounds of all cells in reading order, and `is_last` marks those that end a line.
     ends = np.flatnonzero((data == ord(separator)) | (data == LINE_END))
     if len(quotes):
         # A separator after an odd number of quotes is inside a cell.
@@ -97,6 +100,7 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
     starts = np.append(0, ends[:-1] + 1)
 
     is_last = data[ends] == LINE_END
+    # An empty line is a line end after a line end. At position 0, `ends - 1` reads the text's final line end.
     is_blank = is_last & (data[ends - 1] == LINE_END)
     lines = first_line + np.flatnonzero(~is_blank[is_last])
     is_cell = ~is_blank
@@ -107,6 +111,7 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
         ends = ends[is_cell]
         is_last = is_last[is_cell]
     width = len(ends) // max(len(lines), 1)
+    # The lines are regular if each `width`th cell ends one.
     if not width or len(ends) != width * len(lines) or not is_last[width - 1 :: width].all():
         return None
     # `csv` refuses such a cell, and so has to report it.
@@ -119,6 +124,7 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
         starts[indented] += 1
         indented = indented[data[starts[indented]] == SPACE]
     if len(quotes):
+        # Each quote has to be one of a pair around a whole cell. Doubled quotes within a cell are left to `csv`.
         is_enclosed = (data[starts] == QUOTE) & (data[ends - 1] == QUOTE) & (ends - starts > 1)
         if 2 * is_enclosed.sum() != len(quotes):
             return None

@@ -27,7 +27,7 @@ from edgetrain.inputs.tables.packed import Cells, PackedColumn
 GAP: Final = re.compile(r"|[?.-]|--|[-+]?nan|nat|n/?a|n\.a\.|<na>|null|\\n|#(n/a|nv|[a-zäöü]+(/0)?[!?])")
 #: Further ones in a column of numbers. Among words, they are words.
 NO_NUMBER: Final = ("none", "nil")
-#: Characters that no number has.
+#: Characters that no number has. The letter e is missing, because exponents have it.
 TEXT: Final = re.compile(r"[a-df-zA-DF-Z:/]")
 #: A number that may be a whole one with a thousands separator.
 THOUSANDS: Final = re.compile(r"[-+]?[1-9]\d{0,2}[.,]\d{3}")
@@ -137,11 +137,14 @@ def _index_pieces(cells: PackedColumn) -> tuple[list[Cell], Array]:
         # Cells of up to eight bytes are compared as integers, which is faster.
         keys = part.astype("S8").view(np.uint64) if part.dtype.kind == "S" and part.itemsize <= 8 else part
         is_new = np.append(True, keys[1:] != keys[:-1])  # the labels of logs stay for many rows
+        # Only the first cell of each run of equal ones is compared. `np.unique` sorts these, so `order` restores the
+        # order of their first occurrence, and `in_column` maps each to its position in the whole column.
         _, firsts, part_codes = np.unique(keys[is_new], return_index=True, return_inverse=True)
         order = np.argsort(firsts)
         in_column = np.empty(len(order), np.intp)
         different = decode_cells(part[is_new][firsts[order]]).tolist()
         in_column[order] = [places.setdefault(cell, len(places)) for cell in different]
+        # `is_new.cumsum() - 1` is the run of each row.
         codes[begin : begin + len(part)] = in_column[part_codes][is_new.cumsum() - 1]
         begin += len(part)
     if len(places) < MAX_INDEXED:
@@ -157,6 +160,8 @@ def get_content(cells: Cells) -> str | None:
 def find_proven_marks(cells: Cells) -> dict[Mark, str]:
     """Return the decimal marks that a column's cells prove, each with an example (see `proofs`)."""
     content = get_content(cells)
+    # A packed column knows its `content`: numbers without a mark ("unmarked"), numbers with the mark "." or ",", or
+    # words with digits ("codes"). It is None if that is mixed or unknown.
     if content in ("unmarked", "codes"):
         return {}
     # All cells of such a column have the same mark, so the first proof is enough.
@@ -208,6 +213,8 @@ def parse_numbers(cells: Cells, mark: Mark, missing: Collection[str]) -> Numbers
     if isinstance(cells, PackedColumn):
         if (quick := plain_numbers(cells, missing, mark)) is not None:
             return quick
+        # Codes are never numbers, so only the empty cells are gaps, unless one of the user's texts for gaps may be a
+        # code, too.
         if cells.content == "codes" and not any(TEXT.search(text) and re.search(r"\d", text) for text in missing):
             gaps = np.concatenate([view_bytes(part)[:, 0] == 0 for part in cells.read_parts()])
             return Numbers(np.broadcast_to(np.nan, len(cells)), gaps)
@@ -217,11 +224,13 @@ def parse_numbers(cells: Cells, mark: Mark, missing: Collection[str]) -> Numbers
     non_numbers = np.flatnonzero(np.isnan(values))
     gaps[non_numbers] = [is_gap(different[position], missing) for position in non_numbers]
     words = [position for position in non_numbers if not gaps[position]]
+    # `none` and `nil` are gaps only if the column has numbers, and no other words.
     if len(non_numbers) < len(values) and all(
         read_cell_text(different[position]).lower() in NO_NUMBER for position in words
     ):
         gaps[words] = True
     if len(non_numbers) == len(values):
+        # The column has no number. The broadcast takes no memory for its rows.
         return Numbers(np.broadcast_to(np.nan, len(codes)), gaps[codes])
     return Numbers(np.where(gaps, np.nan, values)[codes], gaps[codes])
 

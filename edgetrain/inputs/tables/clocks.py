@@ -25,7 +25,7 @@ NAME: Final = re.compile(
 #: Seconds since 1970 in the years 1990 to 2040, and the parts of a second in which they are counted.
 UNIX_TIMES: Final = (6.3e8, 2.2e9)
 UNITS: Final = (1, 1e3, 1e6, 1e9)
-#: The fewest steps that show an order, and the largest share that may go back, as after a restart.
+#: The fewest steps that show an order, and the most that may go the other way, as after a restart, for each of these.
 MIN_STEPS: Final = 10
 RESTARTS: Final = 0.02
 #: An even pace: of at least this many steps, this share differs from the usual one by at most this fraction.
@@ -46,6 +46,7 @@ def is_clock(name: str, values: Array, clients: Array | None = None, *, is_stric
         clients: a number for each row's client, if the table has the rows of several.
         is_strict: unless it is set, numbers that rise at an even pace are a clock without any other sign.
     """
+    # `signs` counts two of the three: the name and the size.
     signs = bool(NAME.fullmatch(plain(name))) + are_unix_times(values)
     if signs:
         return signs > 1 or is_in_order(values, clients)
@@ -61,6 +62,7 @@ def is_clock(name: str, values: Array, clients: Array | None = None, *, is_stric
 
 def are_unix_times(values: Array) -> bool:
     """Return whether all numbers could be the time since 1970, in one unit."""
+    # `fmin` and `fmax` ignore NaN.
     low, high = (np.fmin.reduce(values), np.fmax.reduce(values)) if len(values) else (0, 0)
     return any(UNIX_TIMES[0] < low / unit and high / unit < UNIX_TIMES[1] for unit in UNITS)
 
@@ -76,6 +78,7 @@ def are_compact_dates(values: Array) -> bool:
 def is_in_order(times: Array, clients: Array | None = None) -> bool:
     """Return whether each client's rows begin with the oldest, or with the newest."""
     steps = _compute_steps(times, clients)
+    # "Forward" is the commoner direction, whichever that is.
     back, forward = sorted((int((steps < 0).sum()), int((steps > 0).sum())))
     return forward >= MIN_STEPS and back <= RESTARTS * forward
 
@@ -85,6 +88,7 @@ def measure_duration(times: Array, clients: Array | None = None) -> float:
     steps = np.abs(_compute_steps(times, clients))
     if not len(steps := steps[steps > 0]):
         return 0.0
+    # A pause counts only as much as a step at this quantile.
     covered = np.minimum(steps, np.quantile(steps, 1 - RESTARTS)).sum()
     return float(covered) / (1 if clients is None else len(np.unique(clients)))
 
@@ -95,5 +99,6 @@ def _compute_steps(values: Array, clients: Array | None) -> Array:
     values = clip_to_float32(values)
     if clients is None:
         return np.diff(values[rows])
+    # Group the rows by client, in their order, and leave out the steps from one client to the next.
     rows = rows[np.argsort(clients[rows], kind="stable")]
     return np.asarray(np.diff(values[rows])[np.diff(clients[rows]) == 0])
