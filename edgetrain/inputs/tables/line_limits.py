@@ -17,7 +17,7 @@ from edgetrain.common.bounded_reads import MAX_PIPE_BYTES
 from edgetrain.common.text.decoding import encoding_of
 from edgetrain.errors import DataFileInvalid
 
-#: A line within one part is shorter than this, so only those across parts have to be measured.
+#: A line within one part is no longer than this, so only those across parts have to be measured.
 PART_BYTES: Final = 2**16
 QUOTED: Final = re.compile(r'"[^"]*"')
 
@@ -26,6 +26,7 @@ class TooWide(DataFileInvalid):
     """A row has more cells than a table or a request may have."""
 
     def __init__(self, where: str, cells: int, max_columns: int) -> None:
+        # The limit shows who has sent the row: only a request has a lower one than files have.
         remedy = "send only those of the task"
         if max_columns == limits.MAX_TABLE_COLUMNS:
             remedy = "end each row with a line end, or leave out columns"
@@ -48,6 +49,7 @@ def check_line_lengths(parts: Iterable[bytes], where: str) -> int:
     """
     longest = PART_BYTES
     number = 1
+    # The characters of the current line so far, which may span several parts.
     unfinished = 0
     for text in _decode_parts(parts):
         first_end = text.find("\n")
@@ -98,6 +100,7 @@ def read_piped_text(file: BinaryIO, where: str) -> bytes:
 def check_line_widths(lines: Iterable[str], where: str, separators: str, max_columns: int) -> None:
     """Raise `TooWide` for a line with too many of one of the separators outside quotes."""
     for number, line in enumerate(lines, 1):
+        # A line with fewer characters cannot have that many separators.
         if len(line) < max_columns:
             continue
         unquoted = QUOTED.sub("", line)

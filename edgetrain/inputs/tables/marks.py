@@ -57,6 +57,8 @@ class MarkRule:
 
     def _choose(self, mark: Mark, smaller: float, larger: float) -> float:
         """Return the right one of the two readings of a cell with this `mark`, or NaN if nothing decides."""
+        # The evidence is tried in this order: the marks of the training data, the distance from their mean, and the
+        # file's separator. `smaller` takes the mark as the decimal one, and `larger` as that of thousands.
         if mark == self._decimal_mark or (mark == "." and self.has_points):
             return smaller
         if mark == self.thousands:
@@ -70,6 +72,7 @@ class MarkRule:
                 return smaller
             if to_smaller >= FOR_LARGER * max(to_larger, self.deviation):
                 return larger
+        # Files with semicolons usually have decimal commas.
         return smaller if mark == "," and self.separator == ";" and self._decimal_mark is None else math.nan
 
 
@@ -96,10 +99,13 @@ class WrittenMarks:
             return
         self.has_semicolons = self.has_semicolons or table.separator == ";"
         for mark in OTHER:
+            # A packed column knows its content, so its cells need not be searched for a mark that they cannot have.
             if get_content(column) not in (None, mark):
                 continue
             for cell, value in zip(column, values, strict=True):
                 if isinstance(cell, str) and mark in cell and not math.isnan(value):
+                    # If reading this mark as the decimal one gives the table's value, it is that. Otherwise it
+                    # separates thousands.
                     (self.decimal if number_with_mark(cell, mark) == value else self.thousands).add(mark)
                     break  # a table's column has one decimal mark
 

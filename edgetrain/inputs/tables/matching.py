@@ -96,6 +96,7 @@ class InputMatch:
     @property
     def keeps_places(self) -> bool:
         """Return whether each input has the same position in both models."""
+        # An input's first factor is that of the new input from which it is copied. A removed one has none.
         return [next(iter(one.factors), None) for one in self.inputs] == [*range(self.new.width)]
 
     @property
@@ -104,6 +105,7 @@ class InputMatch:
 
         Those that a task has `added` have no part in that.
         """
+        # Dropping inputs from a row of their own positions gives the positions that remain.
         old, new = (one.drop_added(np.arange(one.width)[None])[0].tolist() for one in (self.old, self.new))
         return [next(iter(self.inputs[at].factors), None) for at in old] == [*new]
 
@@ -129,6 +131,7 @@ def match_names(old: Sequence[str], new: Sequence[str], *, are_values: bool = Tr
     spellings: list[Callable[[Sequence[str]], Sequence[Hashable]]] = [list, lambda names: [*map(plain, names)]]
     if are_values:
         spellings += [lambda names: [*map(number_of, names)], _read_answers]
+    # Equal lists match by position, even if a name occurs twice.
     pairs = {place: place for place in range(len(old))} if [*old] == [*new] else {}
     # From the strictest comparison to the loosest. Each sees only the names that are still unmatched.
     for spell in spellings:
@@ -164,6 +167,7 @@ def match_columns(old: Columns, new: Columns) -> InputMatch:
     A column of another kind, unit or number of buckets counts as removed and added.
     """
     names = match_names(old.names, new.names, are_values=False)
+    # The position of each new column's first input.
     begins = [0, *accumulate(len(column.scales) + column.gaps for column in new.columns)]
     inputs = list[OldInput]()
     inexact = list[Inexact]()
@@ -171,6 +175,7 @@ def match_columns(old: Columns, new: Columns) -> InputMatch:
     removed = list[str]()
     for before, place in zip(old.columns, names.places, strict=True):
         change = "was removed" if place is None else _explain_other_meaning(before, new.columns[place])
+        # The new examples say nothing about such a column, so its old inputs get their means, and count as no gap.
         if place is None or change:
             inputs += [OldInput(offset=mean) for mean, _ in before.scales]
             if before.gaps:
@@ -241,6 +246,8 @@ def _derive_inputs(old: Column, new: Column, parts: NameMatch, begin: int) -> It
         if place is None:
             yield OldInput(offset=mean)
         else:
+            # In a gap, the new input has the new mean and the mark is 1, so adding this times the mark gives the old
+            # mean. Examples have both means as float32.
             refill = float(np.float32(mean)) - float(np.float32(scales[place][0]))
             factors = {begin + place: 1.0}
             if new.gaps and refill:
@@ -252,6 +259,7 @@ def _derive_inputs(old: Column, new: Column, parts: NameMatch, begin: int) -> It
 
 def _list_inexact(old: Column, new: Column, parts: NameMatch, begin: int) -> Iterator[Inexact]:
     """Yield what the new inputs of a column, which start at `begin`, do not say about its old ones."""
+    # `filled` has the values that the new inputs have in a gap, and `mark` is the position of the input that marks one.
     filled = {begin + place: mean for place, (mean, _) in enumerate(new.scales)}
     mark = begin + len(filled)
     scales = old.scales
@@ -265,9 +273,11 @@ def _list_inexact(old: Column, new: Column, parts: NameMatch, begin: int) -> Ite
         yield Inexact(f"the task no longer has {listed(_describe_parts(old, parts.removed))}", unknown)
     if isinstance(old, Date) and isinstance(new, Date) and old.zone and new.zone and old.zone != new.zone:
         yield Inexact(f"the time zone of {old.name} was {old.zone} and is now {new.zone}")
+    # A number without a mean refuses gaps, so the new examples have none.
     if isinstance(new, Number) and new.mean is None:
         return
     if isinstance(old, Number) and old.mean is None:
+        # Without a mark, a gap can be recognised only by the value that has filled it.
         yield Inexact(
             f"the older version refuses gaps in {old.name}", {mark: 1.0} if new.gaps else filled, not new.gaps
         )

@@ -38,6 +38,7 @@ class PackedColumn:
 
     def __init__(self, pieces: Sequence[Piece], rows: range | Array | None = None) -> None:
         self._pieces = pieces
+        # The first row of each piece, followed by the number of all rows.
         self._starts = np.cumsum([0, *(len(piece.cells) for piece in pieces)])
         self._rows = range(self._starts[-1]) if rows is None else rows
         #: The result of `distinct`, if it is small.
@@ -46,6 +47,7 @@ class PackedColumn:
     @classmethod
     def join(cls, columns: Sequence["PackedColumn"]) -> "PackedColumn":
         """Return the cells of several columns, one after the other."""
+        # A selection of rows is copied into a piece of its own, because the result has all rows of its pieces.
         whole = [column if len(column) == column._starts[-1] else column.load() for column in columns]
         return cls([piece for column in whole for piece in column._pieces])
 
@@ -68,6 +70,7 @@ class PackedColumn:
                 return PackedColumn(self._pieces, self._rows[rows])
             rows = np.arange(len(self))[rows]
         positions = np.flatnonzero(rows) if rows.dtype == np.bool_ else rows
+        # Pieces are read in rising order, so rows in another order are loaded first, and rearranged in memory.
         if (positions[1:] < positions[:-1]).any():
             rising, order = np.unique(positions, return_inverse=True)
             return self[rising].load(order)
@@ -91,6 +94,7 @@ class PackedColumn:
     def content(self) -> Content | None:
         """The kind of content that all cells share, or None if it is mixed or unknown."""
         contents = {piece.content for piece, _ in self._locate()}
+        # Whole numbers fit either decimal mark.
         if contents in ({"unmarked", "."}, {"unmarked", ","}):
             contents.remove("unmarked")
         return contents.pop() if len(contents) == 1 else None

@@ -40,6 +40,7 @@ def pack_columns(blocks: Iterable[Block], width: int, spool: Spool) -> tuple[Arr
 def _pack_piece(cells: Array, spool: Spool) -> Piece:
     stored = spool.put(cells)
     if cells.dtype.kind == "f" and not np.isinf(cells).any():
+        # Floats, as from Parquet, are their own values.
         return Piece(stored, "unmarked", stored)
     if cells.dtype.kind != "S":
         return Piece(stored)
@@ -51,6 +52,7 @@ def _pack_piece(cells: Array, spool: Spool) -> Piece:
 
 def _parse_with_gaps(cells: Array) -> tuple[Content, Array] | None:
     """Return the decimal mark and the values of cells that are all plain numbers or gaps; otherwise None."""
+    # An empty cell begins with the zero byte of its padding.
     is_number = view_bytes(cells)[:, 0] > 0
     if (parsed := _parse_numbers(cells[is_number])) is None:
         # Gaps may also be written as `NA` or `?`, so try again with only the cells that have a digit.
@@ -71,10 +73,12 @@ def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
     # Write all cells as one line with semicolons, which `np.loadtxt` parses in a single call.
     padded = view_bytes(cells.astype(f"S{cells.itemsize + 1}"))
     padded[:, -1] = ord(";")
+    # The zeros of the padding become spaces, which the parser skips.
     padded += (padded == 0) * np.uint8(SPACE)
     line = padded.tobytes()[:-1]
     has_comma = b"," in line
     has_point = b"." in line
+    # Both marks together, or control characters, are left to the careful reader.
     if (has_comma and has_point) or padded.min() < SPACE:
         return None
     try:

@@ -48,11 +48,13 @@ def read_parquet_pieces(path: Path, begin: int, *, min_rows: int, piece_bytes: i
     from pyarrow import ArrowException
 
     file = _open(path)
+    # Blocks cannot skip rows. These lists have all rows, and the caller drops those up to `begin` by their numbers.
     if begin or file.metadata.num_rows < min_rows:
         rows = read_parquet_rows(path)
         yield from iter(lambda: [*islice(rows, PARQUET_ROWS)], [])
         return
     number = 0
+    # The rows of a block, at eight bytes for each cell.
     size = piece_bytes // (8 * len(file.schema_arrow)) + 1
     batches = file.iter_batches(size, use_threads=False)
     try:

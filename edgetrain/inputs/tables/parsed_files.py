@@ -24,6 +24,7 @@ _PARSED: Final = ContextVar[_Parsed | None]("parsed", default=None)
 @contextmanager
 def keep_parsed_files() -> Iterator[None]:
     """Make `recall` remember its results until the block ends."""
+    # A nested block shares the results of the outer one.
     token = _PARSED.set(_PARSED.get() or _Parsed())
     try:
         yield

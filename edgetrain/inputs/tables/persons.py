@@ -22,6 +22,7 @@ Persons = npt.NDArray[np.int64]
 WITHOUT_PERSON: Final = "Skipped rows without a person"
 #: What a spreadsheet appends to a whole number.
 NO_FRACTION: Final = re.compile(r"(?<=\d)[.,]0$")
+#: A run of digits, which is the group, or a run of letters. Punctuation is dropped.
 PARTS: Final = re.compile(r"(\d+)|[^\W\d_]+")
 
 

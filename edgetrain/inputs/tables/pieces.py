@@ -46,6 +46,8 @@ class PieceNotes:
             kind = _find_kind(remark)
             if kind not in known:
                 self._first.setdefault(kind, []).append((remark, what))
+            # A remark about the whole file comes again with each piece, and is not counted. `rows.amount` is the number
+            # of rows that a remark names.
             elif rows and (remark, what) not in self._first[kind]:
                 self._later[kind] += rows.amount
 

@@ -41,6 +41,7 @@ def split_rows(lines: Iterable[str], separator: str, last_line: int | None = Non
     Raises:
         csv.Error: a cell or a row is too long.
     """
+    # `take_lines` feeds the reader, and records the raw lines of the current row, and whether the text has run out.
     row_lines: list[str] = []
     has_ended = False
 
@@ -63,12 +64,16 @@ def split_rows(lines: Iterable[str], separator: str, last_line: int | None = Non
         try:
             cells = next(reader, None)
         except csv.Error as error:
+            # Between tabs, a cell that is too long may come from an unescaped quote. If the joined lines look like
+            # rows, each is one.
             if isinstance(error, RowTooLong) or separator != TAB or not _look_like_rows(row_lines, TAB):
                 raise
             yield from enumerate(map(_split_at_tabs, row_lines), first)
             continue
         if cells is None:
             return
+        # The usual row has one line. If the reader has asked for a further one that does not exist, a quote is still
+        # open.
         if len(row_lines) == 1 and not has_ended:
             yield first, cells
         elif separator == TAB and _hides_rows(row_lines, cells, TAB) and not _is_valid(row_lines, TAB):
@@ -95,6 +100,7 @@ def _mark_if_doubtful(lines: Sequence[str], cells: list[str], separator: str, *,
 
 def _hides_rows(lines: Sequence[str], cells: Sequence[str], separator: str) -> bool:
     """Return whether lines look like rows, and their separators are inside the cells that they were read as."""
+    # A table with one column has no separators to go by, so any joined line may be a row.
     if separator not in lines[0]:
         return len(cells) == 1
     return any(separator in cell for cell in cells) and _look_like_rows(lines, separator)
@@ -108,6 +114,7 @@ def _look_like_rows(lines: Sequence[str], separator: str) -> bool:
 
 def _may_be_rows(lines: Sequence[str], width: int, separator: str) -> bool:
     """Return whether the first and the last line of a valid row could each be a row of this width."""
+    # A quote at the beginning of the last line closes a text that ends with a line end.
     if lines[-1].startswith('"'):
         return False
     return all(line.count(separator) + 1 >= width for line in (lines[0], lines[-1]))
@@ -124,6 +131,7 @@ def _is_valid(lines: Sequence[str], separator: str) -> bool:
 
 def _split_at_tabs(line: str) -> list[str]:
     """Return the cells of a single line. If a quote stays open, its quotes are ordinary characters."""
+    # The reader goes on into the extra line only if a quote is still open.
     reader = split_cells([line, "\n"], TAB)
     cells = next(reader)
     if reader.line_num == 1:

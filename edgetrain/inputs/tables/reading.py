@@ -77,7 +77,7 @@ class Reading:
     missing: Collection[str] = ()
     day_first: bool | None = None
     decimal: Mark | None = None
-    #: See `edgetrain.inputs.tables.renaming`.
+    # New names of columns, by their old ones; and for a column, new values by their old ones (`renaming.py`).
     rename_columns: Mapping[str, str] = field(default_factory=dict)
     rename_values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     #: Set for predictions, to the names of the task's columns of numbers.
@@ -166,6 +166,8 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
         skipped = Skipped()
         return join_pieces(path, reading, layout, read_rows(reading, layout, skipped), skipped, spool)
 
+    # An import asks for the same file several times, so the parsed table is remembered by everything that has decided
+    # how it is split. The copy below keeps later notes out of the remembered one.
     if body is None and reading.measured is None and (sheet := layout.sheet).pieces is not None:
         question = sheet.encoding, sheet.separator, sheet.doubt, layout.header, layout.begin, reading.is_log
         table = recall(path, question, parse)
@@ -178,6 +180,7 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
         remark = f"{option('totals', 'skip')} does not apply to the rows that a device has stored"
         table.notes.append((remark, table.name))
         totals = "keep"
+    # A program's rows have no totals, and a prediction drops no row because of the others.
     elif totals is None and (layout.is_typed or reading.measured is not None):
         totals = "keep"
     return apply_renames(without_totals(table, totals), reading.rename_columns, reading.rename_values)
@@ -185,6 +188,7 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
 
 def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_columns: int | None = None) -> Layout:
     """Find the table in a file, by its first rows. Raises as `read_table` does."""
+    # The file may still have the old names and values, so these help to find the header and the code page, too.
     names = (*reading.names, *(name for name in reading.rename_columns if not name.isdigit()))
     words = (*reading.words, *(old for changes in reading.rename_values.values() for old in changes))
     if body is None and (typed := recognise_typed_csv(path)) is not None:
@@ -198,6 +202,7 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
     header = read_header(str(path), sheet, top, names, has_names=reading.header)
     below = [row for row in top if row[0] > header.line and header.is_written]
     described = _descriptions(below) if reading.measured is None else _units(below, header, reading)
+    # Without a header, `header.line` is the last line before the rows, and so is one of those above the table.
     skipped = {
         "Skipped lines above the table": [line for line, _ in top if line < header.line + (not header.is_written)],
         "Skipped lines that describe the columns": [line for line, _ in described],
@@ -247,6 +252,7 @@ def read_rows(reading: Reading, layout: Layout, skipped: Skipped) -> Iterator[Ro
             if len(held):
                 yield held
             held = rows
+            # The last two rows so far, which may be from different pieces.
             last = [*last, *_list_rows(rows[-2:])][-2:]
     if len(last) > 1 and last[0][0] > layout.begin and _is_cut_off(last[1], last[0], layout.header):
         skipped[CUT_OFF] = [last[1][0]]
@@ -283,6 +289,7 @@ def join_pieces(
     header = layout.header
     width = len(header.names)
     selected = (_select_piece(path, reading, layout, piece, skipped) for piece in pieces)
+    # Look ahead at two pieces: `second` is empty if the table has only one.
     first, *second = [*islice(selected, 2)] or [[]]
     columns: Sequence[Cells]
     # A small table becomes plain arrays. Any other is packed as bytes, which may go to the disk.
@@ -324,6 +331,8 @@ def _select_piece(path: Path, reading: Reading, layout: Layout, piece: Rows, ski
 
 def _find_doubtful_rows(block: Block, header: Header) -> Array:
     """Return which rows may be empty, a remark, or the names again."""
+    # Only the last named column is looked at first, as in `select_rows`. If all columns have names, an empty cell there
+    # is an ordinary gap as long as two other cells are filled.
     last = max((place for place, name in enumerate(header.names) if name), default=0)
     cells = block.columns[last]
     name = header.names[last]
@@ -374,8 +383,11 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
             yield line, cells
             continue
         texts = [text for text in map(read_cell_text, cells) if text]
+        # A whole row reaches the last named column. Empty cells after that may be missing or surplus.
         is_whole = len(cells) > last
         if not texts:
+            # An empty line is dropped silently. In a prediction, a row of empty cells is noted, because it gets no
+            # answer.
             if reading.measured is not None and cells and is_whole:
                 skipped.setdefault("Skipped lines without a value", []).append(line)
         elif texts == names and header.is_written:

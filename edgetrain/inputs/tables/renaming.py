@@ -25,6 +25,7 @@ def apply_renames(table: Table, columns: Mapping[str, str], values: Mapping[str,
     names = [*table.names]
     cells = [*table.columns]
     for old, new in columns.items():
+        # Nothing is to be done if the table has only the new name. If it has neither, `place` raises the error.
         if table.find(old) is not None or table.find(new) is None:
             names[table.place(old, "one for rename_columns")] = new
     table = replace(table, names=tuple(names))
