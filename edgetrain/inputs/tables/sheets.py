@@ -34,7 +34,9 @@ from edgetrain.inputs.tables.quotes import split_rows
 SEPARATORS: Final = ",;\t| "
 #: Excel's own first line, which names the separator.
 SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[;,\t|]*\r?\n?', re.IGNORECASE)
+#: Matches text whose second line begins with a quote.
 QUOTES_FIRST: Final = re.compile(r'[^\r\n]*[\r\n]+"')
+#: The first bytes of a ZIP file (.xlsx, .ods), and of an older .xls.
 WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 PARQUET: Final = b"PAR1"
 #: The characters at the beginning of a text that show its separators.
@@ -111,6 +113,7 @@ def read_sheets(
     longest_line = _check_line_lengths(path, body)
     text_encoding = _find_encoding(path, body, encoding, known)
     text = _Text(path, body, text_encoding, max_columns or limits.MAX_TABLE_COLUMNS)
+    # Only a line with that many characters can have too many columns, so most files are spared this pass.
     if longest_line >= text.max_columns:
         with text.open() as lines:
             # Spaces also occur within cells.
@@ -118,6 +121,8 @@ def read_sheets(
     with text.open() as lines:
         head = lines.read(HEAD_CHARACTERS)
     named = SEPARATOR_LINE.match(head)
+    # The candidates, without repetitions: the separator that the file names, always the comma, and all others that
+    # occur.
     separators = dict.fromkeys(
         [*(named.groups() if named else ()), ",", *(separator for separator in SEPARATORS if separator in head)]
     )
@@ -218,11 +223,14 @@ class _Text:
         """Yield the rows after line `begin`, as blocks where they are regular."""
         size = self.path.stat().st_size if self.body is None else len(self.body)
         with self.open() as file:
+            # Consume the lines up to `begin`. A quote may continue the last of these rows beyond it, and the caller
+            # then needs them.
             lines_read = 0
             if first := self._split_piece("".join(islice(file, begin)), file, separator, lines_read):
                 lines_read = first[-1][0]
             if lines_read > begin:  # the first row has several lines
                 yield first
+            # Each text is completed to the end of its last line.
             texts = iter(lambda: file.read(PIECE_CHARACTERS) + file.readline(), "")
             for text in track(f"Reading {self.path.name}", texts, size, file.buffer.tell):
                 lines = _count_line_ends(text)
@@ -272,6 +280,7 @@ def _workbook(path: Path) -> list[Sheet]:
     except CalamineError as error:
         raise DataFileInvalid(f"{path} is not a valid workbook ({error}): expected one that Excel can open") from error
     return [
+        # The default argument binds each sheet's own rows to its function.
         Sheet(name, lambda rows=rows: enumerate(rows, 1))  # type: ignore[misc]
         for name, rows in sheets
     ]

@@ -44,6 +44,7 @@ def list_known_numbers(values: Sequence[str], missing: Collection[str]) -> dict[
     """Return the codes of the numbers that have one in any spelling. A known word wins over a number."""
     category_numbers = [number for value in values for number in find_readings(value)[:1]]
     twins = _find_twins(values)
+    # 0 and 1 are tried, too, because they may be spellings of no and yes.
     candidates = dict.fromkeys([*category_numbers, *gap_numbers(missing), 0.0, 1.0])
     numbers = [number for number in candidates if float(read_cell_text(number)) not in twins]
     # No category has this spelling, which would make it a known word.

@@ -17,6 +17,8 @@ def set_column(table: Table, name: str, text: str) -> Table:
         table,
         names=(*(table.names[place] for place in kept), name),
         columns=[*(table.columns[place] for place in kept), _repeat_text(text, len(table))],
+        # `units` and `categorical` go by the positions of the columns, and `_read` caches their numbers, so all three
+        # are reset.
         units=(),
         categorical=(),
         _read={},
@@ -60,4 +62,5 @@ def _repeat_text(text: str, rows: int) -> PackedColumn:
     cells = np.full(rows, text.encode(errors="replace"))
     if text:
         return PackedColumn([Piece(cells)])
+    # An empty column is marked as one of numbers, all gaps, so that stacking it on numbers keeps their fast path.
     return PackedColumn([Piece(cells, "unmarked", np.broadcast_to(np.nan, rows))])

@@ -71,6 +71,7 @@ MIN_RECORDING: Final = DAY / 4
 ROUNDING: Final = 1e-20
 #: Digits of a mean after the first digit of the standard deviation.
 DIGITS: Final = 3
+#: The fewest buckets to which `choose_buckets` goes down.
 MIN_BUCKETS: Final = 256
 IS_TEXT: Final = Note("it looks like free text", "free_text")
 #: A duration as pandas and Python write it.
@@ -123,6 +124,7 @@ def choose_max_categories(surveys: Iterable["ColumnSurvey"], rows: int, *, has_t
     """
     if not has_trees:
         return MAX_CATEGORIES
+    # The wide columns of words are admitted from the narrowest on, until twice the rows would no longer fit.
     counts = [len(survey.texts) for survey in surveys if survey.word and not survey.dates and not survey.units]
     inputs = 0
     for count in sorted(count for count in counts if MAX_CATEGORIES < count <= REMEMBERED):
@@ -179,11 +181,12 @@ class Spread:
 
     @property
     def scale(self) -> tuple[float, float]:
-        """Return the mean and the standard deviation with the digits that count. That of equal numbers is 1."""
+        """Return the mean and the standard deviation, rounded. The deviation of equal numbers is given as 1."""
         variance = self.squares / self.count
         # Both are rounded twice, so that the order of the sums does not decide a tie.
         deviation = float(f"{math.sqrt(variance):.9g}") if variance > ROUNDING * self.mean**2 else 1.0
         digits = DIGITS - math.floor(math.log10(deviation))
+        # Adding 0.0 turns -0.0 into 0.0.
         return round(round(self.mean, digits + 5), digits) + 0.0, float(f"{deviation:.{DIGITS + 1}g}")
 
 
@@ -201,6 +204,7 @@ class ColumnSurvey:
     #: Codes that are equal as numbers (`find_twins`), in a table without words.
     twins: list[str] = field(default_factory=list)
     marks: WrittenMarks = field(default_factory=WrittenMarks)
+    # The numbers of its cells with a value, and of those without one.
     values: int = 0
     gaps: int = 0
     numbers: Spread = field(default_factory=Spread)
@@ -235,6 +239,8 @@ class ColumnSurvey:
         self.numbers.add(numbers.values)
         self._find_too_large(table, place)
         self.doubt = self.doubt or (numbers.doubt and f"{table.where}: {numbers.doubt}")
+        # Both branches find the table's different `texts`. One more than `REMEMBERED` is enough to show that there are
+        # too many.
         if not words.any():
             texts = [*map(spell_number, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
             if len(texts) <= MAX_CATEGORIES:
@@ -265,6 +271,8 @@ class ColumnSurvey:
         Raises:
             DataFileInvalid: the cells do not show what the column is; the message names the options that decide.
         """
+        # The first case that fits decides: text on request, empty, declared categories or codes, only numbers, dates,
+        # numbers with a unit, numbers with mistakes, and else categories.
         words = self.values - self.numbers.count
         gaps = self.gaps > 0
         count = len(self.texts)
@@ -278,10 +286,12 @@ class ColumnSurvey:
         if not words:
             if self.doubt:
                 raise DataFileInvalid(self.doubt)
+            # A reason counts only if every table has given one.
             reason = self.reasons[0] if self.reasons and all(self.reasons) and not self.is_kept else None
             return reason or clock or Number(self.name, *self.numbers.scale, gaps, "", *self.marks.common)
         if sum(len(table) for table, _ in self.dates) >= self.values:
             return self._date()
+        # There is a single unit, and every value is a number with it.
         if (count > FEW or self.is_sample) and [spread.count for spread in self.units.values()] == [self.values]:
             ((unit, spread),) = self.units.items()
             return clock or Number(self.name, *spread.scale, gaps, unit, *self.marks.common)
@@ -329,6 +339,8 @@ class ColumnSurvey:
     def _category(self, max_categories: int) -> Category | str:
         """Return the column as categories, or why its values are too many or too different for that."""
         count = len(self.texts)
+        # Beyond what is remembered, the sum of the tables' own counts stands in. Values are "free" if all or most of
+        # them differ.
         different = count if count <= REMEMBERED else self.different
         is_free = count == self.values > 1 or (count > FEW and 2 * different > self.values)
         if (is_free or count > MAX_CATEGORIES) and not self.is_kept and are_sentences(self.texts):
@@ -344,6 +356,8 @@ class ColumnSurvey:
 
     def _date(self) -> Date | str:
         """Return the column as dates, with the parts that they cover for long enough, or why it is left out."""
+        # First find the order of day and month and the zone, then read all dates by these, and choose the parts by
+        # their span.
         cells = [cell for table, _ in self.dates for cell in _list_date_forms(table.columns[0])]
         orders = day_orders(cells).keys()
         day_first = self.dates[0][0].day_first
@@ -359,6 +373,7 @@ class ColumnSurvey:
         zone = choose_zone(offset.total_seconds() for offset in offsets if offset is not None)
         years = Spread()
         has_times = False
+        # The rows of the tables whose dates are in order, and the longest time that a table's clients cover on average.
         ordered = 0
         longest = 0.0
         for table, clients in self.dates:
@@ -385,6 +400,8 @@ class ColumnSurvey:
         dated = [
             any(parse_moment(word, day_first=first) is not None for first in (False, True)) for word in words[:FEW]
         ]
+        # The column is kept as a table of its own, because its dates can be read only when all tables have shown their
+        # order.
         if 2 * sum(dated) > len(dated):
             cells = Table(
                 table.where,

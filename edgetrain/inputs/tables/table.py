@@ -101,6 +101,8 @@ class Table:
 
         Small groups are read together, because their rows may alternate.
         """
+        # Each turn takes as many groups as fit into `max_rows`, and at least one. Their rows are loaded together, in
+        # one pass.
         max_rows = MAX_HELD_CELLS // len(self.columns)
         ends = np.cumsum([*map(len, groups)])
         begin = 0
@@ -187,6 +189,7 @@ class Table:
         Its decimal mark is the user's, or the one that its own cells prove, or else the other columns'.
         """
         if place not in self._read:
+            # The cache of a large table is emptied when it grows too big. Its columns can be parsed again.
             if len(self._read) * len(self) > MAX_HELD_CELLS and isinstance(self.columns[place], PackedColumn):
                 self._read.clear()
             is_plain = self.decimal == "." or (self.decimal is None and self.separator == ",")
@@ -231,6 +234,8 @@ class Table:
         if not rows.any():
             return self
         self.note(remark, rows)
+        # Parsed numbers are kept, except for a column that loses a word, because the other cells may then be read
+        # differently.
         read = {
             place: replace(old, values=old.values[~rows], gaps=old.gaps[~rows])
             for place, old in self._read.items()
@@ -245,6 +250,8 @@ class Table:
         if get_content(self.columns[place]) in ("unmarked", "codes"):
             return parse_numbers(self.columns[place], ".", self.missing)
         name = self.describe_column(place)
+        # A cell such as `1,5` proves a mark, because it can be read with only one. Two proven marks contradict each
+        # other.
         proven = find_proven_marks(self.columns[place])
         if proven:
             doubt = (
@@ -257,6 +264,7 @@ class Table:
             )
         cells = distinct(self.columns[place])[0]
         marked = next((cell for cell in cells if isinstance(cell, str) and THOUSANDS.fullmatch(cell.strip())), None)
+        # Between commas, a point is taken as the decimal mark without further evidence.
         if marked is None or (self.separator == "," and "." in marked):
             return parse_numbers(self.columns[place], ".", self.missing)
         # The column has only cells such as `1.250`, so the other columns have to decide.
@@ -270,6 +278,7 @@ class Table:
                 f"{marked!r} may be {low:.10g} or {high:.10g}, and no other number decides which: "
                 f"expected '{marked}0' or '{high:.10g}'{or_decimal_mark()}"
             )
+        # Whole numbers with three digits next to `1.250` suggest that it is 1250, whatever the other columns have.
         elif mark in marked and any(
             isinstance(cell, str) and len(cell) == len("100") and cell.isdigit() for cell in cells
         ):
@@ -310,6 +319,7 @@ def index_words(table: Table, place: int) -> tuple[list[str], Array]:
     """
     cells, codes = distinct(table.columns[place])
     values = np.empty(len(cells))
+    # Each different cell gets the number of its rows, which all have the same.
     values[codes] = table.numbers(place).values
     twins = find_twins(cells, values.tolist(), has_words=bool(table.numbers(place).words.any()))
     return [
@@ -364,6 +374,7 @@ def format_lines(unit: str, lines: Sequence[int]) -> str:
 
 def _proofs_of_numbers(column: Cells) -> dict[Mark, str]:
     """Return the decimal marks of a column that has mostly numbers."""
+    # The first hundred different cells decide. The whole column is searched for them only if its first rows have fewer.
     if len(cells := distinct(column[:FIRST_ROWS])[0][:100]) < 100:
         cells = distinct(column)[0][:100]
     return find_proven_marks(column) if 2 * sum(map(is_number, cells)) > len(cells) else {}

@@ -50,6 +50,7 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
     totals = np.zeros(len(table), np.bool_)
     # For each row with such a word, the number of rows that have this word in that column.
     counts = np.zeros(len(table), np.int32)
+    # First, a word that recurs in a column marks subtotals if each of its rows is the sum of those before it.
     for rows in _rows_by_word(table):
         counts[rows] = len(rows)
         totals[rows] = len(rows) > 1 and _are_subtotals(columns, rows)
@@ -59,9 +60,12 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
     first = len(table) - candidates
     for row in range(max(first, 1), len(table)):
         above = np.flatnonzero(~totals[:row])
+        # A word that occurs more often is probably a class. One that occurs only here needs the user's choice, unless
+        # the numbers prove it.
         totals[row] |= counts[row] <= 2 and _is_statistic(columns, row, above)  # a name, a total
         if not totals[row] and counts[row] == 1:
             totals[row] = _require_choice(table, row, choice, "may be a total, by its word")
+    # Finally, a last row without such a word may still be the sum of all others.
     if first == len(table) >= SUMMED_ROWS and _ends_with_sum(columns):
         totals[-1] = _require_choice(table, len(table) - 1, choice, "is the sum of all rows above it")
     return table.drop_rows(totals, "Skipped rows with totals")
@@ -113,9 +117,11 @@ def _are_subtotals(columns: _NumberColumns, rows: Array) -> bool:
         for begin, row in zip(np.append(0, rows[:-1] + 1), rows, strict=True):
             if np.isnan(column[row]):
                 continue
+            # A total directly after a subtotal is the grand total, of all rows that are no totals.
             parts = np.arange(begin, row) if row > begin else np.setdiff1d(np.arange(row), rows)
             if not len(parts) or not _is_rounded(column[row], np.nansum(column[parts])):
                 return False
+        # Zeros add up by chance, so each row needs another number in some column.
         has_number |= np.nan_to_num(column[rows]) != 0
     return bool(has_number.all())
 

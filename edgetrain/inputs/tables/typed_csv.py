@@ -27,6 +27,7 @@ TAG: Final = re.compile(rf"[0-9a-f]{{{HASH_DIGITS}}}-")
 #: Both separators are always quoted, so that the first row shows which one a file has.
 NEEDS_QUOTES: Final = re.compile(r'[,;"\r\n]')
 QUOTED: Final = re.compile(rb'"[^"]*"')
+#: A row up to the first line end outside quotes.
 FIRST_ROW: Final = re.compile(rb'[^"\r\n]*(?:"[^"]*"[^"\r\n]*)*\r\n')
 MAX_FIRST_ROW_BYTES: Final = 2**20
 
@@ -62,6 +63,7 @@ def recognise_typed_csv(path: Path) -> TypedCsv | None:
         return None
     unquoted = QUOTED.sub(b"", first_row[0])
     separators = tuple(one for one in SEPARATOR_BY_MARK.values() if one.encode() in unquoted)
+    # The tag is the hash of the first row if that has the names, and otherwise of the byte order mark alone.
     for header in (first_row[0], BOM_UTF8):
         if make_tag(header) in tags:
             return TypedCsv(header, separators)

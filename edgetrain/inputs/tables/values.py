@@ -78,6 +78,7 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
     """
     column = table.columns[place]
     codes_of_gaps = gap_numbers(table.missing)
+    # The fast path needs a mark that no cell can contradict. With None, it takes only whole numbers of a packed column.
     certain_mark = rule.given or rule.decimal
     if column.dtype.kind == "f" or rule.has_points:
         certain_mark = "."
@@ -85,6 +86,7 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
         return quick
 
     def read(cell: Cell) -> float:
+        # The rule returns None for a cell without a number, and NaN for one with two readings.
         value = rule.read(cell)
         if value is None:
             if _is_empty(cell, table):
@@ -105,6 +107,7 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
     values = _read_each(table, place, cells, codes, read)
     _note_other_marks(table, place, rule, cells, codes, values)
     if takes_flags:
+        # An F may also be a sex or a grade, so its reading as false is reported.
         are_letters = np.array([cell in ("F", "f") for cell in map(read_cell_text, cells)], np.bool_)
         table.note(f"F in {table.describe_column(place)} is read as false, which is 0", are_letters[codes])
     return Numbers(values[codes], np.isnan(values)[codes])
@@ -119,6 +122,7 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
         DataFileInvalid: a cell is a number that several of the values are.
     """
     by_text = {plain(value): position for position, value in enumerate(values)}
+    # The categories that are numbers, by their usual spelling. Several may have the same, as `007` and `7` do.
     by_number = dict[str, list[int]]()
     for position, value in enumerate(values):
         for number in find_readings(value)[:1]:
@@ -130,6 +134,7 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
     by_number.setdefault("-0", by_number.get("0", []))  # earlier tasks may have both as categories
 
     def read(cell: Cell) -> float:
+        # A category's own text is tried before the usual words for gaps, so that `NA` can be a category.
         text = read_cell_text(cell)
         numbers = find_readings(cell)
         if not text or text.lower() in table.missing or (numbers and numbers[0] in codes_of_gaps):
@@ -203,6 +208,7 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
     Raises:
         DataFileInvalid: a cell is something else, or has two readings.
     """
+    # The fast path does not know the user's texts for gaps, and one with a colon may be a valid time.
     has_dates_as_gaps = any(":" in text for text in table.missing)
     if not has_dates_as_gaps and (quick := read_iso_seconds(table.columns[place], rule.zone)) is not None:
         return quick
@@ -214,6 +220,7 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
     # An import takes dots for the day first, so a prediction does not take them for the opposite without
     # the user's word.
     doubts_dots = rule.alone and table.day_first is None and order is False
+    # The cells that get a note: times whose zone is ignored, and numbers that are taken as milliseconds.
     unconverted = set[Cell]()
     counted = set[Cell]()
 
@@ -227,6 +234,8 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
         if rule.needs_day and has_only_time(cell):
             raise _CellInvalid(": expected a date with this time, such as 2024-12-31 14:30")
         if zone is None and moment.tzinfo is not None:
+            # Converting is impossible without the training data's zone. A prediction accepts only UTC, as it is
+            # written, and refuses any other offset.
             if rule.alone and rule.zone == LOCAL and moment.utcoffset():
                 raise _CellInvalid(
                     ", and the times of the training data had no zone: expected what their clocks would show, "
@@ -249,6 +258,8 @@ def _read_moment(cell: Cell, order: bool | None, *, doubts_dots: bool) -> dateti
     """Return a cell's moment with the day first or not. Without an `order`, the cell itself has to show it."""
     text = read_cell_text(cell)
     unordered = UNORDERED.match(text)
+    # Groups 1 and 3 are the date's first two numbers, and group 2 is its separator. Dots mean that the day is first,
+    # unless `doubts_dots` is set.
     if unordered and (order is None or (doubts_dots and unordered[2] == ".")):
         first = int(unordered[1])
         second = int(unordered[3])
