@@ -75,6 +75,7 @@ def test_data(task: str, dataset_id: str) -> str:
     return f"datasets/{task}/{dataset_id}/test.safetensors"
 
 
+# A detector's validation images, on which its threshold is chosen.
 def validation_data(task: str, dataset_id: str) -> str:
     return f"datasets/{task}/{dataset_id}/validation.safetensors"
 
@@ -197,6 +198,7 @@ ARCHIVE_FILE: Final = "model.tar.gz"
 #: The files of a version in which earlier releases have stored test examples,
 #: and the mark of one that has only its manifest left.
 VERSION_EXAMPLES: Final = re.compile(r"models/[^/]+/(?P<version>[0-9]+)/(?:golden\.jpg|model\.tar\.gz|deleted\.json)")
+#: The key of a version's reference histograms.
 VERSION_REFERENCE: Final = re.compile(r"models/(?P<task>[^/]+)/(?P<version>[0-9]+)/reference\.json")
 
 
@@ -326,6 +328,7 @@ def trained_archive(training_id: str, job_name: str) -> str:
 # --- RunsBucket --------------------------------------------------------------------------------------
 
 
+# The record with which StartRun begins a run.
 def run_record(run_id: str) -> str:
     return f"runs/{run_id}/run.json"
 
@@ -359,6 +362,7 @@ ROUND_CONTENT: Final = re.compile(
 RUN_CONTENT: Final = re.compile(
     r"runs/[^/]+/(?:.+\.(?:safetensors|[if]64|bin|html)|rounds/[0-9]+/tallies/.+|noise/seed)"
 )
+#: The key of a record from `deletion`. It has a `client` unless the whole round's updates have expired.
 DELETION: Final = re.compile(r"runs/[^/]+/deletions/(?P<round>[0-9]{5})/(?:expired|clients/(?P<client>[^/]+))\.json")
 
 
@@ -387,6 +391,7 @@ def round_prefix(run_id: str, round_number: int) -> str:
     return f"runs/{run_id}/rounds/{round_number:05d}/"
 
 
+# A round's selected clients, with its base model, number format and learning rates.
 def cohort(run_id: str, round_number: int) -> str:
     return round_prefix(run_id, round_number) + "cohort.json"
 
@@ -447,6 +452,7 @@ def combined_range(run_id: str, round_number: int, tile: int) -> str:
     return round_prefix(run_id, round_number) + f"partials/{tile:04d}.f64"
 
 
+# What an invocation of AggregateTile reports to CloseRound, next to its sum.
 def tile_result(run_id: str, round_number: int, tile: int) -> str:
     return round_prefix(run_id, round_number) + f"partials/{tile:04d}.json"
 
@@ -466,6 +472,7 @@ def counted_updates(run_id: str, round_number: int) -> str:
     return round_prefix(run_id, round_number) + "counted.json"
 
 
+# The record with which CloseRound ends a round. It has the SHA-256 of the records before it.
 def closed_round(run_id: str, round_number: int) -> str:
     return round_prefix(run_id, round_number) + "closed.json"
 
@@ -475,6 +482,7 @@ def reported_round(run_id: str, round_number: int) -> str:
     return evaluated_round(run_id, round_number).replace("/evaluated.json", "/reported.json")
 
 
+#: The keys of `round_quality` and `round_reference`, which an erasure has to look through.
 ROUND_RESULT: Final = re.compile(r"runs/[^/]+/rounds/[0-9]{5}/(?:quality|reference)\.json")
 
 
@@ -501,6 +509,7 @@ def round_reference(run_id: str, round_number: int) -> str:
     return round_prefix(run_id, round_number) + REFERENCE_FILE
 
 
+# The results of EvaluateModel for a round's model.
 def evaluated_round(run_id: str, round_number: int) -> str:
     return round_prefix(run_id, round_number) + "evaluated.json"
 

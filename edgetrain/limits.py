@@ -178,6 +178,7 @@ DEFAULT_VERSIONS_PAGE: Final = 20
 # Runs through the API.
 RUNS_PAGE: Final = 20
 OVERVIEW_RUNS: Final = 1_000
+#: The largest page of a run's rounds. Here and below, `_PAGE` counts the items of one reply.
 ROUNDS_PAGE: Final = 100
 RUN_RATE: Final = 1  # each start costs what the run costs
 RUN_BURST: Final = 5
@@ -351,8 +352,10 @@ THROTTLED_PAUSE_SECONDS: Final = 15  # the longest pause of a throttled batch in
 AUXILIARY_NUMBERS: Final = 2**22  # in a strategy's auxiliary tensor that has a shape: CloseRound reads it at once
 RUNS_WITH_STATE: Final = 50  # for which a device's row has its last counted update, and a folder its state
 PERSONAL_EVALUATIONS: Final = 50  # clients that measure their own models, unless the run has evaluation_clients
+#: The default and the largest value of a run's `max_abs_delta`, which bounds the change of a weight in an update.
 DEFAULT_MAX_ABS_DELTA: Final = 8.0
 MAX_ABS_DELTA: Final = 2.0**20
+#: The default of a run's `max_examples`.
 DEFAULT_MAX_EXAMPLES: Final = 2**20
 #: A run raises that default to this many if an imported client needs it.
 MAX_CLIENT_EXAMPLES: Final = 2**26
@@ -405,7 +408,8 @@ MAX_RECOVERY_DAYS: Final = 3650
 TALLY_NUMBERS: Final = 16_384
 #: Whole numbers that follow a tally, and count what its owner has left out (`edgetrain.federated.sums.omissions`).
 OMISSION_NUMBERS: Final = 24
-#: A message with a tally, whose numbers have 8 bytes each, in base64.
+#: A message with a tally, whose numbers have 8 bytes each. Base64 takes four characters for each three bytes, rounded
+#: up.
 TALLY_MESSAGE_BYTES: Final = MESSAGE_BYTES + 4 * -(-8 * TALLY_NUMBERS // 3)
 #: The most tallies of devices in one sum. They are all in memory, and 2,047 would be too many for its digits.
 MAX_TALLIES: Final = 1000

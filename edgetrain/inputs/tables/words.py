@@ -52,8 +52,11 @@ def hash_words(cell: Cell, buckets: int) -> set[int]:
 def split_words(text: str) -> Iterator[str]:
     """Yield each word and its stem, each symbol, and in scripts without spaces each letter and each pair of letters."""
     # Only upper() and lower() are the same in JavaScript.
+    # The case is folded through upper case. The Greek final sigma then becomes the usual one, and a curly apostrophe a
+    # straight one.
     text = DROPPED.sub("", plain(text).upper().lower()).replace("\u03c2", "\u03c3").replace("\u2019", "'")
     text = unicodedata.normalize("NFC", text)
+    # The span of the last letter of a script without spaces, which makes a pair with a letter that directly follows it.
     last_begin = 0
     last_end = -1
     # Each character is replaced by the letter of its class, so a match has the same span in the text itself.
@@ -66,6 +69,7 @@ def split_words(text: str) -> Iterator[str]:
             last_begin = begin
             last_end = end
         elif end - begin >= STEM:
+            # The dash keeps a stem apart from a whole word with the same letters.
             yield text[begin : begin + STEM] + "-"
 
 

@@ -34,6 +34,8 @@ def ssd_anchors(parameters: SsdAnchors, height: int, width: int) -> Float64:
             (np.arange(columns) + parameters.offset) / columns,
             indexing="ij",
         )
+        # `centres` [cells, 1, 2] and `shapes` [1, anchors per cell, 2] are broadcast, so that each cell gets each
+        # shape.
         centres = np.stack([y, x], axis=-1).reshape(-1, 1, 2)
         both = np.broadcast_arrays(centres, shapes[None])
         maps.append(np.concatenate(both, axis=-1).reshape(-1, 4))

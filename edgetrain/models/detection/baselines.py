@@ -16,6 +16,8 @@ from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.detection.suppression import overlaps
 
+# Each row is (class, xmin, ymin, xmax, ymax, 1 for a crowd). The class is -1 in the rows that only pad an image's
+# objects.
 Objects = npt.NDArray[np.float32]
 #: The most steps along a side of the grid of candidates for the constant box.
 MAX_GRID_STEPS: Final = 10
@@ -42,6 +44,7 @@ def grid_boxes(most: int) -> npt.NDArray[np.float64]:
 
     The coarsest grid has one box, the whole image.
     """
+    # A side with n steps has n * (n + 1) / 2 pairs of edges, and a box is one pair for each side.
     steps = max((n for n in range(1, MAX_GRID_STEPS + 1) if (n * (n + 1) // 2) ** 2 <= most), default=1)
     sides = [*combinations(np.linspace(0, 1, steps + 1), 2)]
     return np.array([(left, top, right, bottom) for (left, right), (top, bottom) in product(sides, sides)])
@@ -54,6 +57,7 @@ def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -
     """
     counts = np.zeros((classes, 1 + len(boxes)), np.int64)
     for rows in objects:
+        # Leave out the padding and the crowds. `hits` is [objects, boxes].
         real = rows[(rows[:, 0] >= 0) & (rows[:, 5] == 0)]
         hits = overlaps(real[:, 1:5].astype(np.float64), boxes) >= HIT
         for label in np.unique(real[:, 0]):

@@ -23,6 +23,7 @@ def decode_boxes(encodings: npt.NDArray[Any], anchors: Float64, decoder: SsdDeco
     size = np.exp(np.minimum(raw[:, 2:] / decoder.size_scale, MAX_EXPONENT)) * anchors[:, 2:]
     low = centre - size / 2
     high = centre + size / 2
+    # Turn (y, x) into (x, y).
     corners = np.concatenate([low[:, ::-1], high[:, ::-1]], axis=1)
     boxes: Float64 = np.clip(corners, 0.0, 1.0)
     return boxes
@@ -43,5 +44,6 @@ def best_classes(logits: npt.NDArray[Any], *, background: bool) -> tuple[npt.NDA
 
 def compute_scores(logits: npt.NDArray[Any]) -> Float64:
     """Return the sigmoid of each logit."""
+    # This form of the sigmoid cannot overflow.
     scores: Float64 = 0.5 * (1.0 + np.tanh(0.5 * logits.astype(np.float64)))
     return scores

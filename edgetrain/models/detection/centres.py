@@ -34,6 +34,7 @@ SUPPRESSION_IOU_OF_CELLS = 0.4
 AVERAGE_IOU: Final = 0.6
 #: The losses of such networks. Each has a module in `edgetrain.tasks.compiler.lowering`.
 LOSSES: Final = ("centres", "regions", "soft_regions")
+#: The names of a frozen detector's two outputs.
 BOXES: Final = "boxes"
 LOGITS: Final = "logits"
 
@@ -61,6 +62,8 @@ def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> Det
             boxes=BOXES,
             logits=LOGITS,
             background=False,
+            # An SSD moves a centre by `encoding / centre_scale` anchors of `OBJECT_SIZE`, so this makes the encoding
+            # count in cells.
             centre_scale=OBJECT_SIZE * cells,
             size_scale=1.0,
             anchors=SsdAnchors(
@@ -89,6 +92,7 @@ def read_answer(answer: npt.NDArray[np.float32], *, only_peaks: bool = True) -> 
     boxes = answer[..., -BOX_NUMBERS:]
     height, width, classes = logits.shape
     if only_peaks:
+        # The highest logit of each class among the 3 x 3 cells around each cell.
         padded = np.pad(logits, ((1, 1), (1, 1), (0, 0)), constant_values=-np.inf)
         highest = np.max([padded[i : i + height, j : j + width] for i in range(3) for j in range(3)], axis=0)
         logits = np.where(logits >= highest, logits, np.float32(NO_CENTRE))
@@ -98,5 +102,6 @@ def read_answer(answer: npt.NDArray[np.float32], *, only_peaks: bool = True) -> 
 def with_mirrored(objects: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
     """Return the objects [images, most, 6], followed by those of the same images flipped horizontally."""
     mirrored = objects.copy()
+    # Columns 1 and 3 are xmin and xmax, which change places.
     mirrored[..., [1, 3]] = 1 - objects[..., [3, 1]]
     return np.concatenate([objects, mirrored])

@@ -49,6 +49,7 @@ def _checked(row: Any, what: str, labels: Sequence[str]) -> ObjectRow:
     xmin, ymin, xmax, ymax = map(float, box)
     if xmin >= xmax or ymin >= ymax:
         raise ObjectsInvalid(f"{what} has no area: expected xmin < xmax and ymin < ymax", code="box_invalid")
+    # The result is (class, xmin, ymin, xmax, ymax).
     return class_index, xmin, ymin, xmax, ymax
 
 

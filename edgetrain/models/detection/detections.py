@@ -69,6 +69,7 @@ def detections_of(
         # Boxes below the threshold are never reported, but take part in the averages.
         candidates = np.flatnonzero(scores >= min(threshold, MIN_AVERAGED_SCORE))
         candidates = candidates[np.argsort(-scores[candidates], kind="stable")[:MAX_AVERAGED_CELLS]]
+    # From here on, the arrays have only the candidates, and `eligible` and `kept` are positions among these.
     boxes = decode_boxes(encodings[candidates], anchors[candidates], spec.decoder)
     scores = scores[candidates]
     labels = labels[candidates]
@@ -84,6 +85,8 @@ def detections_of(
     kept = eligible[best]
     final_boxes = boxes[kept]
     if spec.average_iou is not None:
+        # [kept, candidates]: each candidate's score for the class of each kept box. A background's logit shifts the
+        # classes by one.
         votes = compute_scores(logits[candidates]).T[labels[kept] + int(spec.decoder.background)]
         final_boxes = average_boxes(final_boxes, boxes, votes, spec.average_iou)
     return tuple(

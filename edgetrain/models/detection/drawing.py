@@ -38,8 +38,10 @@ def draw(rgb: "Rgb", detections: Sequence[Boxed]) -> Image.Image:
     """
     image = Image.fromarray(np.ascontiguousarray(rgb))
     canvas = ImageDraw.Draw(image)
+    # The width of lines and the size of the text, in pixels, with minimums that keep them legible on a small image.
     line = max(2, round(min(image.size) / 200))
     font = ImageFont.load_default(max(12, round(min(image.size) / 28)))
+    # The labels are drawn after all boxes, so that no box covers one.
     for detection in reversed(detections):
         _box(canvas, detection, image.size, line)
     for detection in reversed(detections):
@@ -62,6 +64,7 @@ def _colour(detection: Boxed) -> str:
 def _box(canvas: ImageDraw.ImageDraw, detection: Boxed, size: tuple[int, int], line: int) -> None:
     left, top, right, bottom = _corners(detection, size)
     edge = max(1, line // 2)
+    # The coloured line lies on a wider black one, which shows as its edge on both sides.
     canvas.rectangle((left, top, right, bottom), outline=EDGE, width=line + 2 * edge)
     inner = (left + edge, top + edge, max(left + edge, right - edge), max(top + edge, bottom - edge))
     canvas.rectangle(inner, outline=_colour(detection), width=line)
@@ -77,6 +80,7 @@ def _label(
     """Draw the label above its box, or inside if there is no room. It stays within the image if it fits."""
     left, top, _, _ = _corners(detection, size)
     begin_x, begin_y, end_x, end_y = canvas.textbbox((0, 0), detection.caption, font=font)
+    # The label is its text with a margin of two line widths on each side.
     wide = round(end_x - begin_x) + 4 * line
     high = round(end_y - begin_y) + 4 * line
     x = max(0, min(left, size[0] - wide))

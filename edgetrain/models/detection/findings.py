@@ -21,6 +21,8 @@ from edgetrain.models.detection.scoring import average_precision, errors_by_imag
 from edgetrain.models.detection.thresholds import ScoreCounts, counts_by_class
 
 Detected = Sequence[Sequence[Detection]]
+# Each row is (class, xmin, ymin, xmax, ymax, 1 for a crowd). The class is -1 in the rows that only pad an image's
+# objects.
 Objects = npt.NDArray[np.float32]
 #: Images in a report.
 SHOWN: Final = 12
@@ -75,6 +77,7 @@ def findings_in(
     findings = findings_of(
         counts_by_class(detected, objects, labels), labels, min_score, images=len(objects), ap50=ap50
     )
+    # The interval comes from scoring again with some clients left out, and ends at 1, the highest AP50.
     interval = compute_client_interval(score, np.array(clients), 1.0, MAX_GROUPS) if client_count > 1 else None
     by_client = _rank_by_f1(detected, objects, labels, min_score, owners) if owners else None
     return findings.model_copy(update={"clients": client_count or None, "interval": interval, "by_client": by_client})
@@ -90,6 +93,7 @@ def _rank_by_f1(
     drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
     missed, wrong = errors_by_image(drawn, objects, labels).T
     right = ((objects[..., 0] >= 0) & (objects[..., -1] == 0)).sum(1) - missed
+    # Both counts are summed over a client's images, and their ratio is the F1 score.
     return rank_clients("f1_score", average_by_client(owners, 2 * right, 2 * right + missed + wrong))
 
 
@@ -103,7 +107,10 @@ def worst_images(
         SeenPicture(
             row=row,
             truths=tuple(
-                (label, 1.0, *box) for label, *box, _ in np.round(objects[row].astype(float), 4).tolist() if label >= 0
+                # A true box gets the score 1, so that it has the form of a detection's row.
+                (label, 1.0, *box)
+                for label, *box, _ in np.round(objects[row].astype(float), 4).tolist()
+                if label >= 0
             ),
             found=tuple(tuple(detection.row()) for detection in drawn[row]),
             missed=int(errors[row, 0]),
