@@ -63,6 +63,8 @@ def read_candidates(
     arrays = [np.asarray(outputs[name], np.float64) for name in OUTPUT_NAMES[box_format]]
     if not all(np.isfinite(array).all() for array in arrays):
         raise ModelDiverged("the detector returned numbers that are not finite")
+    # Width, height, width, height: Ultralytics and torchvision give their corners in pixels, and transformers in
+    # fractions.
     pixels = np.array([size[1], size[0]] * 2)
     if box_format == "transformers":
         return _read_transformers(arrays[0], arrays[1], classes)
@@ -100,6 +102,7 @@ def _read_transformers(logits: Array, boxes: Array, classes: int) -> Candidates:
         )
     corners = _to_corners(boxes)
     if logits.shape[1] == classes:
+        # With a sigmoid, each query is a candidate once for each class. This form of it cannot overflow.
         scores = np.exp(-np.logaddexp(0, -logits))
         return Candidates(np.tile(np.arange(classes), len(logits)), scores.ravel(), corners.repeat(classes, axis=0))
     scores = np.exp(logits - np.logaddexp.reduce(logits, axis=1, keepdims=True))[:, :-1]

@@ -38,10 +38,12 @@ def matches_of(
 ) -> dict[int, Matches]:
     """Match detections with objects. The result has each class that was detected or has objects, by its number."""
     cases = defaultdict[int, list[Any]](list)
+    # `evalImgs` has an entry for each class and image, which is None if that has neither objects nor detections.
     for case in filter(None, _evaluated(detected, objects, labels).evalImgs):
         cases[int(case["category_id"])].append(case)
     matches = {}
     for label, class_cases in cases.items():
+        # In the tool's names, `dt` are detections and `gt` objects. A match is the id of the partner, or 0 for none.
         scores, matched, ignored, crowds = (
             np.concatenate([case[name] for case in class_cases], axis=-1)
             for name in ("dtScores", "dtMatches", "dtIgnore", "gtIgnore")
@@ -57,6 +59,7 @@ def errors_by_image(
     """Return [images, 2]: the missed objects and the wrong detections in each image, at an overlap of one half."""
     errors = np.zeros((len(objects), 2), np.int64)
     for case in filter(None, _evaluated(detected, objects, labels).evalImgs):
+        # Row 0 is that of the first overlap, one half.
         missed = (case["gtMatches"][0] == 0) & (case["gtIgnore"] == 0)
         wrong = (case["dtMatches"][0] == 0) & (case["dtIgnore"][0] == 0)
         errors[case["image_id"]] += missed.sum(), wrong.sum()
@@ -72,6 +75,7 @@ def average_precision(
     0.95. `objects` is [images, most, 6] (`edgetrain.models.detection.centres`). If there are no objects at all, both
     are 0.
     """
+    # The last two axes are the area and the number of detections, of which `_evaluated` leaves one each.
     by_class = _evaluated(detected, objects, labels).eval["precision"][:, :, :, 0, -1]  # [overlaps, recalls, classes]
     # The tool marks a class without objects with -1.
     present = by_class[:, :, (by_class > -1).all(axis=(0, 1))]
@@ -84,6 +88,7 @@ def precision_by_class(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> dict[str, float]:
     """Return `ap50` of each class that occurs, by its label."""
+    # [recalls, classes], at the overlap of one half.
     by_class = _evaluated(detected, objects, labels).eval["precision"][0, :, :, 0, -1]
     return {
         label: float(precisions.mean())
@@ -97,6 +102,7 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
     from pycocotools.coco import COCO
     from pycocotools.cocoeval import COCOeval
 
+    # Ids begin at 1, because the tool takes 0 for "no match". A label of -1 only pads an image's objects.
     truths = [
         _annotation(image, int(label), box) | {"iscrowd": int(crowd), "id": 1 + image * objects.shape[1] + row}
         for image, rows in enumerate(objects)

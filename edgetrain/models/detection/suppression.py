@@ -52,6 +52,7 @@ def suppress(
     kept: list[int] = []
     while waiting.size and len(kept) < limit:
         block = waiting[:BLOCK]
+        # [block, waiting]. The block is the beginning of `waiting`, so `place` is a position in both.
         covers = overlaps(boxes[block], boxes[waiting]) > iou
         if not across_classes:
             covers &= labels[block, None] == labels[waiting]

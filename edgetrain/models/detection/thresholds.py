@@ -57,6 +57,7 @@ def counts_by_class(
 ) -> dict[int, ScoreCounts]:
     """Count the detections of each class that was detected or has `objects` [images, most, 6]."""
     return {
+        # Row 0 is that of the overlap of one half, and the factor turns the flags into counts.
         label: ScoreCounts(case.scores, 1.0 * case.right[0], 1.0 * case.wrong[0], case.objects, len(objects))
         for label, case in matches_of(detected, objects, labels).items()
     }
@@ -67,6 +68,7 @@ def counts_of(
 ) -> ScoreCounts:
     """Count the detections of all classes together."""
     cases = counts_by_class(detected, objects, labels).values()
+    # The empty array keeps the three rows if there are no cases.
     scores, right, wrong = np.hstack([np.zeros((3, 0)), *([case.scores, case.right, case.wrong] for case in cases)])
     return ScoreCounts(scores, right, wrong, sum(case.objects for case in cases), len(objects))
 
@@ -92,6 +94,7 @@ def _best_threshold(counts: ScoreCounts) -> float | None:
         np.array([kind[counts.scores >= threshold].sum() for threshold in THRESHOLDS])
         for kind in (counts.right, counts.wrong)
     )
+    # The denominator is the usual 2 * right + wrong + missed, because the objects are the right and the missed ones.
     f1 = 2 * right / np.maximum(1, right + wrong + counts.objects)
     best = np.flatnonzero(f1 >= f1.max() - min(NEARLY, 1 / max(1, counts.objects)))
     return THRESHOLDS[best[len(best) // 2]] if f1.max() > 0 else None
@@ -101,6 +104,9 @@ def _doubt_score(counts: ScoreCounts, min_score: float) -> float:
     """Return the upper end of the widest band around the threshold with at most `DOUBTS` detections per image."""
     distances = np.abs(counts.scores - min_score)
     order = np.argsort(distances)
+    # `beyond` has the distances from the threshold at which the band would hold too many detections, the smallest
+    # first.
     beyond = distances[order][(counts.right + counts.wrong)[order].cumsum() > DOUBTS * counts.images]
     margin = min([MAX_DOUBT * min_score, 1 - min_score, *beyond[:1]])
+    # The margin is rounded down, so that the band does not grow.
     return round(min_score + float(math.floor(margin * 10**DIGITS) / 10**DIGITS), DIGITS)

@@ -55,6 +55,7 @@ def _anywhere(rng: np.random.Generator, sides: Float64, region: Region) -> Float
 def _near_middle(rng: np.random.Generator, sides: Float64, _region: Region) -> Float64:
     """Show a window with 0.75 to 1.25 times the image's sides, up to 0.12 of them off its middle."""
     window = rng.uniform(0.75, 1.25)
+    # The image's left and top edge in the view, such that the drawn point of the image lies at the view's middle.
     corner = (0.5 - rng.uniform(0.38, 0.62, 2) / window) * sides
     return np.concatenate([corner, corner + sides / window])
 
@@ -63,6 +64,7 @@ def _tinted(rng: np.random.Generator) -> Float64:
     """Change the saturation, the brightness, and the gain of each channel."""
     saturation = rng.uniform(0.5, 1.4)
     gains = rng.uniform(0.7, 1.3) * rng.uniform(0.88, 1.12, (3, 1))
+    # Each channel is mixed with the mean of all three, which is grey. The last column, the offset, is 0.
     return np.hstack([gains * (saturation * np.eye(3) + (1 - saturation) / 3), np.zeros((3, 1))])
 
 
@@ -70,6 +72,7 @@ def _lit(rng: np.random.Generator) -> Float64:
     """Change the contrast and the brightness."""
     contrast = rng.uniform(0.7, 1.3)
     brightness = rng.uniform(-30, 30)
+    # The offset keeps the middle grey, 128, where it is while the contrast changes.
     return np.hstack([contrast * np.eye(3), np.full((3, 1), 128 * (1 - contrast) + brightness)])
 
 
@@ -117,6 +120,7 @@ class Views:
             piece.draw_on(view.image)
         seen = np.concatenate([piece.objects for piece in pieces])
         view.objects[: len(seen)] = seen
+        # The class -1 marks a row without an object.
         view.objects[len(seen) :, 0] = -1
         return view
 
@@ -132,6 +136,7 @@ class Views:
         """Place one image at random in a region of the view, and return the visible part with its boxes."""
         image = self.images[row]
         objects = self.objects[row]
+        # (width, height)
         sides = np.array(image.shape[1::-1], np.float64)
         # `whole` is where the entire image would lie, and `shown` is its part within the region, both in the view's
         # pixels. `window` is that same part, in fractions of the image.
@@ -139,6 +144,8 @@ class Views:
         shown = np.concatenate([np.maximum(np.ceil(whole[:2]), region[:2]), np.minimum(whole[2:] // 1, region[2:])])
         window = (shown.reshape(2, 2) - whole[:2]) / (whole[2:] - whole[:2])
         is_flipped = self.mirror and rng.random() < 0.5
+        # An object is (class, xmin, ymin, xmax, ymax, 1 for a crowd). Its box goes from fractions of the window,
+        # through the view's pixels, to fractions of the view.
         moved = _moved(objects[objects[:, 0] >= 0], window, self.strength.least_share)
         if is_flipped:
             moved[:, [1, 3]] = 1 - moved[:, [3, 1]]
@@ -174,6 +181,7 @@ class _Piece:
         from PIL import Image  # only processes that train with views need it
 
         left, top, right, bottom = self.shown
+        # Only the whole pixels around the window are converted, and `box` is its exact place within them.
         x0, y0 = np.floor(self.window[0]).astype(int)
         x1, y1 = np.ceil(self.window[1]).astype(int)
         pixels = self.image[y0:y1, x0:x1]
@@ -190,6 +198,7 @@ class _Piece:
 def _moved(objects: Array, window: Float64, least_share: float) -> Float64:
     """Return the objects that a window shows, with boxes in fractions of it. Any part of a crowd stays a crowd."""
     moved: Float64 = objects.astype(np.float64)
+    # [objects, 2, 2]: the two corners of each box, in fractions of the window.
     whole = (moved[:, 1:5].reshape(-1, 2, 2) - window[0]) / (window[1] - window[0])
     inside = whole.clip(0, 1)
     moved[:, 1:5] = inside.reshape(-1, 4)

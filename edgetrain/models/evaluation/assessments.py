@@ -97,6 +97,8 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
     verdict = on_known_clients.model_copy(
         update={"summary": " ".join(sentences), "is_poor": on_known_clients.is_poor or on_new_clients.is_poor}
     )
+    # The warning about known clients has precedence. That about new ones is used only if the model is not poor for the
+    # known.
     if on_new_clients.warning is None or on_known_clients.is_poor:
         return verdict
     return verdict.model_copy(
@@ -140,6 +142,7 @@ def _judge_results(
     metrics: Mapping[str, float], found: AnswerResults, remedy: str, *, is_private: bool, subject: str = "this model"
 ) -> Verdict:
     """Return the verdict on the results of one test. Its warning begins with the `subject`."""
+    # This has three parts: word the result, find the faults against the constant and the naive answers, and join both.
     name = name_first_metric(found)
     value = metrics.get(found.metric, found.scores.get(name))
     examples = _describe_examples(found)
@@ -159,11 +162,14 @@ def _judge_results(
     answer = "the best constant answer" if found.constant is None else f'always answering "{found.constant}"'
     if judged_metric != name or value is None:
         result += f", and its {name_metric(judged_metric)} is {model_score}{_describe_interval(found, judged_metric)}"
+    # `worsening` is negative if the model is better than the constant answer.
     is_no_better = (
         metric_of(judged_metric).worsening(found.scores[judged_metric], found.baseline[judged_metric]) > -ROUNDING
     )
     low, high = found.intervals.get(judged_metric, (1, 0))  # without an interval, an empty one
     is_in_doubt = not is_no_better and low <= found.baseline[judged_metric] <= high
+    # An interval that includes the constant answer is a fault only for numbers on many examples. With few examples, or
+    # an interval over clients, the summary only mentions it.
     has_many_numbers = bool(found.numbers) and found.examples >= MANY_EXAMPLES and not found.clients
     scores = found.scores if value is None else {name: value, **found.scores}
     naive = compare_with_naive(scores, found)
@@ -196,6 +202,8 @@ def _judge_results(
 
 def _describe_interval(found: AnswerResults, metric: str) -> str:
     """Return a metric's confidence interval in brackets, after a space; "" if it has none."""
+    # Results without `scores` may have the interval only under the task's own name for the metric. The key "" finds
+    # none.
     interval = found.intervals.get(metric) or found.intervals.get(found.metric if not found.scores else "")
     if interval is None:
         return ""
@@ -238,6 +246,7 @@ def _find_class_of_false_alarms(found: AnswerResults) -> str | None:
     commonest = max(counts.examples for counts in found.classes.values())
     precisions = {}
     for name, counts in found.classes.items():
+        # Its answers outnumber its examples, and more than half of them are wrong.
         if 0 < counts.examples < RARE * commonest and counts.answers > max(2 * counts.right, counts.examples):
             precisions[name] = counts.right / counts.answers
     return min(precisions, key=precisions.__getitem__, default=None)
@@ -265,20 +274,24 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
         )
     if found.has_dates:
         return f"{FORECAST} Otherwise try {remedy}."
+    # The naive answer is worth using only if it beats the constant one.
     if naive is not None and naive.is_lost and naive.error < found.baseline.get(naive.metric, math.inf):
         return f"Try {remedy}, or use that answer in place of a model."
+    # Only a forecast has this naive answer.
     if LAST_VALUE in found.naive:
         return "Try longer logs, more clients, or a new task with a shorter `--ahead`."
     if found.numbers:
         return f"Try {remedy}, and check that the inputs say something about the labels; a network needs them scaled."
     scores = found.scores
     baseline = found.baseline
+    # The model loses in accuracy, but wins in balanced accuracy (`STANDARD[0]`).
     if judged == "accuracy" and not found.never_given and scores.get(STANDARD[0], 0) > baseline.get(STANDARD[0], 1):
         return (
             f"Its balanced accuracy is {format_metric(STANDARD[0], scores[STANDARD[0]])}. "
             "If the rare classes matter most, make `balanced_accuracy` the first of the task's `metrics`."
         )
     missed = [found.classes[name].examples for name in found.never_given if name in found.classes]
+    # The constant answer's accuracy is the share of its class.
     constant_class_size = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)
     if missed and max(missed) < RARE * constant_class_size:
         return (

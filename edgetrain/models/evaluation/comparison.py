@@ -21,6 +21,7 @@ from edgetrain.models.evaluation.verdicts import append_caveats, is_private, rea
 Metrics = Mapping[str, float]
 #: Tolerance for rounding errors: 0.95 - 0.94 is slightly more than 0.01.
 ROUNDING: Final = 1e-9
+#: The end of the sentence which says that two versions may have been measured on different examples.
 REMEDY: Final = "; `edgetrain evaluate` with both versions uses the same ones"
 HAS_CAVEATS: Final = "Warning: its figures may not hold for new examples."
 
@@ -49,8 +50,11 @@ def find_test_data(manifest: Manifest) -> str | None:
     Two versions' published metrics are known to be comparable only if they have the same id.
     """
     quality = read_quality_of(manifest)
+    # `TEST_DATASET` is set if the metrics are from another data set than the one that was trained on. `AT_SITES` stands
+    # in for an id if the operator has no data.
     dataset = manifest.lineage.get(TEST_DATASET, manifest.lineage.get("dataset_id"))
     if quality is None:
+        # Without detailed results, nothing records where it was tested, so that is inferred.
         is_in_cloud = not manifest.has_trainer and not is_private(manifest) and "sites" not in manifest.lineage
     else:
         is_in_cloud = quality.tested_by == "cloud"
@@ -76,6 +80,7 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
             interface_change=change,
         )
     is_same_data = find_test_data(new) is not None and find_test_data(new) == find_test_data(old)
+    # `TEST_PART` is set if only half of the test set was reported, because the other half chose the round.
     is_same_data &= new.lineage.get(TEST_PART) == old.lineage.get(TEST_PART)
     caveats = list_unshared_caveats(verdict_on(new), verdict_on(old))
     return compare_metrics(
@@ -182,6 +187,8 @@ def warn_about(
         summary = comparison.summary
         warnings.append(summary if warnings else f"{WARNING}{summary[0].lower()}{summary[1:]}")
     if verdict is not None and verdict.caveats:
+        # The text needs the word "Warning" once: from an earlier sentence, from the first caveat, or else from
+        # `HAS_CAVEATS`.
         is_announced = warnings or has_label(verdict.caveats[0])
         warnings += [
             *([] if is_announced else [HAS_CAVEATS]),

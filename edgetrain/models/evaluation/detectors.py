@@ -21,7 +21,9 @@ FITTED: Final = 0.75
 TASK = "detection"
 LARGER = "mobilenet-large"
 SMALLER = ("centrenet", "mobilenet")
+#: The words after a number of test examples, by where they were tested.
 TESTED_BY: Final = {"files": "", "cloud": "", "devices": " of devices", "sites": " of sites"}
+#: What the summary says about the threshold, by what it was chosen on.
 CHOSEN_ON: Final = {
     "validation": "the threshold was chosen on other images",
     "test": "the threshold was chosen on the same images, so this is a little optimistic",
@@ -29,6 +31,7 @@ CHOSEN_ON: Final = {
     "nothing": "the threshold is the default",
     "version": "the threshold is the version's own",
 }
+#: Why a detector was not measured on its training images.
 UNMEASURED: Final[Mapping[Unmeasured, str]] = {
     "remote": "they stay on devices or at sites",
     "private": "a private run publishes nothing about them",
@@ -113,6 +116,7 @@ def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is
 
 def _advice(quality: Quality | None, passes: str) -> str:
     """Return the advice for a poor detector. `passes` is the option that lengthens training: epochs or rounds."""
+    # The boxes are good, and only the F1 score is poor, at a threshold that was not chosen for this model.
     if quality is not None and quality.test.ap50 >= POOR and quality.chosen_on in ("base", "nothing"):
         return (
             "Its AP50 is good enough, so the threshold does not suit it. Try another one (`--min-score` when you "

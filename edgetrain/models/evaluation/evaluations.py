@@ -59,6 +59,7 @@ def describe_evaluation(
     """
     quality = None if quality is None else name_lacking_classes(quality, spec.labels)
     learner = learner if spec.learner is None else spec.learner.name
+    # `is_federated` only makes the advice speak of rounds.
     verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation, learner=learner, task=spec.task)
     verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
     metric = main_metric(metrics)
@@ -76,6 +77,8 @@ def describe_evaluation(
         low, high = published.intervals.get(metric, (published_score, published_score))
         # The published score counts as better only if even the worse end of its interval is.
         if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
+            # The model was better on its own test set, so the advice to train it differently is dropped. Only that on
+            # classes which the task lacks remains.
             lacking = () if quality is None else list_omission_advice(quality.omissions, spec.task)
             remarks = [*remarks, data_changed]
             advice = next(iter(lacking), None)
@@ -128,6 +131,7 @@ def describe_run_evaluation(
         tested_by = "devices"
     quality = find_quality(spec, reported, tested_by) if whole is None else whole.quality
     if quality is not None and reported.deviation is None:
+        # Only results without noise are ranked by client.
         quality = quality.with_client_results(rank_evaluations(reported.clients))
     evaluation = describe_evaluation(
         spec,
@@ -148,6 +152,7 @@ def describe_run_evaluation(
             "has_own_test_set": any(has_code(caveat, "own_test_set") for caveat in caveats),
             "measured_by": (*reported.sites, *reported.devices),
             "clients": reported.clients,
+            # The run has a single result, so the history can add only the remark on the weakest client.
             "verdict": add_history(verdict, [reported.metrics], reported.spread, may_keep_best=False),
         }
     )

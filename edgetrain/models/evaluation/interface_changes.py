@@ -51,6 +51,7 @@ def describe_change(new: ModelInterface, old: ModelInterface, old_version: int) 
     dropped = _list_others(old.labels, new.labels)
     nouns = ("number", "numbers") if new.kind == "regression" else ("class", "classes")
     others += [*_list_phrase("answers the new", nouns, gained), *_list_phrase("no longer answers the", nouns, dropped)]
+    # A position counts as moved if it has another name now, although its old one still exists.
     if any(name != other and name not in dropped for name, other in zip(old.labels, new.labels, strict=False)):
         others.append(f"has its {nouns[1]} at other positions")
     if not (refusals or others):
@@ -78,6 +79,7 @@ def _describe_column(new: InputColumn, old: InputColumn) -> str | None:
         return f"no longer takes the unit {old.unit} in {new.name}"
     if old.takes_gaps and not new.takes_gaps:
         return f"no longer takes gaps in {new.name}"
+    # A task whose times have no zone ("local") refuses those with an offset, which the old one has converted.
     if old.day_first not in (None, new.day_first) or (new.zone == "local" and old.zone not in (None, "local")):
         return f"needs another notation of the dates in {new.name}"
     return None
