@@ -84,12 +84,14 @@ def make_personal_model(
     assert isinstance(program, TrainingProgram), "only a trainer has another kind"  # noqa: S101
     shared = drop_auxiliary_tensors(shared)
     all_training = Examples(as_array(training[0]), training[1])
+    # `tested` are the examples on which the result is measured. `slice(0)` selects none, and keeps the shapes.
     tested = all_training.select(slice(0)) if held_out is None else Examples(as_array(held_out[0]), held_out[1])
     for part in (all_training, tested):
         if part.size:
-            program.weigh_labels(*part)  # it checks them
+            program.weigh_labels(*part)  # called only to raise `DataInvalid` for invalid examples
     distinct_training, distinct_held_out, places = drop_copies(spec, all_training, tested)
     copies = all_training.size + tested.size - distinct_training.size - distinct_held_out.size
+    # The shared model has seen none of this client's examples, so its training examples can test it, too.
     if not has_taken_part:
         tested = distinct_held_out if distinct_held_out.size else distinct_training
 
@@ -124,7 +126,8 @@ def make_personal_model(
         return keep_shared("out_of_time")
     except _TooFewExamples:
         return keep_shared("too_few_examples")
-    if distinct_held_out.size and not has_taken_part:  # they have chosen nothing
+    # The held-out examples had no part in the choice, so all of them can measure the chosen model, as one fold.
+    if distinct_held_out.size and not has_taken_part:
         folds = [Fold(np.arange(distinct_held_out.size), weights)]
     reason: KeptReason | None = "no_clear_gain" if choice == "shared" else None
     return PersonalModel(weights, choice, reason, entrants.alone, copies, program, tested, tuple(folds))
@@ -142,6 +145,8 @@ def _judge_by_held_out(entrants: Entrants, held: Examples) -> tuple[Decision, li
         raise _TooFewExamples
     is_clear = partial(is_clear_gain, measure_difference=lambda: entrants.difference)
     contest = Contest(entrants.trainer, [Trial(entrants, held)], entrants.examples, is_clear)
+    # `fold` has each example's fold number. A winner would look too good on the examples that chose it, so each fold is
+    # measured with the model that the other folds choose.
     fold = deal_folds(entrants.trainer.program.spec, held)
     folds = [Fold(np.flatnonzero(fold == at), entrants.build(contest.decide(fold != at))[1]) for at in np.unique(fold)]
     return contest.decide(slice(None)), folds
@@ -150,7 +155,7 @@ def _judge_by_held_out(entrants: Entrants, held: Examples) -> tuple[Decision, li
 def _add_copies(folds: list[Fold], places: Array, shared: Tensors) -> list[Fold]:
     """Return the folds for all given held-out examples, on which other models are measured, too.
 
-    For `places` see `Distinct`.
+    `places` has each given example's row among the distinct held-out ones, or -1 if it copies a training example.
 
     A copy is in the fold of its original. The shared model answers copies of training examples, so they show no gain.
     """
@@ -174,6 +179,7 @@ def _cross_validate(entrants: Entrants) -> tuple[Decision, list[Fold]]:
     if sum(map(len, tested)) < MIN_JUDGING_EXAMPLES:
         raise _TooFewExamples
     contest = Contest(trainer, trials, examples, lambda gain: gain > MIN_CROSS_VALIDATED_GAIN)
+    # The contest numbers the tested examples trial by trial. `fold` has the trial of each.
     fold = np.arange(len(trials)).repeat([len(rows) for rows in tested])
     folds = [Fold(tested[at], one.entrants.build(contest.decide(fold != at))[1]) for at, one in enumerate(trials)]
     return contest.decide(slice(None)), folds

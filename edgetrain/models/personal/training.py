@@ -95,7 +95,8 @@ class LocalTrainer:
     def may_be_better_alone(self, shares: Float64, examples: int, *, is_unlike: bool) -> bool:
         """Return whether to train alone, if the continued model has these shares.
 
-        For `is_unlike` see `is_unlike_others`.
+        `shares` are the proportions in which it mixes the candidates' models, with the shared model first. `examples`
+        is the number of training examples, and `is_unlike` the result of `is_unlike_others`.
         """
         spec = self.program.spec
         if spec.learner is None:
@@ -125,7 +126,10 @@ class LocalTrainer:
         """
         models = [self.shared]
         for stage, rounds in enumerate(stages, 1):
+            # A stage that diverges repeats the model before it.
             models.append(self._train(models[-1], examples, rounds, self.seed + stage) or models[-1])
+        # Each row has one candidate's proportions of the models: first each model by itself, then each continued model
+        # half and half with the shared one.
         unmixed = np.eye(len(models))
         return Candidates(models, np.concatenate([unmixed, (unmixed[0] + unmixed[1:]) / 2]))
 

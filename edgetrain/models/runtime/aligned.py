@@ -18,6 +18,7 @@ def aligned_zeros(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[A
     """Return zeros, which take no memory before they are written."""
     size = prod(shape) * np.dtype(dtype).itemsize
     whole = np.zeros(size + LINE_BYTES, np.uint8)
+    # The number of bytes from the array's address to the next start of a line.
     begin = -whole.ctypes.data % LINE_BYTES
     return whole[begin : begin + size].view(dtype).reshape(shape)
 
@@ -25,6 +26,7 @@ def aligned_zeros(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[A
 def allocate_tensors(shapes: Sequence[tuple[int, ...]]) -> list[npt.NDArray[np.float32]]:
     """Return aligned zeros of each shape, from one allocation."""
     floats_per_line = LINE_BYTES // 4
+    # Each tensor takes a whole number of lines, so that the next one is aligned, too.
     *begins, total = accumulate((floats_per_line * (prod(shape) // floats_per_line + 1) for shape in shapes), initial=0)
     whole = aligned_zeros((total,), np.float32)
     return [whole[begin : begin + prod(shape)].reshape(shape) for begin, shape in zip(begins, shapes, strict=True)]

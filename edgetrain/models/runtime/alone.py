@@ -102,10 +102,13 @@ def _learn_alone(
     caching = CachingLearner(program.spec)
     done = 0
     caching.learner.is_exact = False  # this model is only compared with a run's
-    caching.learner.has_same_examples = stops_early  # otherwise the rounds are those of a run
+    # With this promise, a learner need not describe its examples again in later rounds. It is made only with
+    # `stops_early`, because otherwise the rounds are to be those of a run.
+    caching.learner.has_same_examples = stops_early
     losses: list[float] = []
     for step in (Step(number, seed) for number in range(1, rounds + 1)):
         if (
+            # Any `data_id` that is not empty turns on the caches between rounds. None means that time ran out.
             batch_sums := sum_examples(program, model, x, y, step, data_id="own", held=caching, is_late=is_late)
         ) is None:
             break

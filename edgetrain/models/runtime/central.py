@@ -115,6 +115,7 @@ def train_centrally(
     without_proximal = settings.model_copy(update={"proximal_mu": 0.0})
     yield Point(0.0, 0.0, evaluate(program, weights, test.x, test.y))
     for mark in marks:
+        # The batches up to this mark, each as its rows and its learning rate.
         due = []
         while trained < mark:
             due.append(next(steps))
@@ -136,6 +137,7 @@ def marks_of(examples: int, epochs: float) -> tuple[int, ...]:
 
 def _planned(examples: int, plan: Plan, rng: np.random.Generator) -> Iterator[tuple[Rows, float]]:
     """Yield batches without end, each with its learning rate."""
+    # `model_copy` does not validate, so the batch may be larger than a client's settings allow.
     one_pass = ClientSettings(epochs=1).model_copy(update={"batch_size": plan.batch_size})
     rows = (batch for _ in count() for batch in batches(examples, one_pass, rng))
     return ((batch, plan.rate(step, examples)) for step, batch in enumerate(rows))

@@ -76,6 +76,8 @@ def run_client_side(
         pull: float | None = None,
         moments: Tensors | None = None,
     ) -> Trained:
+        # This is `Work.train`, which the strategy calls. `start` replaces the global weights, `correction` is added to
+        # each gradient, `pull` replaces FedProx's mu, and `moments` are the roots of Adam's second moments.
         if len(losses) >= max_trainings:
             raise StrategyInvalid(
                 f"train is called {max_trainings + 1} times: "
@@ -88,6 +90,7 @@ def run_client_side(
         constant = None if correction is None else _fitted("correction", correction, spec.learned, may_lack=True)
         adam = None
         if moments is not None:
+            # Adam's bias correction needs a number of steps. It counts as if this client had trained in every round.
             earlier_steps = (terms.round - 1) * steps_of(examples, settings)
             adam = _continued(moments, spec, settings, earlier_steps)
         # The proximal term pulls towards the global weights, also if training starts from others.
@@ -99,6 +102,8 @@ def run_client_side(
         return Trained(first, outcome.weights, outcome.steps, settings, roots)
 
     learned = tuple(tensor.name for tensor in spec.learned)
+    # An auxiliary tensor is named `GROUP//NAME`. A group has either one tensor for each learned weight, which the
+    # strategy gets as a dict, or a single tensor, which it gets as an array.
     received = {
         group: {name: base[group + AUXILIARY + name] for name in learned}
         if shape == "weights"
@@ -108,6 +113,7 @@ def run_client_side(
     state_copy = {name: values.copy() for name, values in state.items()}
     work = Work(terms.round, assignment.client, examples, terms.settings, weights, learned, received, state_copy, train)
     delta = _fitted(f"{client_side.file}: the result of client", client_side.client(work), spec.weights)
+    # `exchanged` lists the auxiliary tensors after the model's own. Those that the strategy does not send are zeros.
     auxiliary_specs = spec.exchanged(terms.settings).weights[len(spec.weights) :]
     sent = _fitted(f"{client_side.file}: what client sends", work.sent, auxiliary_specs, may_lack=True)
     delta |= {tensor.name: sent.get(tensor.name, np.zeros(tensor.shape, np.float32)) for tensor in auxiliary_specs}
@@ -174,6 +180,7 @@ def _checked_state(file: str, state: Any, settings: ClientSettings) -> ClientSta
     if state and not settings.has_state:
         raise StrategyInvalid(f"{file}: work.state is not empty, and has_state is False: expected one of them")
     for name, values in state.items():
+        # The format safetensors reserves the name `METADATA`.
         if not isinstance(name, str) or name == METADATA or not _is_numbers(values):
             raise StrategyInvalid(
                 f"{file}: work.state has {describe_array(values)} for {name!r}: expected names with arrays or numbers"

@@ -32,7 +32,8 @@ class Detector:
 
         LiteRT maps the model's file into memory, so several detectors of a folder share it.
 
-        The model's input and outputs may be quantised. For `delegate` see `FrozenModel`.
+        The model's input and outputs may be quantised. `delegate` is the library of a LiteRT delegate, which runs the
+        model on an accelerator.
 
         Raises:
             ProgramInvalid: a file is missing or invalid; the message names it.
@@ -58,10 +59,13 @@ class Detector:
         Raises:
             ModelDiverged: the model returned numbers that are not finite.
         """
+        # Look up each pixel's input value, and write it straight into LiteRT's batch of one image.
         self._input()[0] = self._levels[self._scaled(rgb)]
         self._interpreter.invoke()
         boxes = self.spec.decoder.boxes
         logits = self.spec.decoder.logits
+        # A quantised output may not reach down to `NO_CENTRE`, the logit of a cell without an object's centre. So its
+        # lowest level is read as that logit.
         outputs = {boxes: self.model.read(boxes), logits: self.model.read(logits, lowest=NO_CENTRE)}
         return detections_of(outputs, self._anchors, self.spec, min_score=min_score, max_detections=max_detections)
 
@@ -84,6 +88,7 @@ class Detector:
         expected = {
             "input": ("float32", [1, self.spec.input.height, self.spec.input.width, 3]),
             decoder.boxes: ("float32", [1, count, 4]),
+            # `background` is a bool: some models have one more logit, for "no object".
             decoder.logits: ("float32", [1, count, labels + decoder.background]),
         }
         if len(inputs) != 1 or any(tensors.get(name) != kind for name, kind in expected.items()):
@@ -105,5 +110,6 @@ def _read_spec(file: Path) -> DetectorSpec:
 
 def _kind(detail: Any) -> tuple[str, list[int]]:
     """Return a tensor's dtype and shape. A quantised tensor is reported as float32."""
+    # LiteRT's `quantization` is (scale, zero point), and the scale is 0 for a tensor that is not quantised.
     kind = np.float32 if detail["quantization"][0] else detail["dtype"]
     return np.dtype(kind).name, [int(extent) for extent in detail["shape"]]

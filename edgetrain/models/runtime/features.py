@@ -131,6 +131,7 @@ class Features:
             # `take` is three times as fast for a batch, but would copy all of any other array first.
             is_plain = isinstance(x, np.ndarray) and x.flags.c_contiguous and x.flags.aligned
             return partial(x.take, axis=0) if is_plain else x.__getitem__
+        # A row's key is the hash of its type and bytes. With `mirrored`, the keys of the flipped images follow.
         keys = [hashlib.sha256(x.dtype.char.encode() + one.tobytes()).digest() for one in x[:]]
         keys = [*keys, *(key + b"flipped" for key in keys if mirrored)]
         for key in keys:  # first, so that new examples do not replace these
@@ -196,6 +197,7 @@ class Features:
                 features[number] = np.frombuffer(body, "<f4")
         waiting = iter(missing.values())
         while group := list(islice(waiting, self.at_once)):
+            # Equal examples have one key, so only the first of them is computed, and all get its features.
             for numbers, fresh in zip(group, self._fresh(examples, [rows[first] for first, *_ in group]), strict=True):
                 features[numbers] = fresh.ravel()
         return features.reshape(len(rows), *self._spec.seen.shape)
@@ -252,6 +254,7 @@ class Features:
         If it is full, they replace the oldest, unless these are `needed`.
         """
         place = self._places.get(key, len(self._places))
+        # The cache is full. If its capacity is 0, there is no oldest entry, and `key`, which is needed, stands in.
         if place == self._capacity:
             oldest = next(iter(self._places), key)
             if oldest in needed:
@@ -293,6 +296,7 @@ class Features:
 
 def compute_features(program: bytes, spec: TaskSpec, x: Array) -> Array:
     """Load a training program, and return the output of its frozen layers for a few examples."""
+    # The cache gets 0 bytes, because nothing is to be kept.
     return Features(load(program), spec, 0).uncached(x)
 
 
@@ -312,6 +316,7 @@ def _read_limit(default: int) -> int:
     """
     if not (text := os.environ.get(SIZE_VARIABLE)):
         return default
+    # NaN fails the comparison, too.
     with suppress(ValueError):
         if 0 <= (size := float(text) * 1024 * limits.MIB) < math.inf:
             return int(size)

@@ -45,7 +45,7 @@ class Measured:
     found: tuple[Sequence[Detection], ...] = ()
     #: The detector's own score threshold; `found` also has detections below it.
     min_score: float = 0.0
-    #: Of any other model.
+    #: The figures for a verdict on a model that is not a detector.
     assessment: Assessment | None = None
     #: How a version was measured on examples of another one.
     caveats: tuple[str, ...] = ()
@@ -69,10 +69,10 @@ def measure(
         spec: describes the examples. Its thresholds are the model's, in the order of the model's own classes.
         x: the examples, as the model takes them.
         y: their labels.
-        clients: see `assess_answers`.
+        clients: the client of each example, if whole clients were held out. The intervals are then over clients.
         classes: the model's classes if they differ from those of `spec`, each with its position in `spec` or None. The
             task's own metrics are then left out, because they are functions of other classes.
-        owners: see `assess_answers`.
+        owners: the name of each example's client, for the results by client.
         deadline: a time of `time.monotonic` by which all examples must be answered.
         stored_x: if `x` was converted for a model with other inputs, the examples as `spec` describes them.
 
@@ -89,6 +89,8 @@ def measure(
         return measure_detections(spec, detections, y, detector.spec.min_score, classes)
     model = (folder / keys.MODEL_FILE).read_bytes()
     answers = None
+    # Many rows of a table are faster in batches. These do not watch the clock, so they are used only without a
+    # deadline. `run` returns None if batches fail, or answer differently from single rows.
     if TABLE_COLUMNS in spec.preprocessing and len(x) >= row_batches.MIN_ROWS and deadline == math.inf:
         loaded = FrozenModel(model)
         answers = row_batches.RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
@@ -99,6 +101,7 @@ def measure(
         raise ProgramInvalid(f"the model answers with {list(answers.shape[1:])} numbers: expected {class_count}")
     measure_custom = None
     counted = None
+    # Only the training program can compute the task's own metrics, and find the labels that are padding (`masked`).
     if spec.own_metrics or spec.masked:
         program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec)
         measure_custom = program.measure
@@ -123,7 +126,10 @@ def measure_detections(
     min_score: float,
     classes: Mapping[str, int | None] | None = None,
 ) -> Measured:
-    """Measure the detections in each image. See `measure`."""
+    """Measure the detections in each image against the true objects `y`.
+
+    `min_score` is the detector's own threshold, which is only passed on. `classes` is as in `measure`.
+    """
     if classes:  # objects of a further class are not labelled, so its detections are neither right nor wrong
         places = [*classes.values()]
         detections = [
@@ -148,7 +154,8 @@ def measure_answers(
 ) -> Measured:
     """Measure logits or predicted numbers.
 
-    See `measure`, and `scores_of` for the task's `own` metrics and for `counted`.
+    `own` computes the metrics that the task defines as functions, and `counted` marks the labels that are not padding.
+    `x` gives a regression's naive answers. The other arguments are as in `measure`.
     """
     # Classes that only the model has are placed after those of the task.
     extra_classes = [name for name, place in (classes or {}).items() if place is None]
@@ -164,6 +171,8 @@ def measure_answers(
         if spec.kind == "classification":
             spec = spec.model_copy(update={"labels": (*spec.labels, *extra_classes)})
             spec = spec.with_thresholds(move_thresholds(spec.thresholds, places, len(spec.labels)))
+        # A classifier's labels now include its extra classes, because answering one is an error. With several labels
+        # per example, the extra ones have no truth, and are cut off here.
         answers = answers[..., : len(spec.labels)]
     scored_spec = spec
     scored = answers

@@ -31,6 +31,7 @@ def known_causes() -> Iterator[None]:
     try:
         yield
     except RuntimeError as error:
+        # An Embedding looks its ids up with LiteRT's operator GATHER, which fails for one that is out of range.
         if "gather" not in str(error).lower():
             raise
         raise DataInvalid(UNKNOWN_ID) from error
@@ -74,6 +75,7 @@ class FrozenModel:
         self.outputs: dict[str, int] = {
             detail["name"]: detail["index"] for detail in self.interpreter.get_output_details()
         }
+        # Each output's scale and zero point: a level q means (q - zero) * scale. The scale is 0 without quantisation.
         self._levels = {detail["name"]: detail["quantization"] for detail in self.interpreter.get_output_details()}
 
     def output(self, preferred: str | None = None) -> str:
@@ -163,7 +165,8 @@ def _loaded_delegate(library: str) -> Any:
     from ai_edge_litert.interpreter import load_delegate
 
     try:
-        ctypes.CDLL(library)[DELEGATE_ENTRY]  # after such a failure, LiteRT would print a traceback
+        # Check first that the library loads and has the function. If it does not, LiteRT would print a traceback.
+        ctypes.CDLL(library)[DELEGATE_ENTRY]
         return load_delegate(library)
     except (OSError, AttributeError, ValueError) as error:
         raise ProgramInvalid(

@@ -77,7 +77,7 @@ class Interpreters:
         """Yield a signature's results for each of the arguments, in their order.
 
         Raises:
-            DataInvalid: see `known_causes`.
+            DataInvalid: an example has an id for which the model's Embedding has no row.
         """
         waiting = iter(arguments)
         while group := list(islice(waiting, self.at_once(signature))):
@@ -94,6 +94,7 @@ class Interpreters:
             if len(calls) == 1:
                 return [self._measured(self._calls[signature], calls[0])]
             with ThreadPoolExecutor(len(calls) - 1, thread_name_prefix=signature) as pool:
+                # The first call runs in this thread, and is the only one that is timed.
                 others = [pool.submit(call) for call in calls[1:]]
                 return [self._measured(self._calls[signature], calls[0]), *(other.result() for other in others)]
 
@@ -107,6 +108,7 @@ class Interpreters:
         calls.shortest = min(calls.shortest, seconds)
         if not calls.fitting:
             used = used_memory()
+            # Another interpreter needs what this call has allocated, and the constants. The 1 avoids dividing by 0.
             bytes_per_interpreter = max(0, used - before) + self._size + 1
             calls.fitting = 1 + max(0, int(MEMORY_SHARE * usable_memory()) - used) // bytes_per_interpreter
         return result

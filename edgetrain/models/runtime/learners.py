@@ -72,7 +72,7 @@ class StandaloneProgram(TrainingProgram):
         return x.__getitem__
 
     def infer(self, weights: Mapping[str, Float32], x: Array) -> Float32:
-        """See `StandaloneLearner.infer`."""
+        """Return the learner's logits or predicted numbers, [examples, labels]."""
         self._check_x(x)
         return self.learner.infer(weights, x.astype(np.float32, copy=False))
 
@@ -147,6 +147,7 @@ def sum_examples(
     spec = program.spec
     labels, weights = program.weigh_labels(x, y)
     seen = program.features_of(x)
+    # The rows of a batch: its examples, and also its features, must fit the limit at 4 bytes for each number.
     size = max(1, limits.LEARNER_BATCH_BYTES // (4 * max(spec.x.size, spec.seen.size)))
     total = np.zeros(0, np.int64)
     losses = []
@@ -163,7 +164,9 @@ def sum_examples(
         held.keep_cache(data_id, first, batch.cache)
         if is_late():
             return None
+        # The first batch's sums become the total, whose length is unknown until then.
         total = np.add(total, sums, out=total) if first else sums
+        # If any batch has no loss, NaN spreads to the mean, which is then returned as None.
         losses.append(np.nan if loss is None else loss * len(inputs))
     mean = float(sum(losses)) / len(x)
     return BatchSums(total, mean if np.isfinite(mean) else None)

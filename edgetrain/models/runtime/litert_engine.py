@@ -54,6 +54,7 @@ class _Gradients:
         """Write the arguments other than the weights. A batch smaller than the program's is masked."""
         self._fill(signatures.X, x)
         for name, values in y.items():
+            # A detector's loss also computes with the rows that pad its objects, whose boxes could make it NaN.
             self._fill(name, with_zero_padding(values) if name == "y" and self._spec.loss in OF_DETECTORS else values)
         self._fill(signatures.MASK, np.ones(len(x), np.float32))
         if self._spec.noise:
@@ -97,40 +98,40 @@ class LiteRTEngine:
         self._pairs = self._signatures[0].pairs
 
     def weight(self, place: int) -> Float32:
-        """See `Engine`."""
+        """Return a view of a weight. LiteRT refuses to run until it is deleted."""
         return self._pairs[place][0]()
 
     def set_weights(self, weights: Sequence[Float32]) -> None:
-        """See `Engine`."""
+        """Overwrite all weights, in the first interpreter."""
         for place, array in enumerate(weights):
             self.weight(place)[...] = array
 
     def copied_weights(self) -> list[Float32]:
-        """See `Engine`."""
+        """Return a copy of each weight."""
         return [self.weight(place).copy() for place in range(len(self._pairs))]
 
     def gradient(self, place: int) -> Float32:
-        """See `Engine`."""
+        """Return a view of a weight's gradient from `gradients`. LiteRT refuses to run until it is deleted."""
         return self._pairs[place][1]()
 
     def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
-        """See `Engine`."""
+        """Compute the gradients of one program batch, times the learning rate, and return its mean loss."""
         first = self._signatures[0]
         first.fill(x, y, learning_rate, draws)
         with known_causes():
             return first.run()
 
     def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
-        """See `Engine`. A program has no signature for the loss alone."""
+        """Return a batch's mean loss. It computes the gradients, too: a program has no signature for only the loss."""
         return self.gradients(x, y, 0.0, draws)
 
     def losses(self, parts: Iterable[Part], draws: np.random.Generator) -> Iterator[float]:
-        """See `Engine`."""
+        """Yield the mean loss of each part."""
         return (loss for _, loss, _ in self._each(parts, lambda _: 0.0, draws))
 
     @contextmanager
     def following(self, rule: Rule) -> Iterator[None]:
-        """See `Engine`."""
+        """Make the steps within the block follow a rule, instead of plain SGD."""
         self._rule = rule
         try:
             yield
@@ -138,9 +139,10 @@ class LiteRTEngine:
             self._rule = Rule()
 
     def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
-        """See `Engine`."""
+        """Change the weights for a batch of any size, and return its mean loss."""
         rule = self._rule
         spec = self._spec
+        # Plain SGD on one call needs no sums: the program returns exactly what is to be subtracted.
         if batch.size <= spec.program_batch and rule.is_plain:
             loss = self.gradients(*batch.part(slice(None)), learning_rate, draws)
             for weight, gradient in self._pairs:
@@ -167,17 +169,18 @@ class LiteRTEngine:
     def private_step(
         self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
     ) -> None:
-        """See `Engine`. Each example gets a call of its own."""
+        """Change the weights by DP-SGD. Each example gets a separate call, because its gradient is clipped."""
         computed = self._each(batch.parts(1), lambda _: 1.0, draws)
 
         def compute(_place: int, into: Sequence[Float64]) -> None:
+            # `noisy` asks for the examples in their order, so the next result is this one's. It ends with its `Pairs`.
             for view, (_, gradient) in zip(into, next(computed)[-1], strict=True):
                 view[...] = gradient()
 
         self._rule.apply(self.weight, noisy.of(batch.size, compute, self._rule.scale(learning_rate)), learning_rate)
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
-        """See `Engine`."""
+        """Return the network's output for any number of examples, which run in padded batches."""
         arrays = {signatures.weight(i): array for i, array in enumerate(weights)}
         size = self._infer_batch
         answers = np.empty((len(x), *self._answer), np.float32)

@@ -61,6 +61,7 @@ def check_signatures(interpreter: Any, spec: TaskSpec) -> tuple[int, tuple[int, 
     outputs = runner.get_output_details()
     batch = _extent(inputs.get(signatures.X), 0)
     signatures.check_tensors("arguments of infer", inputs, signatures.infer_inputs(spec, batch))
+    # Without the output `logits`, the answer has no numbers, so a task with labels is refused below.
     answer: tuple[int, ...] = (0,)
     if signatures.LOGITS in outputs:
         answer = tuple(int(extent) for extent in outputs[signatures.LOGITS]["shape"][1:])
@@ -74,6 +75,7 @@ def classes_of(spec: TaskSpec, answer: Sequence[int]) -> int:
     """Return how many labels a network with this output shape has: a single logit distinguishes two classes."""
     if is_single_logit(spec.kind, len(spec.labels), answer[-1]):
         return len(spec.labels)
+    # The last axis of a detector's answer has a box after the logits of the classes.
     return answer[-1] - (BOX_NUMBERS if spec.kind == "detection" else 0)
 
 

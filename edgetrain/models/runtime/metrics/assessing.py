@@ -59,7 +59,7 @@ TIME_UNITS: Final[Mapping[TimelineUnit, float]] = {
     "milliseconds": 1e-3,
 }
 MIN_TIME_UNITS: Final = 3
-#: Neighbouring forecasts err alike, also at different clients, so their intervals are over so many periods.
+#: Neighbouring forecasts err alike, also at different clients, so their intervals are over this many periods of time.
 PERIODS: Final = 10
 
 
@@ -75,6 +75,7 @@ def assess_metrics(
     is_accuracy = spec.kind == "classification" and SHORT_METRICS.get(metric, metric) in ACCURACIES
     has_interval = is_accuracy and examples and not clients and 0 <= metrics[metric] <= 1
     intervals = {metric: compute_wilson_interval(metrics[metric], examples)} if has_interval else {}
+    # The shape of a colour image is (height, width, 3).
     has_images = spec.kind == "classification" and spec.trainer is None and spec.x.shape[2:] == (3,)
     image_model = spec.model if has_images else None
     is_dated = spec.kind == "regression" and has_dates(spec.preprocessing.get(TABLE_COLUMNS))
@@ -111,6 +112,8 @@ def assess_answers(
         owners: the name of each example's client, for the results by client.
         x: the inputs, from which a regression's naive answers are taken.
     """
+    # A model with several outputs: each head is assessed like a separate model. Together they are assessed as one
+    # output only if all predict numbers, or all have binary labels (`are_alike`).
     if spec.heads:
         whole = assess_metrics(spec, metrics, len(labels), clients).model_copy(
             update={"clients": len({*clients}) or None}
@@ -141,10 +144,12 @@ def assess_answers(
     units = np.asarray(clients) if client_count else _number_periods(owners or [""] * len(labels))
     kept = slice(None) if counted is None else counted
     intervals = {}
+    # If each step of an example has an answer, its group is repeated for each, and padding is then left out.
     groups = np.repeat(units, math.prod(answers.shape[1:-1])).reshape(answers.shape[:-1])[kept].ravel()
     # A single group cannot show how groups differ.
     scorers = _make_scorers(spec, labels[kept], answers[kept]) if np.ptp(groups) else {}
     for name, score in scorers.items():
+        # The last argument is the highest possible score: errors have none, and accuracies end at 1.
         ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
         low, high = assessment.intervals.get(name, ends)
         intervals[name] = min(low, ends[0]), max(high, ends[1])
@@ -157,6 +162,7 @@ def with_head_results(whole: Assessment, by_head: Mapping[str, Assessment]) -> A
     for name, found in by_head.items():
         fields = {field: getattr(found, field) for field in AnswerResults.model_fields}
         metric = next((one for one in ("accuracy", MAE, RMSE) if one in found.scores), found.metric)
+        # A head gets no list of its worst examples.
         heads[name] = AnswerResults(**{**fields, "metric": metric, "worst": ()})
     return whole.model_copy(update={"heads": heads})
 
@@ -184,6 +190,8 @@ def _assess_probabilities(
 def _number_periods(owners: Sequence[str]) -> Array:
     """Return in which of the equal `PERIODS` of its client's test each forecast lies. They are in the order of time."""
     _, codes, sizes = np.unique(owners, return_inverse=True, return_counts=True)
+    # `codes` numbers each row's client. Sorting twice gives a row's position if all were grouped by client, and
+    # subtracting the start of its group gives its position within the client.
     places = np.argsort(codes, kind="stable").argsort() - (sizes.cumsum() - sizes)[codes]
     return np.asarray(places * PERIODS // sizes[codes])
 
@@ -199,12 +207,14 @@ def score_clients(
     """Return the name of the accuracy or, for numbers, of the mean absolute error, and each client's value of it."""
 
     def add_up(rows: Array) -> Array:
+        # [examples, steps] -> [examples]: the sum over the steps that are not padding.
         steps = rows.reshape(len(owners), -1)
         return np.asarray(steps.sum(1, where=True if counted is None else counted.reshape(steps.shape)))
 
     counts = add_up(np.ones(answers.shape[:-1], np.bool_))
     if kind == "regression":
         errors = answers.astype(np.float64) - labels.reshape(answers.shape)
+        # Errors with their signs show a client's bias. That is kept only if a single number is predicted.
         signed = add_up(errors) if answers.shape[-1] == 1 else None
         return MAE, average_by_client(owners, add_up(np.abs(errors).mean(-1)), counts, signed)
     answered = answers_of(kind, labels, answers, thresholds)
@@ -229,6 +239,7 @@ def _make_scorers(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Ca
     is_right = truth == answered.decided
 
     def balance(rows: Array) -> float:
+        # The balanced accuracy: the mean recall of the classes that occur in these rows.
         right = np.bincount(truth[rows], is_right[rows])
         true = np.bincount(truth[rows])
         return float(np.mean(right[true > 0] / true[true > 0]))
@@ -258,9 +269,11 @@ def _assess_examples(
         return assess_counts(known, spec.kind, names, answered.counts, len(answered.raw))
     truth = answered.given.astype(np.int64)
     chosen = answered.decided
+    # [3, classes]: each class's right answers, its examples, and how often it was answered.
     counts = np.stack([np.bincount(one, minlength=len(names)) for one in (truth[truth == chosen], truth, chosen)])
     fields: dict[str, Any] = {"confusion": _count_confusion(names, truth, chosen, counts)}
     if is_one_row_each:
+        # The worst examples are the wrong ones whose true class has got the lowest probability.
         true_class_log_chances = answered.log_chances[np.arange(len(truth)), truth]
         wrong = np.flatnonzero(truth != chosen)
         fields["worst"] = tuple(
@@ -293,6 +306,8 @@ def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: A
     never = tuple(name for name, one in classes.items() if one.examples >= MIN_MISSED_EXAMPLES and not one.answers)
     fields: dict[str, Any] = {"classes": classes, "never_given": never}
     if kind == "multilabel":
+        # Missed labels (true - right) plus false alarms (chosen - right). The best constant answer for a label is
+        # always or never, whichever is wrong less often.
         wrong = (true + chosen - 2 * right).sum()
         wrong_if_constant = np.minimum(true, rows - true).sum()
         scores, baseline = ({"accuracy": float(1 - one / rows / len(names))} for one in (wrong, wrong_if_constant))
@@ -323,6 +338,7 @@ def assess_errors(known: Assessment, numbers: Mapping[str, NumberErrors]) -> Ass
     if variances.all():
         scores["r2_score"] = float(np.mean(1 - squares / variances))
         baseline["r2_score"] = 0.0
+    # The number with the largest error relative to its own deviation comes first. Constant ones come last.
     ranked = sorted(numbers.items(), key=lambda item: -item[1].rmse / (item[1].deviation or math.inf))
     return known.model_copy(update={"scores": scores, "baseline": baseline, "numbers": dict(ranked)})
 
@@ -431,6 +447,7 @@ def _count_confusion(names: Sequence[str], truth: Array, chosen: Array, counts: 
     if np.count_nonzero(counts.any(0)) > MAX_CONFUSED_CLASSES:
         return {}
     confusion: dict[str, dict[str, int]] = {}
+    # Each pair of a true and an answered class is encoded as one number, so that `np.unique` can count the pairs.
     for cell, count in zip(*np.unique(truth * len(names) + chosen, return_counts=True), strict=True):
         confusion.setdefault(names[cell // len(names)], {})[names[cell % len(names)]] = int(count)
     return confusion

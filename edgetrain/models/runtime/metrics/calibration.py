@@ -39,14 +39,16 @@ def find_miscalibration(
         clients: the client of each example, if whole clients are tested.
     """
     examples, classes = probabilities.shape
+    # Figures that others see must rest on at least this many examples.
     if examples < limits.MIN_GROUP:
         return None
     is_true = truth[:, None] == np.arange(classes)
-    first = int(classes == 2)  # the other class has the same difference
+    first = int(classes == 2)  # of two classes only the second is tested, because the first mirrors it
     effects = _estimate_design_effects(is_true, probabilities, clients)
     sums = probabilities.sum(0)[first:], is_true.sum(0)[first:]
     if (shifted := find_shifted_class(spec, *sums, examples, effects[first:])) is not None:
         return shifted
+    # No class is shifted, so test for overconfidence. A doubt is the model's own probability of being wrong.
     is_wrong = probabilities.argmax(1) != truth
     doubts = 1 - probabilities.max(1)
     errors = float(is_wrong.mean())
@@ -84,6 +86,7 @@ def find_shifted_class(
             continue
         factor = _compute_odds(mean) / _compute_odds(share)
         effective_examples = examples if effects is None else examples / effects[index]
+        # Each class counts as two tests, because its probabilities may be too high or too low.
         if max(factor, 1 / factor) >= MIN_CLASS_FACTOR and _is_beyond_chance(
             share, mean, effective_examples, tests=2 * len(labels)
         ):
@@ -91,7 +94,7 @@ def find_shifted_class(
     if not shifted:
         return None
     _, _, label, mean, share = max(shifted)
-    if len(spec.labels) == 2 and share > 1 / 2:  # the rare class shows the factor
+    if len(spec.labels) == 2 and share > 1 / 2:  # report the rarer class, whose figures show the factor better
         label = spec.labels[0]
         mean = 1 - mean
         share = 1 - share
@@ -133,5 +136,7 @@ def _estimate_design_effects(happened: Array, probabilities: Array, clients: Seq
     residuals -= residuals.mean(0)
     by_client = np.zeros((len(sizes), residuals.shape[1]))
     np.add.at(by_client, codes, residuals)
+    # The variance of a column's sum, estimated from the clients' totals, with Bessel's correction. It is divided by the
+    # variance that independent examples would give.
     between = (by_client**2).sum(0) * len(sizes) / (len(sizes) - 1)
     return np.asarray(np.maximum(between / np.maximum((residuals**2).sum(0), 1e-12), 1))

@@ -20,6 +20,7 @@ from edgetrain.contracts.metrics import TOP
 
 Flags = npt.NDArray[np.bool_]
 Counts = npt.NDArray[np.int64]
+# Keras's constant, which keeps probabilities away from 0 and 1.
 EPSILON: Final = 1e-7
 
 
@@ -62,6 +63,7 @@ class Answers:
         """Return the logarithms of the probabilities."""
         if self.is_exclusive:
             return self.logits - np.logaddexp.reduce(self.logits, axis=1, keepdims=True)
+        # Independent labels have a sigmoid each, in place of the softmax above.
         return -np.logaddexp(0, -self.logits)
 
     @cached_property
@@ -97,8 +99,10 @@ class Answers:
     def pooled(self) -> "Answers":
         """Return each counted label of each example as an example with a single label, for micro averages."""
         chances = self.log_chances[:, self.counted]
+        # A class's probability p becomes the logit log(p / (1 - p)) of "this class or not", with p kept below 1.
         logits = chances - np.log1p(-np.minimum(np.exp(chances), 1 - EPSILON**2)) if self.is_exclusive else self.logits
         truth = self.truth[:, self.counted].reshape(-1, 1)
+        # What thresholds have decided does not follow from such a logit, so it is passed on.
         choices = None if self.thresholds is None else self.chosen[:, self.counted].reshape(-1, 1)
         return Answers(truth, logits.reshape(-1, 1), self.only_defined, choices=choices)
 
@@ -178,6 +182,7 @@ def auc(answers: Answers) -> float:
 def pr_auc(answers: Answers) -> float:
     """Return the area under the curve of precision over recall (the average precision), with all labels pooled."""
     ((has, chances),) = _columns(answers.pooled)
+    # Group the examples by score, the highest first. Each group's positives are weighted by the precision down to it.
     _, places, counts = np.unique(-chances, return_inverse=True, return_counts=True)
     positives_at_score = np.bincount(places, has)
     return answers.mean(
@@ -306,6 +311,8 @@ def _area(has: Flags, chances: Float64) -> float:
     Equal probabilities share their ranks.
     """
     _, places, counts = np.unique(chances, return_inverse=True, return_counts=True)
+    # The Mann-Whitney statistic: the positives' sum of ranks, less the smallest possible sum, is the number of pairs of
+    # a positive and a negative example that are in the right order.
     ranks = (np.cumsum(counts) - (counts - 1) / 2)[places]
     positive = int(has.sum())
     return float((ranks[has].sum() - positive * (positive + 1) / 2) / (positive * (len(has) - positive)))
@@ -315,6 +322,7 @@ def _margins(answers: Answers) -> Float64:
     """Return by how much each label misses a margin of 1. Two classes are treated as one label, the second class."""
     truth = answers.truth[:, answers.counted]
     logits = answers.logits[:, answers.counted]
+    # `counted` starts at 1 only for two classes, whose single logit is the difference of theirs.
     if answers.counted.start:
         logits = logits - answers.logits[:, :1]
     return np.maximum(1 - np.where(truth, 1, -1) * logits, 0)

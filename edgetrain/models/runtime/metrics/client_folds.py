@@ -58,6 +58,7 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     sums = [_add_sums(head, model, [clients[number] for number in fold]) for fold in folds]
     total = np.sum(sums, axis=0)
     learner = load_learner(spec)
+    # These layers are only measured, so they may use faster arithmetic whose last bits depend on the processor.
     learner.is_exact = False
     labels: list[Array] = []
     answers: list[Array] = []
@@ -85,6 +86,7 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     assessment = assess_answers(spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners)
     metric = spec.score
     naive_errors = score_naive_answers(spec, metric, join_naive_answers(naive), np.concatenate(labels))
+    # `drop_examples` clears the fields that show single examples.
     assessment = drop_examples(assessment.model_copy(update={"metric": metric, "naive": naive_errors}))
     if untested := {spec.labels[label] for label in every_class} - assessment.list_tested_classes():
         assessment = add_caveats(
@@ -103,6 +105,8 @@ def deal_clients(classes: Sequence[set[int]]) -> list[list[int]]:
     `classes` has each client's classes. The result has the clients' positions in each fold.
     """
     holders = Counter(label for client_classes in classes for label in client_classes)
+    # Sort the clients by their rarest classes, and deal them out in turn, so that neighbours land in different folds. A
+    # class that only one client has is ignored, because it cannot be spread.
     rarest_first = [
         sorted((holders[label], label) for label in client_classes if holders[label] > 1) for client_classes in classes
     ]

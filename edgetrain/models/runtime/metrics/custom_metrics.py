@@ -30,6 +30,7 @@ def own_metrics(
     size = spec.program_batch
     (y,) = spec.y
     inputs = {y.name: labels, signatures.LOGITS: answers, signatures.MASK: np.ones(len(labels))}
+    # Such a program needs weights. Here they only leave out padding: classes and examples are not weighted.
     if spec.weighted:
         inputs[SAMPLE_WEIGHT] = weighting_of(labels, spec.steps, counted).of(np.arange(len(labels)))
     totals = np.zeros(len(spec.own_metrics))

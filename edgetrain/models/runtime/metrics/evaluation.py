@@ -119,6 +119,7 @@ def evaluated(
 ) -> dict[str, float]:
     """Return the metrics of a trainer's `evaluate`, if it has one. For the errors see `evaluate`."""
     metrics = program.evaluate(weights, x, y)
+    # A trainer may count its examples itself. If it has found none, its loss need not be a number.
     if examples := int(metrics.get(EXAMPLES, len(x))):
         _check_loss(program.spec, metrics.get("loss", 0.0), examples)
     return metrics
@@ -194,6 +195,7 @@ def scores_of(
             (`edgetrain.models.runtime.metrics.task_metrics.measured`).
     """
     if spec.kind != "detection":
+        # These are the standard metrics. Those of single heads and the task's own functions are added below.
         known = [name for name in spec.metrics if SHORT_METRICS.get(name, name) in METRICS]
         kept = slice(None) if counted is None else counted
         values = measured(spec.kind, known, labels[kept], answers[kept], spec.thresholds, only_defined=only_defined)
@@ -228,6 +230,7 @@ def detections_in(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...
         ]
     detector = detector_of(spec, answers.shape[1])
     anchors = ssd_anchors(detector.decoder.anchors, detector.input.height, detector.input.width)
+    # A detector that averages overlapping boxes needs all cells, and not only the peaks of its logits.
     outputs = (read_answer(answer, only_peaks=not spec.averages_boxes) for answer in answers)
     return [detections_of(output, anchors, detector, min_score=MIN_SCORE) for output in outputs]
 

@@ -25,6 +25,8 @@ def list_verdict_parts(spec: TaskSpec) -> Iterator[Part]:
     """Yield for each head the part from which its constant answer follows."""
     for head in spec.heads:
         if head.has_loss:
+            # Only the part is wanted: that of R² has the sums of each number, and that of the balanced accuracy the
+            # counts of each class.
             yield _adapt_recipe(spec, head, "r2_score" if head.kind == "regression" else "balanced_accuracy")[0]
 
 

@@ -14,7 +14,7 @@ from edgetrain.contracts.heads import Head, locate_heads
 from edgetrain.contracts.metrics import MAE
 from edgetrain.models.runtime.metrics.task_metrics import measured
 
-#: The least probability that has a logarithm in float32.
+#: Smaller probabilities are raised to this, so that their logarithm is finite. It is near float32's smallest normal.
 MIN_PROBABILITY: Final = 1e-37
 
 
@@ -48,6 +48,7 @@ def split_heads(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Head
         truth = labels[:, place]
         outputs = answers[:, place]
         if head.kind == "classification":
+            # The labels are stored like the outputs: one-hot, or as one 0 or 1. The metrics take class numbers.
             truth = truth.reshape(-1, *head.shape)
             truth = truth.argmax(-1) if head.is_one_hot else (truth[..., 0] >= 0.5).astype(np.int64)
             outputs = outputs.reshape(-1, *head.shape)
@@ -61,6 +62,7 @@ def measure_heads(spec: TaskSpec, labels: Array, answers: Array, *, only_defined
     """Return the metrics that are computed from the answers of single heads. For `only_defined` see `measured`."""
     metrics: dict[str, float] = {}
     for head, _, truth, outputs in split_heads(spec, labels, answers).values():
+        # `head.metrics` maps a metric's name in the task to its plain name, such as `accuracy`.
         values = measured(head.kind, head.metrics.values(), truth, outputs, only_defined=only_defined)
         metrics |= {name: values[plain] for name, plain in head.metrics.items() if plain in values}
     return metrics

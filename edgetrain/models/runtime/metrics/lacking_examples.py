@@ -41,6 +41,7 @@ def find_factors(spec: TaskSpec, known: Assessment, omissions: Omissions | None)
     if omissions is None or not wrong:
         return {}
     factors = dict.fromkeys(SHARES_OF_EXAMPLES, known.examples / (known.examples + wrong))
+    # The balanced accuracy is a mean over classes, to which each lacking class adds a recall of 0.
     if classes := len(known.list_tested_classes()):
         factors[BALANCED] = classes / (classes + omissions.lacking_classes)
     factors |= {short: factors[name] for short, name in SHORT_METRICS.items() if name in factors}

@@ -24,6 +24,7 @@ def compute_naive_answers(spec: TaskSpec, x: Array) -> dict[str, Array]:
     settings = find_encoding_settings(spec)
     if spec.kind != "regression" or settings.explain_misfit(x.shape[1:]) is not None:
         return {}
+    # A kind of input may have its own naive answers, as a forecast does. Otherwise each input number is one.
     if answers := settings.compute_naive_answers(x):
         return answers
     rows = x.reshape(len(x), spec.x.size)
@@ -43,6 +44,7 @@ def name_naive_forecasts(spec: TaskSpec) -> list[str]:
     if (names := settings.name_summed_answers()) is not None:
         return names
     shape = settings.shape or spec.x.shape
+    # Only the names are wanted, so an example of zeros will do.
     return [*compute_naive_answers(spec, np.zeros((1, *shape), np.float32))]
 
 
@@ -53,6 +55,7 @@ def score_naive_answers(
     finite = {name: one for name, one in answers.items() if np.isfinite(one).all()}
     if not finite or labels.ndim > 2:  # examples, steps, numbers
         return {}
+    # [numbers, examples]: each predicted number gets the naive answer that is best for it.
     truths = labels.reshape(len(labels), -1).T
     if _is_autoencoder(spec, finite, truths):
         return {}

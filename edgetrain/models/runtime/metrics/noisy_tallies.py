@@ -57,6 +57,7 @@ def noisy_tally_of(
         right = int((np.isfinite(answers).all(1) & (chosen == labels.reshape(-1))).sum())
     counts = np.array([right, len(x) - right])
     if noise:
+        # Two numbers of noise, from position 0 of a new secret seed.
         counts += discrete_gaussian(secrets.token_bytes(32), 0, 2, noise)
     tally = np.zeros(tally_size(spec), np.int64)
     tally[EXAMPLES] = counts.sum()
@@ -69,6 +70,8 @@ def has_noise(spec: TaskSpec, tally: Tally) -> bool:
 
     Without its noisy sites, such a sum has no rows.
     """
+    # Noise makes the rows negative. A tally of this kind with a noise of 0 has examples but no rows, which no ordinary
+    # tally has.
     is_marked = tally[ROWS] < 0 or (tally[ROWS] == 0 and tally[EXAMPLES] > 0)
     return find_noisy_metric(spec) is not None and bool(is_marked) and abs(int(tally[EXAMPLES])) <= MAX_EXAMPLES
 
@@ -80,6 +83,7 @@ def noisy_accuracy_of(spec: TaskSpec, total: Tally) -> NoisyAccuracy | None:
     if examples < 1 or not math.isfinite(share := mean_in(spec, total, name, examples)):
         return None
     share = min(max(share, 0.0), 1.0)
+    # Rounding down drops the rows that exact tallies have added, which are fewer than one `UNIT`.
     variance = -(int(total[ROWS]) // UNIT) / FRACTION
     # The accuracy is right / (right + wrong). Its deviation is the first-order effect of the noise on both counts.
     return NoisyAccuracy({name: share}, math.sqrt(variance * (share**2 + (1 - share) ** 2)) / examples)

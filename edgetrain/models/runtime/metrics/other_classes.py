@@ -19,6 +19,7 @@ def move_answers(kind: Kind, answers: Array, places: Sequence[int], width: int) 
     """Return the model's logits rearranged for `width` classes, of which the model's own are at `places`."""
     if is_single_logit(kind, len(places), answers.shape[-1]):
         answers = complete_logits(answers)
+    # This changes no probability, and makes the best logit 0, so that `NEVER_LOGIT` is far below it.
     if kind == "classification":
         answers = answers - answers.max(-1, keepdims=True)
     moved = np.full((*answers.shape[:-1], width), NEVER_LOGIT, answers.dtype)
@@ -31,5 +32,6 @@ def reduce_to_two(answers: Array, labels: Array, thresholds: Sequence[float] | N
 
     Precision, recall and AUC count only the second of two classes, so a third class would change their meaning.
     """
+    # For each example, two logits that rule out its true class.
     wrong = np.where(labels[..., None] == np.arange(2), NEVER_LOGIT, 0).astype(answers.dtype)
     return np.where(decide_classes(answers, thresholds, are_logits=True)[..., None] > 1, wrong, answers[..., :2])

@@ -118,7 +118,7 @@ def tally_of(
 ) -> Tally:
     """Return a model's tally on test examples; zeros if there are none, or only padding.
 
-    Up to 2,047 tallies can be added without an overflow.
+    Up to 2,047 tallies can be added without an overflow, because the digits of their sums have 52 of int64's 63 bits.
 
     Args:
         program: the task's program.
@@ -143,6 +143,7 @@ def tally_of(
         examples = int(reported.get(trainers.EXAMPLES, examples))
         with closing(predicted(program, weights, x, y, for_loss="loss" not in reported)) as pieces:
             for piece in pieces:
+                # The rows that were counted so far locate this piece's inputs, which give a forecast's naive answers.
                 begin = int(tally[ROWS])
                 inputs = x[begin : begin + len(piece.labels)] if isinstance(x, np.ndarray) else None
                 _count(tally, layout, Sample(program.spec, piece, x=inputs), reported)
@@ -241,6 +242,7 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
     if not tally[EXAMPLES] and tally.any():
         return "it has counts, but no examples"
     for part, place in _layout_of(spec, constant_box).places():
+        # These parts have only counts. In others, the digits of a sum may be negative.
         if (part.histograms or part.name == CONSTANT_AP50) and tally[place].min() < 0:
             return f"a count for {part.name} is negative"
     for name, value in metrics_of(spec, tally, constant_box=constant_box).items():
@@ -319,11 +321,14 @@ def _assess_histograms(found: Assessment, spec: TaskSpec, sums: Mapping[str, Tal
     They can show a class whose probabilities are shifted, and for two classes what other thresholds would find.
     """
     is_binary = len(spec.labels) == 2
+    # With two classes only the second is counted, so the pooled histograms are the same as its own.
     ranks = sums.get("ranks", sums.get("pooled ranks") if is_binary else None)
     if ranks is None or (spec.steps and spec.thresholds is None):
         return found
+    # [counted classes, 2, bins]: the examples that have the class, and the others.
     histograms = ranks.reshape(len(spec.labels) - is_binary, 2, -1)
     logits = list_rank_logits(histograms.shape[-1])
+    # The sum of each class's probabilities, taking each example to be in the middle of its bin.
     expected = histograms.sum(1) @ (1 / (1 + np.exp(-logits)))
     fault = None if spec.steps else find_shifted_class(spec, expected, histograms[:, 0].sum(1), rows)
     trades = estimate_trades(spec, sums["labels"].reshape(3, -1), histograms[0], logits) if is_binary else ()
@@ -355,7 +360,10 @@ def assess_on(
     clients: Sequence[int] = (),
     owners: Sequence[str] = (),
 ) -> Assessment:
-    """Return the assessment of a model that has these `metrics` on these examples. For the errors see `tally_of`."""
+    """Return the assessment of a model that has these `metrics` on these examples. For the errors see `tally_of`.
+
+    `clients` has each example's client if whole clients are tested, and `owners` its name for the results by client.
+    """
     if program.spec.reads_own_data:
         return assess_tally(program.spec, tally_of(program, weights, x, y, detailed=True), detailed=True)
     if isinstance(program, SelfTrainingProgram):
@@ -378,6 +386,7 @@ def with_sum(spec: TaskSpec, tally: Tally, metric: str, total: int) -> Tally:
 
 def mean_in(spec: TaskSpec, tally: Tally, metric: str, rows: int) -> float:
     """Return such a metric's mean over this many rows, or NaN."""
+    # The recipe's second item is its formula, whose last argument is `only_defined`.
     return recipe_of(spec, metric)[1](tally[_place_of(spec, metric)], rows, False)
 
 
@@ -413,6 +422,7 @@ def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _L
         if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
             parts[part.name] = part
             metrics[metric] = (part, formula)
+    # After the metrics come the parts for the baselines: of each head, of a detector, and of a forecast.
     for part in list_verdict_parts(spec):
         if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
             parts[part.name] = part
@@ -427,6 +437,8 @@ def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _L
         parts |= {part.name: part for part in (moments, make_naive_part(names))}
     histograms = sum(part.histograms for part in parts.values())
     bins = min(MAX_BINS, (limits.TALLY_NUMBERS - _size(parts.values(), 0)) // max(histograms, 1))
+    # This part is added after the bins are fixed, so it changes no metric. It may exceed the limit, because a detailed
+    # tally is never sent. It is needed only for a trainer that returns its answers.
     if detailed and spec.predicts and spec.kind != "detection":
         part, _ = recipe_of(spec, "r2_score" if spec.kind == "regression" else "balanced_accuracy")
         parts.setdefault(part.name, part)

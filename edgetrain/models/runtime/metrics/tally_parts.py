@@ -160,8 +160,10 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
         return _mean_part(metric), _mean
     name = SHORT_METRICS.get(metric, metric)
     width = len(spec.labels)
-    first = int(spec.kind == "classification" and width == 2)  # see `Answers.counted`
-    foreground = slice(int(spec.kind == "classification"), None)  # see `Answers.foreground`
+    first = int(spec.kind == "classification" and width == 2)  # of two classes, only the second counts
+    foreground = slice(int(spec.kind == "classification"), None)  # class 0 is the background
+    # The sizes: `labels` has right answers, examples and answers for each label. `pooled labels` has these three once,
+    # after the number of all labels. `moments` has five wide sums for each number (`_count_moments`).
     by_label = Part("labels", lambda sample, _: sample.classes.counts, 3 * width)
     pooled = Part("pooled labels", _count_pooled, 4)
     moments = Part("moments", _count_moments, 5 * WIDTH * width, digits_from=0)
@@ -183,6 +185,7 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
         "pr_auc": (ranks, _pr_auc),
         "root_mean_squared_error": (_mean_part("mean_squared_error"), lambda *sums: float(np.sqrt(_mean(*sums)))),
     }
+    # Each class has its number of objects, and for each overlap a histogram of right and one of wrong detections.
     for key, overlaps in (("ap50", 1), ("ap", OVERLAPS)):
         part = Part(key, partial(_count_detections, overlaps), width, 2 * overlaps * width)
         recipes[key] = part, partial(_average_precision, overlaps, width)
@@ -192,6 +195,7 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
 def constant_recipe(spec: TaskSpec, room: int) -> tuple[Part, Formula]:
     """Return the counts for a detector's constant box, in about `room` numbers, and the formula of its AP50."""
     classes = len(spec.labels)
+    # Each class takes one number for its objects, and one for each box.
     boxes = grid_boxes(room // classes - 1)
     part = Part(CONSTANT_AP50, lambda sample, _: count_hits(sample.labels, classes, boxes), classes * (1 + len(boxes)))
     return part, lambda sums, images, _: best_constant(sums.reshape(classes, -1), images)
@@ -201,6 +205,7 @@ def constant_recipe(spec: TaskSpec, room: int) -> tuple[Part, Formula]:
 
 
 def _mean_part(metric: str) -> Part:
+    # The first number counts the clients whose value is not a number. The digits of the sum follow.
     return Part(metric, partial(_count_mean, metric), 1 + WIDTH, digits_from=1)
 
 
@@ -265,6 +270,7 @@ def errors_in(sums: Counts, rows: int) -> list[NumberErrors]:
     """Return the errors of each predicted number, from the sums of the part `moments`."""
     errors = []
     for digits in sums.reshape(-1, 5 * WIDTH):
+        # The means of the truth t, of t², of the error e and of e², as exact fractions.
         t, tt, e, ee, _ = (total / rows for total in decode_digits(digits))
         variance = tt - t * t if tt - t * t > NO_VARIANCE else 0
         errors.append(
@@ -294,7 +300,7 @@ def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> flo
                 if true_variance and predicted_variance
                 else 0.0
             )
-        else:
+        else:  # the concordance correlation
             values.append(
                 float(2 * covariance / (true_variance + predicted_variance + e * e)) if true_variance else 0.0
             )
@@ -348,6 +354,8 @@ def _count_ranks(answers: Answers, bins: int) -> Counts:
     chances = answers.log_chances[:, answers.counted]
     with np.errstate(divide="ignore"):  # the logit of a certain class is infinite
         logits = chances - np.log(-np.expm1(chances)) if answers.is_exclusive else answers.logits
+    # Bins are equally wide in arcsinh(logit). Then each example gets the number of its histogram, 2 * label if it has
+    # the label and one more if not, so that a single `bincount` fills them all.
     places = _bins_of(np.arcsinh(logits), -math.asinh(LOGIT), math.asinh(LOGIT), bins)
     histograms = 2 * np.arange(chances.shape[1]) + ~answers.truth[:, answers.counted]
     return np.bincount((histograms * bins + places).reshape(-1), minlength=2 * chances.shape[1] * bins)
@@ -360,6 +368,8 @@ def list_rank_logits(bins: int) -> Array:
 
 def _auc(labels: int, sums: Counts, _: int, only_defined: bool) -> float:
     """Return the AUC; the examples in a bin count as having equal scores."""
+    # Bins go from high scores to low ones. An example without the label is outranked by those with it in earlier bins,
+    # and by half of those in its own.
     areas = [
         float(lacks @ (has.cumsum() - has / 2) / (has.sum() * lacks.sum()))
         for has, lacks in sums.reshape(labels, 2, -1).astype(np.float64)
@@ -398,6 +408,7 @@ def _count_detections(overlaps: int, sample: Sample, bins: int) -> Counts:
 
 def score_counts_of(sums: Counts, classes: int, images: int) -> ScoreCounts:
     """Return the detections of all classes by their scores, from the sums of the part `ap50`."""
+    # [classes, 2, bins] is summed over the classes, and each bin is then divided into `SCORES_IN_BIN` equal parts.
     right, wrong = np.maximum(sums[classes:], 0).reshape(classes, 2, -1).sum(0, np.float64).repeat(SCORES_IN_BIN, 1)
     edges = np.linspace(_logit(TOP_SCORE), _logit(MIN_SCORE), len(right) + 1)
     scores = 1 / (1 + np.exp(-(edges[1:] + edges[:-1]) / 2))
@@ -425,5 +436,6 @@ def _average_precision(overlaps: int, classes: int, sums: Counts, _: int, only_d
             continue
         for right, wrong in by_overlap:
             best = np.maximum.accumulate(_precisions(right, wrong)[::-1])[::-1]
+            # For each recall, take the first bin that reaches it. One that is never reached gets the appended 0.
             values.append(np.append(best, 0)[np.searchsorted(right.cumsum() / objects, RECALLS)].mean())
     return mean_of(values, 0.0, only_defined=only_defined)

@@ -64,6 +64,7 @@ def measured(
             values[name] = CLASS_METRICS[full](answered)
             continue
         truth, predicted = numbers_of(labels, answers, answered)
+        # R² and correlations are undefined if a true number never varies, which is when its range is 0.
         if not only_defined or full not in OF_VARIANCE or np.ptp(truth, axis=0).all():
             values[name] = NUMBER_METRICS[full](truth, predicted)
     return {name: value for name, value in values.items() if not (only_defined and math.isnan(value))}

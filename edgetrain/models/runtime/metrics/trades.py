@@ -37,6 +37,7 @@ def count_trades(spec: TaskSpec, truth: Array, logits: Array) -> tuple[Trade, ..
     def count_at(label: int, threshold: float) -> tuple[int, int]:
         thresholds = spec.thresholds
         if threshold != current[label]:
+            # The thresholds of all classes add up to 1, so the others make room in proportion.
             thresholds = replace_thresholds(spec.labels, current, {spec.labels[label]: threshold})
         truths = truth[decide_classes(logits, thresholds, are_logits=True) == label]
         finds = int(np.count_nonzero(truths == label))
@@ -65,6 +66,7 @@ def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Ar
     if not is_consistent or not rare:
         return ()
     (label,) = rare
+    # For the first class, the two histograms swap their roles, and the logits change their sign.
     class_histogram, others_histogram = histograms if label else histograms[::-1]
     class_logits = logits if label else -logits
 
@@ -80,6 +82,7 @@ def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Ar
 
 def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> list[int]:
     """Return the classes with test examples that get a table, the rarest first. Of two classes, one always does."""
+    # A low threshold marks a class as rare, too. Ties go to the class with fewer examples, and then to the later one.
     rarest_first = sorted(range(len(sizes)), key=lambda at: (thresholds[at], sizes[at], -at))
     if len(sizes) == 2:
         is_unequal = min(sizes) < RARE * max(sizes)  # then the rare class stays the same, whatever its threshold
@@ -103,6 +106,8 @@ def _tabulate(label: str, examples: int, total: int, current: float, count_at: C
     )
     others = [candidate for candidate in nearest if candidate != current][: 2 * MAX_ROWS]
     counts = {candidate: count_at(candidate) for candidate in (current, *others)}
+    # A threshold cuts the examples into those that get the class and those below. `select_cuts` keeps, nearest first,
+    # the cuts that leave `limits.MIN_GROUP` examples between any two. There are spare candidates for that.
     below = [total - sum(counts[candidate]) for candidate in others]
     kept = select_cuts(below, total, limits.MIN_GROUP, [total - sum(counts[current])])[: MAX_ROWS - 1]
     if not kept:
