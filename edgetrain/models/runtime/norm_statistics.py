@@ -53,6 +53,7 @@ def with_statistics_of(
     def step(start: Mapping[str, Float32], few: npt.NDArray[np.int64]) -> Mapping[str, Float32]:
         """Return the weights after one step on these rows, starting from these statistics."""
         try:
+            # With a learning rate of 0, only the statistics change.
             return program.train_on({**weights, **start}, x, y, ClientSettings(), [(few, 0.0)]).weights
         except TrainingFailed as error:
             raise ModelDiverged(f"the statistics of {len(x)} examples cannot be computed: {error}") from error

@@ -66,10 +66,11 @@ class Momentum(Optimizer):
     name = "momentum"
 
     def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
-        """See `Optimizer`."""
+        """Turn the gradients into steps, in place, and update the velocities."""
         momentum = np.float32(self.settings["momentum"])
         for step in gradients:
             step *= np.float32(learning_rate)
+        # `RmsProp` may have no momentum, and then has no velocities.
         for step, velocity in zip(gradients if momentum else (), self.first, strict=True):
             velocity *= momentum
             velocity += step
@@ -85,7 +86,7 @@ class RmsProp(Momentum):
     name = "rmsprop"
 
     def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
-        """See `Optimizer`."""
+        """Divide the gradients by their moving root mean squares, and turn them into steps, in place."""
         for step, square in zip(gradients, self.second, strict=True):
             square += np.float32(1 - self.settings["beta_2"]) * (step * step - square)
             step /= np.sqrt(square + np.float32(self.settings["optimizer_epsilon"]))
@@ -115,7 +116,7 @@ class Adam(Optimizer):
         self._steps = self._earlier = 0
 
     def restart(self) -> None:
-        """See `Optimizer`."""
+        """Clear the moments and the count of steps."""
         super().restart()
         self._steps = self._earlier = 0
 
@@ -134,12 +135,12 @@ class Adam(Optimizer):
         return 1 - self._beta_2 ** (self._earlier + self._steps)
 
     def next_rate(self, learning_rate: float) -> float:
-        """See `Optimizer`."""
+        """Count a step, and return its learning rate with the bias corrections of both moments."""
         self._steps += 1
         return learning_rate * sqrt(self._correction) / (1 - self._beta_1**self._steps)
 
     def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
-        """See `Optimizer`."""
+        """Update both moments, and turn the gradients into steps, in place."""
         rate = np.float32(self.next_rate(learning_rate))
         for step, first, second in zip(gradients, self.first, self.second, strict=True):
             first += np.float32(1 - self._beta_1) * (step - first)

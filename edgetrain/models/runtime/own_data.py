@@ -77,6 +77,7 @@ class OwnData:
         kind = type(whole)
         is_stream = any(base.__name__ == "IterableDataset" for base in kind.__mro__)
         is_divisible = hasattr(kind, "__getitem__") and not is_stream and not issubclass(kind, Mapping | str | bytes)
+        # A `DataLoader` is recognised by one of its attributes, so that PyTorch need not be imported.
         return cls(reading, len(whole), kind.__name__, is_divisible, hasattr(kind, "multiprocessing_context"))
 
     def encoded(self) -> bytes:
@@ -146,6 +147,7 @@ class Subset:
         return len(self._indices)
 
     def __getitem__(self, index: Any) -> Any:
+        # Only the first axis is translated into the whole object's numbers, so `data[rows, 0]` works, too.
         first, *others = index if isinstance(index, tuple) else (index,)
         if isinstance(first, str):
             raise TypeError(_only_items(f"the column {first!r}"))

@@ -44,6 +44,7 @@ def secret_draws() -> np.random.Generator:
 
 def poisson_batches(examples: int, sampling_rate: float, steps: int) -> Iterator[Int64]:
     """Yield the row numbers of each batch. A batch may be empty, and is a step all the same."""
+    # Each example draws 64 secret bits. The 1 is subtracted, and `<=` used, so that a rate of 1 still fits uint64.
     threshold = np.uint64(int(sampling_rate * 2**64) - 1)
     for _ in range(steps):
         yield np.flatnonzero(np.frombuffer(secrets.token_bytes(8 * examples), np.uint64) <= threshold)
@@ -63,6 +64,8 @@ class NoisyGradients:
         self._weights = weights
         #: The gradient for a sum of 1.
         self.unit = privacy.clip_norm / UNITS / (privacy.sampling_rate * examples)
+        # All tensors are laid out in one vector. `_rows` has such a vector for each example that is clipped in one go,
+        # and `_views` the same memory in the tensors' shapes.
         *self._ends, self._size = accumulate(tensor.size for tensor in weights)
         self._rows = np.empty((min(MAX_EXAMPLES_AT_ONCE, -(-CLIPPED_AT_ONCE // self._size)), self._size))
         self._views = [self._tensors(row) for row in self._rows]

@@ -53,7 +53,7 @@ class SelfTrainingProgram(Protocol):
         clock: Callable[[], float] = time.time,
         round_number: int = 1,
     ) -> Outcome:
-        """See `TrainingProgram.train`."""
+        """Train from the weights `base` on the examples. The arguments are those of `TrainingProgram.train`."""
         ...
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
@@ -101,6 +101,7 @@ def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
     Raises:
         ProgramInvalid: it has other code or another learner, or the terms name none.
     """
+    # `as_trained` has no learner if these settings train the task's solved layer by gradient steps instead.
     if spec.as_trained(terms.settings).learner != terms.learner:
         raise ProgramInvalid("task.json and the ticket differ in their learner: expected the same one, or none")
     code = None if spec.trainer is None else spec.trainer.code

@@ -32,7 +32,9 @@ class SavedFeatures:
         """Use `folder`, which together with the folders beside it takes at most `most_bytes`."""
         self._folder = folder
         self._most_bytes = most_bytes
+        # `open` has just touched the folder, so this is the current time by the same clock as the files' times.
         self._opened = folder.stat().st_mtime_ns
+        # The bytes that may still be written before the cache is measured again.
         self._room = 0
         self._is_full = False
 
@@ -87,6 +89,7 @@ class SavedFeatures:
         """
         files = []
         for file in self._folder.parent.glob("*/*"):
+            # Such a file is the temporary one of a write.
             if is_scratch(file.name):
                 continue
             with suppress(FileNotFoundError):  # another process has deleted or renamed it

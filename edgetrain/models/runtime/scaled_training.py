@@ -57,9 +57,11 @@ def compute_scaled_change(
     scaler = Scaler(program.spec, scaling, estimate)
     change = {name: np.zeros_like(values) for name, values in base.items()}
     if round_number > scaling.rounds:
+        # The global model takes raw examples. These weights give the same answers for standardised ones.
         start = scaler.unfold(base)
         outcome = program.train(start, x, y, settings, secret_draws(), deadline=deadline, clock=clock, scaler=scaler)
         return replace(outcome, weights=change | {name: outcome.weights[name] - start[name] for name in start})
+    # A round that measures. An example's *terms* are the vector from whose mean the estimate is improved.
     labels, _ = program.weigh_labels(x, y)
     seen = program.features_of(x)
 

@@ -116,6 +116,7 @@ class Rule:
         if self.proximal_mu:
             arrays |= {(i, "anchor"): self.anchor[i] for i in self.learned}
         for name in ("first", "second"):
+            # x
             if moments := getattr(self.optimizer, name, ()):
                 arrays |= {(i, name): moment for i, moment in zip(self.learned, moments, strict=True)}
         return arrays
@@ -214,6 +215,7 @@ def examples_trained(examples: int, settings: ClientSettings) -> int:
 
 
 def _batches_of_pass(examples: int, settings: ClientSettings) -> int:
+    # The division is rounded up. `EvenBatches` takes fewer batches if one would have less than `least` examples.
     usual = -(-examples // settings.batch_size)
     return max(1, min(usual, examples // settings.least)) if isinstance(settings, EvenBatches) else usual
 

@@ -219,10 +219,13 @@ class TrainingProgram:
         Dropout, and chooses the views of images.
 
         Raises:
-            DataInvalid, TrainingFailed: see `train`.
+            DataInvalid: the examples or `base` do not match `spec`, or `example_privacy` cannot cover the program.
+            TrainingFailed: the loss is not finite.
         """
         sample_weights = y.get(SAMPLE_WEIGHT)
         y = self._checked(x, y)
+        # First prepare the weights of the labels, the rule and the source of examples, and then take the steps.
+        # `noisy_gradients` is None unless these are steps of DP-SGD.
         noisy_gradients = self._noisy_gradients(settings, len(x), 1.0 if scaler is None else scaler.gradient_unit)
         weighting = self._weighting(x, y, sample_weights, is_training=True)
         weigh = None
@@ -236,6 +239,7 @@ class TrainingProgram:
         else:  # DP-SGD needs draws that cannot be repeated from the round's seed
             self._draws = secret_draws()
         planned, examples_of = self._examples(x, y, settings, planned)
+        # A batch of several parts is fetched at once only if its inputs are plain rows of `x`, and few enough.
         is_in_memory = self.spec.features is None and not settings.views
         fetched_rows = MAX_FETCHED_INPUTS // self.spec.x.size if is_in_memory else 0
         loss_sum = 0.0
@@ -315,6 +319,8 @@ class TrainingProgram:
         arrays = self._checked_weights(weights)
         if self.spec.features is None or not len(x):
             return self._engine.infer(arrays, x)
+        # The features of a few batches are in memory at once: as many as fit, at 4 bytes for each number, or one for
+        # each thread if that is more.
         fitting = limits.KEPT_FEATURES_BYTES // (4 * self.spec.seen.size * self.spec.program_batch)
         seen = self._features.of(x)
         step = min(INFERRED_AT_ONCE, max(fitting, self.threads)) * self.spec.program_batch
@@ -337,7 +343,7 @@ class TrainingProgram:
             self._features.guard = None
 
     def weigh_labels(self, x: Array, y: Mapping[str, Array]) -> tuple[Float32, Float32 | None]:
-        """Check a learner's examples, and return their labels and weights.
+        """Check a learner's examples, and return their labels and weights; None for a program without weights.
 
         Classes are not `balanced`, which depends on other examples.
 
@@ -345,6 +351,7 @@ class TrainingProgram:
             DataInvalid: see `train`.
         """
         labels = self._checked(x, y)
+        # `is_training` only decides whether the classes' weights apply.
         weighting = self._weighting(x, labels, y.get(SAMPLE_WEIGHT), is_training=self.spec.class_weight != "balanced")
         return labels[self.spec.y[0].name], None if weighting is None else weighting.weights
 
@@ -382,6 +389,8 @@ class TrainingProgram:
                 # More threads draw views further ahead, which must not change the numbers of Dropout.
                 planned = list(planned)
                 draws = draws.spawn(1)[0]
+            # Only detectors have views, and their one target is the objects. `ahead` is a second pass over the batches,
+            # from which views are prepared before their steps.
             name, objects = next(iter(y.items()))
             planned, ahead = tee(planned)
             # DP-SGD bounds the influence of one example, which in mosaics would change the gradients of others.

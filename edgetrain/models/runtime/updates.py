@@ -175,6 +175,7 @@ def make_update(
             examples = own_choices.accepted(outcome.examples)
         is_private = terms.privacy is not None or terms.settings.example_privacy is not None
         train_metrics.append(None if is_private else outcome.train_metrics)
+        # Noise also goes into weights that a trainer never changes, so their owner is advised to declare them frozen.
         is_noised = terms.privacy is not None and program.spec.trainer is not None
         for sentence in (*outcome.notes, *(_describe_unchanged_weights(start, outcome.weights) if is_noised else ())):
             note(sentence)
@@ -232,6 +233,7 @@ def _make_sums_update(
     )
     if summed is None:
         raise UpdateLate("the round's deadline passed while the examples were summed", client=assignment.client)
+    # Raises if a sum is larger than this many examples can give.
     check_sums(summed.sums, len(x), terms.learner.max_term, client=assignment.client)
     file = get_update_format(terms).encode({SUMS: summed.sums}, spec.exchanged(terms.settings), assignment, len(x))
     return TrainedUpdate(file, len(x), summed.loss)
@@ -279,6 +281,7 @@ def _encode_update(
     client = assignment.client
     terms = assignment.terms
     reported_examples = assignment.get_reported_examples(examples)
+    # Moving means and variances that stay with the client keep their place in the update, as zeros.
     local_statistics = list_local_statistics(spec, terms.norm_statistics)
     for name in local_statistics:
         delta[name] = np.zeros_like(delta[name])

@@ -22,6 +22,8 @@ class Weighting:
 
     def of(self, rows: Array) -> Float32:
         """Return the weights of a batch, scaled for a program, which divides by the number of all labels."""
+        # Dividing by the fraction that counts turns the program's mean over all labels into one over those that count.
+        # If all are padding, the weights are zeros already.
         share = 1.0 if self.counted is None else float(self.counted[rows].mean())
         return np.asarray(self.weights[rows] / np.float32(share or 1), np.float32)
 

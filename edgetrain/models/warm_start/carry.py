@@ -72,6 +72,7 @@ def plan_carry(
         change = plan_trees(old, new, classes, inputs, only_old=only_old)
         return Carry() if change is None else Carry((change,), tuple(_describe(new, classes, inputs, [])))
     shapes = {tensor.name: tensor.shape for tensor in old.weights}
+    # The weights that the version lacks and need not have. They keep the new model's initial values.
     may_lack = {*optional, *new.statistics} - shapes.keys()
     wanted = {tensor.name: tensor.shape for tensor in new.weights if tensor.name not in may_lack}
     if old.model != new.model and shapes.keys() != wanted.keys():
@@ -119,6 +120,7 @@ def _check_related(old: TaskSpec, new: TaskSpec, classes: NameMatch, inputs: Inp
         raise CannotCarry(
             f"the task has none of its labels ({listed(old.labels) or 'they have no names'})", "restore their names"
         )
+    # An old input without `factors` follows from no new input, so it was removed.
     if inputs is not None and not any(one.factors for one in inputs.inputs):
         raise CannotCarry(f"the task has none of its inputs ({listed(inputs.old.names)})", "restore their names")
 
@@ -128,6 +130,7 @@ def _refuse_other_model(old: TaskSpec, new: TaskSpec, shapes: Shapes, wanted: Sh
     name = next(name for name in wanted | shapes if shapes.get(name) != wanted.get(name))
     old_shape, new_shape = (list(one[name]) if name in one else "missing" for one in (shapes, wanted))
     remedy = "restore its layers" if old.model == new.model else f"return to model {old.model}"
+    # The task now has frozen weights, and the version has more trained ones: it may have trained the backbone, too.
     if new.constants and shapes.keys() > wanted.keys():
         remedy = "if its backbone was tuned, train with tune_backbone again"
     elif old.x != new.x and match_inputs(old, new) is None:

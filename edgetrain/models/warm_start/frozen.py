@@ -42,6 +42,8 @@ def compare_features(spec: TaskSpec, old: Front, new: Front) -> Array:
     Raises:
         CannotCarry: they differ in more than scale.
     """
+    # Probe within the inputs that the task accepts: by default pixels for an image, and otherwise 0 to 1. The probes
+    # [PROBES, inputs] are random with growing amplitudes, and the first has only the two extremes.
     low, high = np.clip(spec.preprocessing.get(X_RANGE, (0, 255 if len(spec.x.shape) == 3 else 1)), -1e5, 1e5)
     shares = np.random.default_rng(0).random((PROBES, spec.x.size)) * np.linspace(0.25, 1, PROBES)[:, None]
     x = low + (high - low) * shares

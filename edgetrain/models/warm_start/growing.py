@@ -24,10 +24,12 @@ def plan_growth(old: TaskSpec, new: TaskSpec, shapes: Shapes) -> Change | None:
     if not 1 < len(before) <= len(after):
         return None
     wanted = {tensor.name: tensor.shape for tensor in new.weights}
+    # The number of units that the old last layer reads, which a further layer has to pass on.
     width = shapes[before[-1][0]][0]
     # For each new layer, the old one that it takes over. Further layers (None) come just before the last.
     sources = [*before[:-1], *[None] * (len(after) - len(before)), before[-1]]
     carried_shapes = [(width, width) if source is None else shapes[source[0]] for source in sources]
+    # [layers, 2]: by how many rows (inputs) and columns (units) each kernel grows.
     room = np.array([wanted[kernel] for kernel, _ in after]) - np.array(carried_shapes)
     # No layer may shrink, and the numbers of inputs and of outputs must stay.
     if room.min() < 0 or room[0, 0] or room[-1, 1]:
@@ -53,6 +55,7 @@ def _list_dense_layers(spec: TaskSpec) -> list[tuple[str, str]]:
     layers = list[tuple[str, str]]()
     for number in range(min(numbers, default=0), max(numbers, default=-1) + 1):
         step = spec.plan[number]
+        # Results are numbered from 1, so `number` is that of the step before: a chain reads nothing else.
         if layers and step.sources != (number,):
             return []
         if step.operator in NEUTRAL:

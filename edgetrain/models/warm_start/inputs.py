@@ -50,6 +50,9 @@ def plan_inputs(
         CannotCarry: that layer, or the scaling before it, is not known.
     """
     starts = make_scaling(old.seen.shape), make_scaling(new.seen.shape)
+    # With frozen layers there are three cases. If they only normalise, they count as part of the scaling. If they
+    # cannot be run or compared, they are taken to be unchanged. Otherwise their features are compared, and these take
+    # the place of the inputs, so that `match` no longer applies.
     if old.features or new.features:
         if fronts is not None:
             old_scaling, new_scaling = map(measure_normalization, (old, new), fronts)
@@ -69,8 +72,10 @@ def _plan_first_layer(
     old: TaskSpec, new: TaskSpec, match: InputMatch | None, starts: tuple[Array, Array], shapes: Shapes
 ) -> Change | None:
     """Do the same as `plan_inputs`, given the scalings that the two models' trainable parts get."""
+    # Inputs without names cannot be matched. `plan_carry` refuses the weights if their shapes then differ.
     if match is None and old.seen.shape != new.seen.shape:
         return None
+    # For each model, the steps that first compute with the inputs, each with its scaling. Without a plan, none.
     before, after = map(trace_inputs, (old, new), starts)
     if not before or not after:
         _check_column_scales(match)
@@ -80,6 +85,8 @@ def _plan_first_layer(
     old_step, old_scaling = before[0]
     new_step, new_scaling = after[0]
     is_single = len(before) == len(after) == 1 and old_step.operator == new_step.operator
+    # One dense layer can make up for any change of columns. Other linear layers can make up only for new scales, and a
+    # batch normalisation only for a new order.
     if is_single and old_step.operator == "dense" and match is not None:
         return _plan_dense(
             get_layer(old, old_step), match, old_scaling.reshape(-1, 3), new_scaling.reshape(-1, 3), shapes
@@ -110,7 +117,9 @@ def _plan_dense(layer: Layer, match: InputMatch, old: Array, new: Array, shapes:
     """
     if np.array_equal(old, new) and match.inputs == tuple(OldInput({at: 1.0}) for at in range(match.new.width)):
         return None
+    # The row of the new kernel that reads each new input.
     rows = {int(place): row for row, place in enumerate(new[:, PLACE]) if new[row, SCALE]}
+    # The column of each old input. A column has an input for each scale, and one more if it marks gaps.
     columns = [column for column in match.old.columns for _ in range(len(column.scales) + column.gaps)]
     terms = list[tuple[int, int, float]]()  # the old row, the new row, and the factor
     shifts = np.zeros(len(old))
@@ -142,6 +151,8 @@ def _plan_dense(layer: Layer, match: InputMatch, old: Array, new: Array, shapes:
 
 def _plan_rescaling(layer: Layer, step: PlanStep, old: Array, new: Array) -> Change:
     """Plan a linear layer whose inputs keep their places, and have the scaling `new` instead of `old`."""
+    # A dense kernel has a row for each number, and a convolution's for each channel. All positions share the latter, so
+    # they must have the same scale and offset.
     rows = old[..., SCALE].size if step.operator == "dense" else old.shape[2]
     old = old.reshape(-1, rows, 3)
     new = new.reshape(-1, rows, 3)
@@ -165,6 +176,7 @@ def _plan_by_shape(old: TaskSpec, new: TaskSpec, match: InputMatch, shapes: Shap
     axes = find_axes(old, new, (match.old.width, match.new.width), -2)
     pairs = _pair_inputs(match)
     names = [name for name, _ in axes]
+    # They must be the model's first weights: any vectors, such as a normalisation's, and then one matrix.
     if names != [*shapes][: len(names)] or [len(shapes[name]) for name in names] != [*[1] * (len(names) - 1), 2]:
         raise CannotCarry(
             "the columns have changed, and the shapes do not show which weights read them "
@@ -177,6 +189,7 @@ def _plan_by_shape(old: TaskSpec, new: TaskSpec, match: InputMatch, shapes: Shap
     def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
         for name, axis in axes:
             rows = np.moveaxis(weights[name], axis, 0)
+            # A new input gets a vector's initial value, and a row of zeros in the matrix, so it has no effect yet.
             moved = fresh[name].copy() if rows.ndim == 1 else np.zeros((match.new.width, rows.shape[1]))
             moved[[*pairs.values()]] = rows[[*pairs]]
             weights[name] = np.moveaxis(moved, 0, axis)

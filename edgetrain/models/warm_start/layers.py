@@ -74,8 +74,10 @@ def trace_outputs(spec: TaskSpec) -> tuple[PlanStep, Array, Array]:
     step = spec.plan[-1]
     scale = np.ones(1)
     offset = np.zeros(1)
+    # Walk back through the steps that only scale. The source 0 is the model's input, where the walk has to end.
     while (step_scaling := _read_scaling(spec, step)) is not None and step.sources[0]:
         step_scale, step_offset = step_scaling
+        # Factors of different lengths cannot be combined, unless they are single numbers.
         if len({scale.size, offset.size, step_scale.size, step_offset.size} - {1}) > 1:
             break
         # This step comes before those seen so far, so their scale applies to its offset.
@@ -126,6 +128,7 @@ def _read_scaling(spec: TaskSpec, step: PlanStep) -> tuple[Array, Array] | None:
     """Return the constant factor and offset that a step applies to its first source, if it does nothing else."""
     if step.relu or step.activation:
         return None
+    # A neutral step has the defaults, a scale of 1 and an offset of 0.
     if step.operator in ("rescaling", *NEUTRAL):
         return np.array(step.scale), np.array(step.offset)
     if step.operator not in ("add", "multiply") or len(step.sources) != 2 or not step.sources[1]:

@@ -68,6 +68,8 @@ def plan_outputs(
             for spec, (step, scale, offset), size in zip((old, new), traced, sizes, strict=True)
         ):
             layers = get_layer(old, steps[0]), get_layer(new, steps[1])
+        # Without a linear layer with a bias, no scaling can be made up for. The outputs may still move if the scaling
+        # is unchanged and the same for all of them, so that it can be ignored.
         is_uniform = all(values.size == 1 for scaling in scalings for values in scaling)
         if layers is None or layers[0].bias is None or any(step.relu or step.activation for step in steps):
             if is_rescaled or not (is_same or is_uniform):
@@ -88,6 +90,7 @@ def plan_outputs(
         resize(shapes, layer.bias, 0, sizes[1])
 
     def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
+        # Fold the old scaling into the weights, move the outputs, and take the new scaling out again.
         kernel = move_outputs(np.moveaxis(weights[layer.kernel], axis, -1) * scale, np.zeros(sizes[1]), classes, new)
         weights[layer.kernel] = np.moveaxis(kernel / new_scale, -1, axis)
         if layer.bias is not None and new_layer.bias is not None:
@@ -122,6 +125,7 @@ def _count_outputs(spec: TaskSpec) -> int:
     last = spec.weights[-1].shape[-1:] if spec.weights else ()
     if spec.kind == "classification" and len(spec.labels) == len(OF_SINGLE_LOGIT) and last == (1,):
         return 1
+    # Without names of labels, it is the last axis of the last weight. `last` has that one number, or none.
     return (len(spec.labels) or sum(last)) + BOX_NUMBERS * (spec.kind == "detection")
 
 
@@ -129,6 +133,7 @@ def _find_by_shape(old: TaskSpec, new: TaskSpec, sizes: tuple[int, int], shapes:
     """Return the last kernel with its bias, and its axis of outputs, if no other axis has the size of the outputs."""
     axes = sorted(find_axes(old, new, sizes, -1), key=lambda found: -len(shapes[found[0]]))
     names = [name for name, _ in axes]
+    # The weights that were found must be one kernel and at most one vector, and the last of the model.
     is_one_layer = [len(shapes[name]) > 1 for name in names] in ([True], [True, False])
     has_own_layout = new.trainer is not None and new.kind == "detection"
     if has_own_layout or not is_one_layer or {*names} != {*[*shapes][-len(names) :]}:

@@ -38,6 +38,8 @@ def plan_trees(
         raise CannotCarry("it has trees of version 2, and the task now has version 1", "restore Trees(version=2)")
     before = list_features(old)
     after = list_features(new)
+    # A feature has its first input, its number of categories (0 for a number), and `mark`: the input that marks its
+    # gaps, which is negative if there is none.
     layouts = [[(one.input, one.categories, one.mark) for one in features] for features in (before, after)]
     if inputs is None and layouts[0] != layouts[1]:
         raise CannotCarry("the inputs have changed, and have no names to match them by", "restore them")
@@ -82,6 +84,8 @@ def _move_terms(
             continue
         feature[term] = owners[max(new_places)]
         new = after[feature[term]]
+        # A term stands for the number itself, for its gaps, or for one category. Categories count from 1, and the code
+        # after the last is a gap.
         if code[term] == NUMBER:
             is_kept[term] = True
         elif code[term] == GAP or code[term] > old.categories:
@@ -109,6 +113,8 @@ def _move_splits(
     owners = _find_owners(after)
     subsets = [weights["subsets"][0]]
     children = dict[int, int]()
+    # A leaf is its own left child, so these are the splits. The right child follows the left one. `turns` says for each
+    # code whether it goes right: 0 is an unknown word, then come the categories, and then a gap.
     for node in np.flatnonzero(forest.left != np.arange(len(forest.left))).tolist():
         old = before[forest.feature[node]]
         turns = forest.subsets[forest.subset[node]]
@@ -120,6 +126,7 @@ def _move_splits(
         weights["feature"][node] = owners[max(new_places)]
         new = after[owners[max(new_places)]]
         if old.categories:
+            # The old code for each new one. Those that stay 0 are treated like unknown words.
             codes = np.zeros(new.categories + 2, np.intp)
             row = np.zeros_like(subsets[0])
             codes[-1] = (old.categories + 1) * (old.mark >= 0)
@@ -139,6 +146,8 @@ def _skip_splits(weights: Weights, children: Mapping[int, int]) -> None:
     """Replace nodes by one of their children, and drop the nodes that no example reaches any longer."""
     nodes = np.arange(len(weights["left"]))
     sources = np.arange(len(weights["left"]))
+    # `sources` has the node whose content each one takes. Children come after their parents, so going backwards
+    # resolves chains of skipped splits, and going forwards finds all nodes that are reached.
     for node in sorted(children, reverse=True):
         sources[node] = sources[children[node]]
     is_leaf = weights["left"][sources] == sources
@@ -146,6 +155,7 @@ def _skip_splits(weights: Weights, children: Mapping[int, int]) -> None:
     is_reached = np.isin(nodes, weights["roots"])
     for node in np.flatnonzero(~is_leaf).tolist():
         is_reached[left[node] : left[node] + 2] |= is_reached[node]
+    # The new number of each node that remains.
     places = is_reached.cumsum() - 1
     weights.update({name: weights[name][sources[is_reached]] for name in BY_NODE})
     weights.update(left=places[left[is_reached]], roots=places[weights["roots"]])

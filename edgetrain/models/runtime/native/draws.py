@@ -25,7 +25,9 @@ def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[
         draws.random(dtype=np.float32, out=out)
         return
     state = bits.state
-    first = state["has_uint32"]  # each step gives two numbers, and NumPy may have kept one
+    # Each 64-bit step of the generator gives two float32 numbers. C draws only whole pairs, so NumPy draws the first
+    # number if it has kept half a step, and the last one if an odd number remains.
+    first = state["has_uint32"]
     pairs = (len(out) - first) // 2
     draws.random(dtype=np.float32, out=out[:first])
     state_high, state_low = divmod(state["state"]["state"], 2**64)

@@ -72,6 +72,8 @@ class NativeEngine:
             raise MemoryError(f"no memory for a network of {len(steps)} steps")
         self._memory = aligned_zeros((size,), np.uint8)
         self._at = ctypes.c_void_p(self._memory.ctypes.data)
+        # C writes the addresses of the labels, of their weights in the loss (`factors`), of the random numbers and of
+        # the input, and then that of each step's result. ctypes reads a null pointer as None.
         addresses = (ctypes.c_void_p * (4 + len(steps)))()
         library.network_make(self._at, ctypes.byref(description), addresses)
         labels, factors, noise, x, *results = (address or 0 for address in addresses)
@@ -81,12 +83,14 @@ class NativeEngine:
         self._noise = self._view(noise, spec.noise)
         self._answer = self._view(results[-1], room, *(answer or (last.size,)))
         for laid, result in zip(steps, results, strict=True):
+            # A constant's values are written once, for every example of a batch.
             if laid.step.operator == "constant":
                 self._view(result, room, laid.shapes.result.size)[...] = laid.step.values
         self._weights_in_c = description.weights[: len(spec.weights)]
         pairs = list(zip(self._weights_in_c, spec.weights, strict=True))
         self._weights = [self._view(weight_in_c.values, *tensor.shape) for weight_in_c, tensor in pairs]
         self._gradients = [self._view(weight_in_c.gradient, *tensor.shape) for weight_in_c, tensor in pairs]
+        # The plan's last step has a factor for all gradients.
         self._gradient_scale = spec.plan[-1].gradient_scale
         self._has_statistics = bool(spec.statistics)
         self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
@@ -94,40 +98,41 @@ class NativeEngine:
         self._rule_in_c = description.rule.contents
         #: The arrays of the latest rules, with their addresses. Clients that train in turn share an optimiser's.
         self._located: dict[tuple[int, str], tuple[weakref.ref[Float32], int]] = {}
+        # The memory of each thread's copy of the network, for DP-SGD. The list keeps it alive.
         self._copies = list[Array]()
 
     def weight(self, place: int) -> Float32:
-        """See `Engine`."""
+        """Return a view of the weight at this position of the spec."""
         return self._weights[place]
 
     def set_weights(self, weights: Sequence[Float32]) -> None:
-        """See `Engine`."""
+        """Overwrite all weights."""
         for weight, new in zip(self._weights, weights, strict=True):
             self._copy(weight, new)
 
     def copied_weights(self) -> list[Float32]:
-        """See `Engine`."""
+        """Return a copy of each weight."""
         return [self._copy(np.empty_like(weight), weight) for weight in self._weights]
 
     def gradient(self, place: int) -> Float32:
-        """See `Engine`."""
+        """Return a view of a weight's gradient, as the method `gradients` has stored it."""
         return self._gradients[place]
 
     def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
-        """See `Engine`."""
+        """Store the gradients of one program batch, times the learning rate, and return its mean loss."""
         return self._learn(self._fill(x, y, draws), STORE, learning_rate)
 
     def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
-        """See `Engine`."""
+        """Return only the mean loss of one program batch."""
         return self._learn(self._fill(x, y, draws), MEASURE, 0.0)
 
     def losses(self, parts: Iterable[Part], draws: np.random.Generator) -> Iterator[float]:
-        """See `Engine`."""
+        """Yield the mean loss of each part."""
         return (self.loss(x, y, draws) for x, y in parts)
 
     @contextmanager
     def following(self, rule: Rule) -> Iterator[None]:
-        """See `Engine`."""
+        """Make the steps within the block follow a rule. Afterwards C's pointers to its arrays are cleared."""
         arrays = rule.arrays()
         try:
             self._follow(rule, {key: self._locate(key, array) for key, array in arrays.items()})
@@ -136,7 +141,7 @@ class NativeEngine:
             self._follow(NO_RULE, dict.fromkeys(arrays))
 
     def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
-        """See `Engine`.
+        """Change the weights for a batch of any size, and return its mean loss.
 
         Unless the gradient must be clipped, or the batch has several parts, C applies the gradient block by block while
         it computes it, and never stores it.
@@ -157,11 +162,12 @@ class NativeEngine:
     def private_step(
         self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
     ) -> None:
-        """See `Engine`."""
+        """Change the weights by DP-SGD. C adds each example's clipped gradient to the noise, in whole numbers."""
         if self._has_statistics:
             raise DataInvalid("DP-SGD cannot cover a model with statistics of batches")
         self._make_copies()
         total = noisy.noise(self._about.threads)
+        # `private_add` does not get the factor of the gradients, so the norm is divided by it instead.
         clip_norm = noisy.clip_norm / self._gradient_scale
         for x, y in batch.parts(self._batch):
             self._library.private_add(self._at, self._fill(x, y, draws), clip_norm, CLIPPED_UNITS, total.ctypes.data)
@@ -170,7 +176,7 @@ class NativeEngine:
         self._library.private_update(self._at, total.ctypes.data, noisy.unit)
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
-        """See `Engine`."""
+        """Return the network's output for any number of examples. The engine's weights are overwritten."""
         self.set_weights(weights)
         answers = np.empty((len(x), *self._answer.shape[1:]), np.float32)
         for begin in range(0, len(x), self._room):
@@ -195,6 +201,7 @@ class NativeEngine:
     def _locate(self, key: tuple[int, str], array: Float32) -> int:
         """Return the address of one of `Rule.arrays`. Raise `DataInvalid` if its format is not that of its weight."""
         known = self._located.get(key)
+        # The cached address holds only if the weak reference still leads to this very array.
         if known is not None and known[0]() is array:
             return known[1]
         place, name = key
@@ -214,6 +221,7 @@ class NativeEngine:
         rule_in_c = self._rule_in_c
         settings = {} if rule.optimizer is None else rule.optimizer.settings
         rule_in_c.optimizer = structures.OPTIMIZERS.index(None if rule.optimizer is None else rule.optimizer.name)
+        # C's names: `pull` is FedProx's mu, `longest` the clip norm or 0 for none, and a share is 1 - beta.
         rule_in_c.pull = rule.proximal_mu
         rule_in_c.longest = rule.clip_norm or 0
         rule_in_c.momentum = settings.get("momentum", 0)

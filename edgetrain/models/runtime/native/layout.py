@@ -100,6 +100,7 @@ def _shapes(step: PlanStep, results: Sequence[Image], spec: TaskSpec) -> Shapes:
         )
     if max(step.weights, default=-1) >= len(spec.weights):
         raise Misfit(f"it has the weights {list(step.weights)} of {len(spec.weights)}")
+    # The dump has only the fields that differ from their defaults, so these are settings that C would ignore.
     if others := step.model_dump().keys() - {*OF_EVERY_STEP, *kind.settings}:
         raise Misfit(f"it has {min(others)}: expected none")
     is_relu = step.relu or step.operator == "relu"
@@ -123,6 +124,7 @@ def _check_weights(spec: TaskSpec) -> None:
         raise ProgramInvalid(
             f"the plan in task.json uses the weights {used[:20]}: expected each of {len(spec.weights)} once"
         )
+    # The last two weights of a batch normalisation are its moving mean and variance.
     moving = [weight for step in spec.plan if step.operator == "batch_normalization" for weight in step.weights[-2:]]
     if sorted(moving) != [i for i, tensor in enumerate(spec.weights) if tensor.name in spec.statistics]:
         raise ProgramInvalid(f"the plan in task.json has the statistics {moving[:20]}: task.json names others")
@@ -137,8 +139,10 @@ def _check_loss(spec: TaskSpec, answer: Image, computed: Image) -> None:
         raise ProgramInvalid(f"the plan in task.json has no last step for the loss {spec.loss} of {len(spec.y)} labels")
     labels = spec.y[0].size
     if spec.loss in OF_DETECTORS:
+        # A detector's answer has class logits and a box in each cell, and its labels are whole rows of objects.
         fits = answer == computed and answer.channels > BOX_NUMBERS and not (labels % OBJECT_NUMBERS or spec.steps)
     else:
+        # With a softmax, each label is a class number and has a logit for each class. Otherwise it has one number.
         fits = answer.size == labels * (answer.channels if spec.loss == "softmax_cross_entropy" else 1)
     if spec.weighted and spec.loss == "softmax_cross_entropy" and prod(spec.steps) != labels:
         raise ProgramInvalid(f"task.json has the kind {spec.kind}, and weights for {labels} classes of an example")

@@ -37,6 +37,7 @@ class Library:
         from edgetrain.models.runtime.native.structures import FORMAT, Description
 
         loaded = ctypes.CDLL(str(path))
+        # Only the library for x86-64 has this function. It returns the best level that the processor runs, or 0.
         level = loaded.processor_level() if hasattr(loaded, "processor_level") else None
         if level == 0:
             raise OSError("this processor has no AVX2")
@@ -77,6 +78,7 @@ class Library:
         self.noise_fill = function("noise_fill", None, pointer, ctypes.c_char_p, pointer, whole, small)
         self.threads_helped = function("threads_helped", whole)
         self.sums_add = function("sums_add", small, pointer, pointer, whole, number, single, number)
+        # Pointers to arrays, followed by sizes. `trees.py` passes them in the order of `source/trees.c`.
         self.trees_descend = function("trees_descend", None, *[pointer] * 6, *[whole] * 5)
         self.trees_add = function("trees_add", None, *[pointer] * 12, *[whole] * 4)
 

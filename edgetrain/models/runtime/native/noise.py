@@ -114,17 +114,21 @@ class Tables(ctypes.Structure):
 @lru_cache(maxsize=16)
 def tables_of(sigma: float) -> Tables:
     """Return the tables for a sigma of at least 128 and below 2^50."""
+    # The width of a strip is 2^shift. `widths` is sigma in such widths, from 128 to below 256.
     shift = (int(sigma) // STRIPS_IN_SIGMA).bit_length() - 1
     widths = Fraction(sigma) / 2**shift
     curvature = 1 / (2 * widths**2)
     curve = _curve(curvature, math.ceil(MAX_SIGMAS * widths) + 1)
     # The height of one cell: a strip has two sides, and the curve's sum counts 0 once.
     cell = (2 * sum(curve) - curve[0]) // (2 * COLUMNS * HEIGHT)
+    # The curve falls, so a strip's lowest point is the start of the next. The last of the `COLUMNS` outcomes is kept
+    # for the rest, so strips from there on have no rectangle, and are all cap.
     rectangles = [lowest // cell for lowest in curve[1:COLUMNS]]
     caps = curve[:-1]
     for strip, cells in enumerate(rectangles):
         caps[strip] -= cells * cell
     *starts, total = accumulate(caps, initial=0)
+    # The unit of height in which all stacked caps fit into 64 bits. Unused strips start at the highest number.
     unit = (total >> 64) + 1
     tables = Tables(shift, int(curvature * 2**78))
     np.frombuffer(tables.starts, np.uint64)[:] = 2**64 - 1
@@ -143,6 +147,7 @@ def _curve(curvature: Fraction, count: int) -> list[int]:
     first = digits.exp(digits.divide(Decimal(-curvature.numerator), Decimal(curvature.denominator)))
     value = 1 << PRECISION
     ratio = int(Fraction(first) * 2**PRECISION)
+    # With c the curvature, the ratio from k to k + 1 is exp(-c (2 k + 1)), so each is exp(-2 c) times the last.
     factor = ratio * ratio >> PRECISION
     values = []
     for _ in range(count):
@@ -154,6 +159,7 @@ def _curve(curvature: Fraction, count: int) -> list[int]:
 
 def _alias_table(cells: list[int]) -> list[int]:
     """Return columns in which each outcome has its number of cells (Vose, IEEE TSE 1991). The list is overwritten."""
+    # An entry is the column's own cells * COLUMNS + the outcome that owns the others. At first each owns all.
     columns = [HEIGHT * COLUMNS] * COLUMNS
     short = [outcome for outcome, count in enumerate(cells) if count < HEIGHT]
     for donor in [outcome for outcome, count in enumerate(cells) if count > HEIGHT]:

@@ -100,6 +100,8 @@ def _moved(source: Image, window: Window, padding: str) -> tuple[Image, Window]:
     """Return the size of the result when a window moves over `source`, and the window with Keras's padding."""
     places = list[int]()
     zeros = list[int]()
+    # Once for the height and once for the width. `reach` is the span of the dilated window. With the padding "same",
+    # the count is rounded up, and `zeros` is the smaller half of the padding, which comes first.
     for extent, size, stride, apart in zip(source[:2], window[:2], window[2:4], window[6:], strict=True):
         reach = (size - 1) * apart + 1
         places.append((extent - reach) // stride + 1 if padding == "valid" else -(-extent // stride))
@@ -113,7 +115,9 @@ def _convolution(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dim
     kernel = weights[0]
     if len(kernel) not in (RANK_OF_IMAGE, RANK_OF_KERNEL):
         raise Misfit(f"its kernel is {list(kernel)}")
+    # A kernel for series has no axis for the height, which is then 1.
     height, width, _, last = (1, *kernel)[-RANK_OF_KERNEL:]
+    # A float, so that a division with a remainder matches no shape in `_expect`.
     channels: float
     if step.operator == "convolution":
         filters = last
@@ -126,6 +130,7 @@ def _convolution(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dim
     places, window = _moved(source, Window(height, width, *step.strides, 0, 0, *step.dilation), step.padding)
     if step.activation and step.size != (1, 1):
         raise Misfit(f"it has a pool and the activation {step.activation}: expected at most a relu")
+    # An upper bound for the size of the source with its padding, which `layout.py` checks against C's offsets.
     bordered = (
         (source.height + height * window.apart_down + window.down)
         * (source.width + width * window.apart_right + window.right)
@@ -196,6 +201,7 @@ def _given(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimension
         size = prod(weights[0])
     else:
         size = len(step.values)
+    # A constant with a single value fills any shape.
     if size != result.size and len(step.values) != 1:
         raise Misfit(f"it has {size} numbers for {result}")
     return Shapes(result)
@@ -204,12 +210,14 @@ def _given(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimension
 def _crop(step: PlanStep, sources: Sequence[Image], _: Sequence[Dimensions]) -> Shapes:
     if step.shape is None or step.start[2] + step.shape[2] > sources[0].channels:
         raise Misfit(f"its shape is {step.shape}, from channel {step.start[2]} of {sources[0]}")
+    # The window counts the zeros before the image, so cutting rows and columns off is a negative padding.
     return Shapes(Image(*step.shape), window=Window(top=-step.start[0], left=-step.start[1]))
 
 
 def _normalization(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
     """Lay out a normalisation. A second source is added before the activation."""
     source = sources[0]
+    # Besides a moving mean and variance, the weights are a scale, unless it is `unscaled`, and an optional offset.
     statistics = 2 * (step.operator == "batch_normalization")
     _expect(weights, *[(source.channels,)] * len(weights))
     if len(weights) - statistics not in ((0, 1) if step.unscaled else (1, 2)):
@@ -234,6 +242,7 @@ def _attention(step: PlanStep, sources: Sequence[Image], _: Sequence[Dimensions]
 
 
 def _embedding(_: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
+    # This only requires a matrix [ids, channels]: a shape of any other rank differs from its last two axes.
     _expect(weights, (1, 1, *weights[0])[-2:])
     return Shapes(Image(1, sources[0].size, weights[0][1]))
 
@@ -245,6 +254,7 @@ def _recurrent(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimen
     if cell is None:
         raise Misfit("it has no cell")
     gates = GATES[cell.kind]
+    # The recurrent kernel is [units, gates * units]. The 1 lets a weight without axes reach `_expect`, and fail there.
     units = (*weights[1], 1)[0]
     bias = (2, gates * units) if cell.kind == "gru" else (gates * units,)
     _expect(weights, (series.channels, gates * units), (units, gates * units), bias)
@@ -257,6 +267,7 @@ def _recurrent(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimen
     return Shapes(Image(1, series.width if cell.sequences else 1, units), largest=(series.width + 1) * row)
 
 
+# The settings of a step's activation. `_LAST` are those of a step that may end with any activation.
 _RELU: Final = ("relu", "leak", "cap")
 _LAST: Final = (*_RELU, "activation")
 _WINDOWED: Final = Kind(_convolution, weights=(1, 2), settings=("padding", "strides", "dilation", "size", *_LAST))

@@ -93,6 +93,8 @@ def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int, threads: in
     for laid in steps:
         for weight, factors in zip(laid.step.weights, laid.step.penalties, strict=False):
             weights[weight].l1, weights[weight].l2 = factors
+    # Both tuples follow the order of `Description._fields_`. The third size counts the weights of an example's labels
+    # in the loss, and is 0 if the program takes none.
     sizes = spec.seen.size, spec.y[0].size, prod(spec.steps) * spec.weighted, spec.noise
     counts = len(steps), len(weights), batch, LOSSES.index(spec.loss), min(threads, MAX_THREADS), MAGNIFIED
     return Description((Step * len(steps))(*map(_in_c, steps)), weights, ctypes.pointer(Rule()), *sizes, *counts)
@@ -108,6 +110,7 @@ def _in_c(laid: LaidStep) -> Step:
         activation = step.operator
     elif step.relu:
         activation = "relu"
+    # The shapes of the first two sources. The result's shape stands in for those that the step lacks.
     first, other, *_ = (*laid.images, shapes.result, shapes.result)
     learned = step.weights
     statistics = (-1, -1)
@@ -116,10 +119,14 @@ def _in_c(laid: LaidStep) -> Step:
         statistics = (step.weights[-2], step.weights[-1])
     recurrent = -1
     if step.operator == "recurrent":
+        # Its weights are the kernel, the recurrent kernel and perhaps a bias.
         learned = step.weights[::2]
         recurrent = step.weights[1]
     missing_scale = [-1] if step.unscaled else []
+    # A normalisation without a scale has only an offset, which must land in `bias`.
     weight, bias, *_ = (*missing_scale, *learned, -1, -1)
+    # Only a convolution has `computed`, and its `size` is that of a fused pooling. Below, the pool becomes a `Window`
+    # whose strides equal its size, without padding or dilation.
     pool = (1, 1) if shapes.computed is None else step.size
     # The arguments follow the order of `Step._fields_`.
     return Step(

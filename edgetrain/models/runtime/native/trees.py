@@ -20,14 +20,17 @@ class NativeKernels(Kernels):
     def __init__(self, forest: Forest, is_category: Array) -> None:
         super().__init__(forest, is_category)
         self._library = load_library()
+        # C's `Node` is four 32-bit fields, so the threshold's bits are stored as an integer. The rule is the offset of
+        # a category's row in `subsets`, or for a number 0 or 1: whether a missing value goes right.
         rules = np.where(forest.subset > 0, forest.subset * forest.subsets.shape[1], forest.missing_right)
         self._nodes = np.stack([forest.feature, forest.threshold.view(np.int32), forest.left, rules], 1, dtype=np.int32)
 
     def walk(self, starts: Array, values: Float32, scores: Float64) -> Array:
-        """See `Kernels`."""
+        """Return the leaf [trees, examples] that each example reaches from `starts`, and add its value to `scores`."""
         if self._library is None:
             return super().walk(starts, values, scores)
         reached = spread_starts(starts, len(values))
+        # C has a faster loop if no split tests a category and no value is missing. Any NaN makes the minimum NaN.
         is_plain = len(self.forest.subsets) == 1 and not np.isnan(values.min())
         arrays = self._nodes, self.forest.subsets, self.forest.value, values, scores, reached
         self._library.trees_descend(
@@ -36,14 +39,18 @@ class NativeKernels(Kernels):
         return reached
 
     def add_terms(self, plan: Plan, reached: Array, values: Float32, terms: Int64, sums: Int64) -> None:
-        """See `Kernels`."""
+        """Add each example's `terms` to the `sums` of the leaves that it has `reached`, and to their histograms."""
         if self._library is None:
             super().add_terms(plan, reached, values, terms, sums)
             return
+        # `places` has each leaf's position in the plan, by its node. `firsts` has the first histogram of each such
+        # leaf.
         places = np.zeros(len(self._nodes), np.int32)
         outputs = len(self.forest.bias)
         places[plan.leaves] = np.arange(len(plan.leaves))
         firsts = np.append(0, plan.histograms).cumsum(dtype=np.int32)
+        # C's `Histogram`: its feature, its first bin among all, its last bin within itself, and whether it is a
+        # category.
         fields = plan.feature, plan.bins.cumsum() - plan.bins, plan.bins - 1, self.is_category[plan.feature]
         histograms = np.stack(fields, 1, dtype=np.int32)
         arrays = (

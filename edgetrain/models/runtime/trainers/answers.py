@@ -47,6 +47,8 @@ def pieces_of(spec: TaskSpec, returned: Any, labels: Array | None, *, for_loss: 
     batches = _pairs(returned) if labels is None else [(_joined(returned), labels)]
     are_probabilities: bool | None = None
     for answers, truth in _regrouped((_rows(spec, *batch) for batch in batches), max(1, PIECE // len(spec.labels))):
+        # The four forms: predicted numbers, class numbers or flags, one probability for each label, and a score for
+        # each class, which may be a probability or a logit.
         if spec.kind == "regression":
             yield answers.astype(np.float64), truth
         elif answers.dtype.kind != "f":
@@ -138,6 +140,7 @@ def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
             answers = answers[~ignored]
             labels = labels[~ignored]
     try:
+        # "one" takes the place of a name, so that the message reads "labels of which one holds 7".
         CHECKS[spec.kind]("one", labels, width)
     except DataInvalid as error:
         more = f", or {IGNORED} for one that does not count" if spec.kind == "classification" else ""
@@ -161,6 +164,7 @@ def _regrouped(batches: Iterable[Rows], size: int) -> Iterator[Rows]:
     count = 0
     forms = set[tuple[int, bool]]()
     for answers, labels in batches:
+        # A batch's form is its number of columns, and whether it has floats.
         forms.add((answers.shape[1], answers.dtype.kind == "f"))
         if len(forms) > 1:
             raise Misused("predict returns another kind of answers than for an earlier batch: expected the same")

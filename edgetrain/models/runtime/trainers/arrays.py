@@ -21,6 +21,7 @@ STATISTICS: Final = ("running_mean", "running_var", "moving_mean", "moving_varia
 
 def array_of(value: Any) -> Array:
     """Return a NumPy array for an array of any framework, also from a GPU. It may share its memory."""
+    # A tensor of PyTorch. It cannot convert bfloat16 to NumPy, so that is widened first.
     if hasattr(value, "detach"):
         value = value.detach().cpu()
         value = (value.float() if "bfloat16" in str(value.dtype) else value).numpy()
@@ -30,6 +31,7 @@ def array_of(value: Any) -> Array:
 
 def by_name(returned: Any) -> Any:
     """Return the parameters and buffers of a module of PyTorch by their names, and anything else as it is."""
+    # `keep_vars` keeps the parameters themselves, whose `requires_grad` shows which of them are frozen.
     return returned.state_dict(keep_vars=True) if hasattr(returned, "named_parameters") else returned
 
 
@@ -45,6 +47,7 @@ def named_arrays(what: str, returned: Any) -> dict[str, Array]:
         raise Misused(f"{what} returns {shown}: expected a dict of arrays by name, such as a state_dict")
     arrays = {}
     for name, value in returned.items():
+        # `//` marks a strategy's auxiliary tensors, and safetensors reserves the name `METADATA`.
         if not isinstance(name, str) or not name or "//" in name or name == METADATA:
             raise Misused(f"{what} returns a weight with the name {name!r}: expected text, without //")
         try:

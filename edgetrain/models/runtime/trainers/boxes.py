@@ -35,6 +35,7 @@ def list_objects(padded: Array) -> Array:
     """
     listed = np.empty(len(padded), object)
     for image, rows in enumerate(np.asarray(padded, np.float32)):
+        # A row is a class, a box, and whether it is a crowd. Padding has the class -1.
         listed[image] = rows[(rows[:, 0] >= 0) & (rows[:, -1] == 0), :-1]
     return listed
 
@@ -66,6 +67,7 @@ def pad_detections(spec: TaskSpec, returned: Any, images: int) -> Array:
     count = 0
     try:
         for count, candidates in enumerate(read_predictions(spec, returned), 1):
+            # Surplus images are only counted, for the message below. The 0.0 keeps detections of any score.
             if count <= images and (found := select_detections(candidates, 0.0, limits.MAX_DETECTIONS)):
                 rows[count - 1, : len(found)] = [one.row() for one in found]
     except ModelDiverged:
@@ -81,6 +83,7 @@ def _split_batch(batch: Any) -> Iterator[tuple[BoxFormat, dict[str, Array]]]:
     """Yield the format and the outputs of each image in a batch."""
     if isinstance(batch, Mapping):
         box_format, outputs = _read_named(batch)
+        # Each output has the batch as its first axis, so a row has all outputs of one image.
         for row in zip(*outputs.values(), strict=True):
             yield box_format, dict(zip(outputs, row, strict=True))
         return

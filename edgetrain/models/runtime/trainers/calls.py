@@ -57,6 +57,8 @@ def blamed(
         reason += "".join(f" ({' '.join(note.split())})" for note in getattr(error, "__notes__", ()))
         if isinstance(error, ModuleNotFoundError):
             reason += " (install it where the trainer runs; for a site's job, add it to `requirements` in the policy)"
+        # The message has a path in the temporary copy of the trainer's folder, probably of a file that is missing
+        # there. That folder means nothing to the user, so it is shown as `./`.
         if IN_TEXT.search(reason):
             reason = f"{IN_TEXT.sub('./', reason)} ({ONLY_NAMED})"
         raise kind(f"{_place(error, function, files)}: {what} fails: {reason}") from error

@@ -121,6 +121,8 @@ class Code:
     @property
     def sha256(self) -> str:
         """Return the hash of all files and of their paths. For a single file it is what `sha256sum` prints."""
+        # The main file is hashed without its name, so renaming it changes nothing. The named files enter as one part
+        # with the key "files", which no Python file's path can equal.
         parts = {"" if name == self.main else name: body for name, body in self.files.items()}
         named = sorted((name, file.sha256, file.size) for name, file in self.named.items())
         return digest_of(parts | ({"files": json.dumps(named).encode()} if named else {}))
@@ -141,6 +143,7 @@ class Code:
             ProgramInvalid: a delivered file has other content than the hash covers.
             OSError: it cannot be written.
         """
+        # x
         self._own.fill({*self.files, *self.named}, self._content)
         return self._own.path
 
@@ -218,9 +221,11 @@ class _BeforeOriginals(MetaPathFinder):
     def find_spec(
         self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
+        # `path` is None for a top-level module.
         is_own = path is None and _FINDER.look_up(name, None) is not None
         if not is_own or (found := PathFinder.find_spec(name)) is None:
             return None
+        # The folder in which Python has found the package or module. It is the original if it has the same main file.
         folder = Path(next(iter(found.submodule_search_locations or ()), found.origin) or "").parent
         main = folder / self._code.main
         is_original = main.is_file() and main.read_bytes() == self._code.files[self._code.main]
@@ -237,6 +242,7 @@ class _Loader(SourceFileLoader):
 
     def get_code(self, _module: str) -> CodeType:
         lines = decode_source(self._body).splitlines(keepends=True)
+        # The entry is (size, time of change, lines, name). Without a time, `linecache` never checks it against a file.
         linecache.cache[self._name] = len(self._body), None, lines, self._name
         return compile(self._body, self._name, "exec", dont_inherit=True)
 
@@ -257,6 +263,7 @@ class _Finder(TaskFinder):
             return self.spec_of(name, f"{stem}.py")
         if not any(path.startswith(f"{stem}/") for path in self.files):
             return None
+        # A folder without `__init__.py` becomes a package with an empty source.
         return self.spec_of(name, f"{stem}/__init__.py", is_package=True)
 
     def spec_of(self, module: str, name: str, *, is_package: bool = False) -> ModuleSpec:

@@ -52,6 +52,7 @@ def read_train_metrics(module: ModuleType) -> tuple[str, ...]:
     if not isinstance(declared, list | tuple) or not all(isinstance(name, str) for name in declared):
         return ()
     _check_names(TRAIN_METRICS, [*declared])
+    # `train` may always report the loss and the steps, so these are not figures of its own.
     return tuple(name for name in dict.fromkeys(declared) if name not in ("loss", "steps"))
 
 
@@ -66,6 +67,7 @@ def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> Ima
     declared = vars(module).get(IMAGE_INPUT)
     if not isinstance(declared, Mapping):
         return None
+    # Arrays and tuples become plain lists, for JSON.
     fields = {name: np.asarray(value).tolist() for name, value in declared.items()}
     if example is not None:
         if example[2:] not in ((1,), (3,)):
@@ -75,6 +77,7 @@ def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> Ima
                 f"{IMAGE_INPUT} has {unused[0]}, but Edgetrain stretches these images to example_shape: remove it"
             )
         fields["size"] = example[:2]
+    # A single number is short for a square size, or for one mean or deviation for all channels.
     for name, count in (("size", 2), ("mean", 1), ("std", 1)):
         if isinstance(fields.get(name), int | float):
             fields[name] = (fields[name],) * count

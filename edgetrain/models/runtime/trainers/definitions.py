@@ -23,6 +23,7 @@ def has_export(source: bytes) -> bool:
 
 def may_read(main: str, files: Mapping[str, bytes]) -> bool:
     """Return whether these files may be a trainer that reads its own data: by its `read`, or as a `ClientApp`."""
+    # A file that declares the shape of its examples gets them as arrays.
     if any("example_shape" in _names(statement) for statement in tree_of(files[main]).body):
         return False
     nodes = (node for source in files.values() for node in ast.walk(tree_of(source)))

@@ -93,8 +93,11 @@ def _steps_of(triple: Any) -> tuple[ExamplePrivacy, int]:
     """Check one declared `(noise_multiplier, sampling_rate, steps)`, and return it as settings and a count."""
     match triple:
         case (int() | float() | np.number() as noise, int() | float() | np.number() as rate, Integral() as steps):
+            # Below 2**53, a count is exact as a float. Noise above the maximum counts as the maximum, which can only
+            # overstate the cost. The clip norm has no effect on epsilon, so any will do.
             if float(noise) >= MIN_EXAMPLE_NOISE and 0 < float(rate) <= 1 and 1 <= int(steps) < 2**53:
                 # Not validated, because a large site's rate may be below that of any run.
+                # x
                 counted = min(float(noise), MAX_EXAMPLE_NOISE)
                 kind = ExamplePrivacy.model_construct(clip_norm=1, noise_multiplier=counted, sampling_rate=float(rate))
                 return kind, int(steps)
@@ -152,6 +155,7 @@ def _secretly_seeded() -> Iterator[None]:
     Raises:
         Misused: the block has imported PyTorch only after its start, or has seeded it again.
     """
+    # The seed is replaced at once. `seeded` is used because it restores the generators after the block.
     with seeded(0):
         random.seed(secrets.token_bytes(32))
         np.random.seed(_secret_words())

@@ -90,6 +90,7 @@ def from_flower(
         return numbered(first) if isinstance(first, list | tuple) else first
 
     _sign(initial_weights, initial, [], {})
+    # `supplied.py` reads this attribute after the user's file has run, and defines `metrics` and `read` from it.
     vars(train)[SUPPLIED] = vars(evaluate)[SUPPLIED] = supplied
     return initial_weights, train, evaluate
 
@@ -113,6 +114,7 @@ def _of_app(
         return _chosen(reply.metrics, {"loss": "loss", **names}) | {EXAMPLES: reply.examples}
 
     data = [Parameter(name, Parameter.POSITIONAL_ONLY) for name in ("weights", "data")]
+    # An app's messages always carry the round, so both functions ask for it.
     number = {"round": Parameter("round", Parameter.KEYWORD_ONLY, default=1)}
     _sign(train, initial, data, app.overrides.parameters | of_train.parameters | number)
     _sign(evaluate, initial, data, of_evaluate.parameters | number)
@@ -132,6 +134,8 @@ def _of_numpy_client(
     client: Function, of_train: Config, of_evaluate: Config, names: Mapping[str, str]
 ) -> tuple[Function, Function]:
     """Return `train` and `evaluate`, which pass on `x, y` or `data` as they get them."""
+    # The client's first one or two positional parameters take the examples: `data`, or `x, y`. A parameter with the
+    # name of a setting ends them.
     leading = list(inspect.signature(client).parameters.values())[:2]
     examples = list(takewhile(lambda one: one.kind < one.KEYWORD_ONLY and one.name not in PARAMETERS, leading))
     of_client = parameters_of("client", client, ("x", "y") if len(examples) != 1 else ("data",))
@@ -170,12 +174,14 @@ def _sign(function: Function, wrapped: Function, first: Sequence[Parameter], set
         if parameter.default is Parameter.empty:
             raise Misused(f"the parameter {name} needs a default, which an evaluation uses")
     rest = [parameter.replace(kind=Parameter.KEYWORD_ONLY) for parameter in settings.values()]
+    # `inspect.signature` returns `__signature__`, and error messages follow `__wrapped__` to the user's line.
     vars(function).update(__wrapped__=wrapped, __signature__=inspect.Signature([*first, *rest]))
 
 
 def _report(metrics: Values) -> dict[str, Any]:
     """Return the metrics of a training, with its loss under that name."""
     loss = next(({"loss": metrics[name]} for name in LOSSES if name in metrics), {})
+    # These two names have a meaning in a trainer's report, so a client's metrics must not set them.
     return {name: value for name, value in metrics.items() if name not in (EXAMPLES, DP_SGD)} | loss
 
 

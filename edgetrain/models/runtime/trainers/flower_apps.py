@@ -58,6 +58,7 @@ class App:
         self._run_config = run_config
         self.overrides = overrides
         self._node_config = node_config
+        # Flower sets this private attribute only for an app that was built from a `client_fn`.
         self._has_client_fn = getattr(app, "_call", None) is not None
 
     def call(self, kind: str, weights: Mapping[str, Array], node: Node, config: Config, settings: Values) -> Reply:
@@ -68,7 +69,9 @@ class App:
                 or replies with an error or without its examples.
         """
         flower = self._flower
+        # Flower identifies a node by a number. This one is the same for a client in every round.
         node_id = zlib.crc32(node.name.encode())
+        # `tuned` are the entries of `run_config` that this run sets as tunable settings. They win over `overrides`.
         tuned = {name: value for name, value in settings.items() if name in self._run_config and name not in PARAMETERS}
         run_config = (
             overridden(self._run_config, self.overrides.values(settings, {**self._run_config, **tuned})) | tuned
@@ -83,6 +86,8 @@ class App:
         arrays = flower.ArrayRecord({name: flower.Array(values) for name, values in weights.items()})
         content = flower.RecordDict(dict(zip(keys, (arrays, flower.ConfigRecord(message_config)), strict=True)))
         group = str(settings["round"] or "")
+        # In order: the run's id, the message's id, the sending and the receiving node, the message that it replies to,
+        # its group, its time, its lifetime and its type. The context begins with the same run's id.
         metadata = flower.Metadata(1, "1", 0, node_id, "", group, time.time(), LIFETIME, kind)
         context = flower.Context(1, node_id, node_config, flower.RecordDict(), run_config)
         try:
@@ -114,6 +119,7 @@ class App:
             status, reported = (content[f"{OF_CLIENT_FN[kind]}res.{part}"] for part in ("status", "metrics"))
             if status["code"]:
                 raise Misused(f"the client's {OF_CLIENT_FN[kind]} replies with an error: {status['message']}")
+            # Such a client's count has the name `num_examples`, and its own metrics are in a separate record.
             metrics = {**reported, EXAMPLES: metrics.pop("num_examples"), **metrics}
         if EXAMPLES not in metrics:
             raise Misused(

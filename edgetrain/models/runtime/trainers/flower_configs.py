@@ -35,6 +35,7 @@ class Config:
         self._function: Callable[..., Any] = given if callable(given) else lambda: {} if given is None else given
         self._takes = parameters_of(name, self._function, (), (*PARAMETERS, SERVER_ROUND, RUN_CONFIG))
         self.parameters = {key: one for key, one in self._takes.items() if key in PARAMETERS}
+        # Flower's `server_round` is asked of Edgetrain as `round`. It needs a default, like every such parameter.
         if (number := self._takes.get(SERVER_ROUND)) is not None:
             first = 1 if number.default is Parameter.empty else number.default
             self.parameters = {"round": Parameter("round", Parameter.KEYWORD_ONLY, default=first)} | self.parameters

@@ -112,6 +112,7 @@ class FrozenWeights:
             after = array_of(weights.get(name, given[name]))
             is_same = np.array_equal(after, array)
             if not is_same and after.dtype.kind == "f":
+                # NaN differs from itself, but a frozen NaN is no change.
                 is_same = np.array_equal(after, array, equal_nan=True)
             if not is_same:
                 raise Misused(

@@ -32,7 +32,9 @@ def anew(code: Code) -> Iterator[ModuleType]:
     Afterwards its modules are emptied, which frees a model that they hold.
     So none of its functions or objects may outlive the block.
     """
+    # The name of each module -> the path of its file.
     paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path for path in code.files}
+    # Modules of these names that are loaded already are put aside, and restored after the block.
     earlier = _take_modules(code, paths)
     main = None
     with _garbage_collected(), code.before_originals(), code.importable_by_children(), _starting_processes():
@@ -81,6 +83,7 @@ def _starting_processes() -> Iterator[None]:
     before = multiprocessing.get_start_method(allow_none=True)
     main = sys.modules["__main__"]
     spec = getattr(main, "__spec__", None)
+    # A spawned child does not import a main module whose spec has the name `__main__`.
     main.__spec__ = ModuleSpec("__main__", None)
     multiprocessing.set_start_method("fork", force=True)
     try:
@@ -96,6 +99,8 @@ def _garbage_collected() -> Iterator[None]:
 
     Python itself collects by the number of objects, so it would let many models pile up, which have few but large ones.
     """
+    # Collect the young generations first, and now and then all. `freeze` hides what remains from the collection at the
+    # end.
     gc.collect(1 if next(_CALLS) % CALLS_PER_COLLECTION else 2)
     gc.freeze()
     try:

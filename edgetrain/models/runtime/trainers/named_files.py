@@ -65,6 +65,7 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
                 f"{where}: expected a file or subfolder in the trainer's folder. "
                 "For one elsewhere, put a symbolic link there"
             )
+        # An entry is a pattern only if nothing has that very name.
         places = [name] if os.path.lexists(folder / name) else sorted(glob.glob(name, root_dir=folder, recursive=True))  # noqa: PTH207
         count = 0
         for path in (path for place in places for path in _files_at(folder / place, where)):
@@ -91,6 +92,7 @@ def remarks_on_files(folder: Path, sources: Mapping[str, bytes], main: str, name
             f"The code names {', '.join(names)} in its folder, which clients do not get. "
             f"If they need that, and it is not data, list it: files = {json.dumps(names)}."
         )
+    # `from_flower` looks for its `run_config` next to the file, so that counts as using the folder, too.
     if named and not any(word in source for source in sources.values() for word in (b"__file__", b"run_config=")):
         yield (
             "Clients have the listed files in Path(__file__).parent, which the code does not use. "
@@ -112,6 +114,7 @@ def _left_out(folder: Path, sources: Mapping[str, bytes], main: str, sent: Colle
         texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
         places = {(PurePosixPath(path).parent / text).as_posix() for text in texts & possible[path] if is_inside(text)}
         mentioned |= {name for name in places if is_inside(name) and os.path.exists(folder / name)}  # noqa: PTH110 (it may be too long)
+    # A name is covered if clients get that file, or any file below that folder.
     return sorted(name for name in mentioned if not any(f"{one}/".startswith(f"{name}/") for one in sent))
 
 

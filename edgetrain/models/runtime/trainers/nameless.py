@@ -47,6 +47,8 @@ def likely_statistics(weights: Mapping[str, Array]) -> tuple[str, ...]:
         # Take layers off the row's end. The last pattern matches any letter, so the loop always ends.
         while row:
             layer = next(match for pattern in LAYERS if (match := pattern.search(row)))
+            # The group's places in the row become positions among all weights. A leading `[` is not one of the row's
+            # vectors.
             positions += [first - len(before) + place for place in range(*layer.span(1))]
             row = row[: layer.start()]
     return tuple(map(str, sorted(positions)))

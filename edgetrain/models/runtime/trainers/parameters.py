@@ -36,6 +36,7 @@ def parameters_of(
     """
     signature = inspect.signature(function)
     try:
+        # The names serve as dummy values, to find out which parameters the positional arguments fill.
         bound = signature.bind_partial(*first).arguments
     except TypeError as error:
         raise Misused(f"{what} takes {signature}: expected {what}({', '.join(first)}, ...)", function) from error
@@ -62,6 +63,7 @@ def defaults_of(parameters: Mapping[str, Parameter]) -> dict[str, Any]:
 
 def plain_values(settings: ClientSettings) -> dict[str, Any]:
     """Return the value of each plain setting."""
+    # `of_optimizer` comes first, because it has the optimiser's defaults for the settings that the run leaves open.
     return {name: settings.of_optimizer.get(name, getattr(settings, name)) for name in PLAIN_SETTINGS}
 
 
@@ -129,6 +131,7 @@ class Correct:
                 if self._mu:
                     gradients[name] = gradients[name] + self._mu * (named[name] - self._anchor[name])
             return
+        # Without `gradients`, the weights are PyTorch's parameters, which have their own.
         for name, parameter in named.items():
             if not hasattr(parameter, "requires_grad"):
                 raise Misused(f"correct gets {name} without a gradient: expected correct(weights, gradients)")

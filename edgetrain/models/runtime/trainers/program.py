@@ -78,6 +78,7 @@ class TrainerProgram:
             # From the code, because an owner may have allowed only its hash, and not that of task.json.
             self._tunable = read_tunable(module)
             self._train_metrics = read_train_metrics(module)
+            # `from_flower` marks the `train` that it returns with this attribute.
             self._is_of_flower = hasattr(module.train, SUPPLIED)
 
     def read(self, folders: Mapping[str, Path], reader: Reader) -> list[OwnData]:
@@ -125,6 +126,9 @@ class TrainerProgram:
     ) -> Outcome:
         """Call the user's `train`. `steps` of the result is 0 if they are unknown.
 
+        The arguments are those of `TrainingProgram.train`. It first prepares all that `train` may ask for, and passes
+        what its signature names. Afterwards it checks the result, and that `train` has done what the round relies on.
+
         Raises:
             DataInvalid: the examples or `base` do not match `spec`,
                 or the settings need what only a built program does.
@@ -134,6 +138,7 @@ class TrainerProgram:
             raise DataInvalid(f"task {self.spec.task!r} has a trainer, which cannot share moments")
         if (reason := find_dp_sgd_obstacle(self.spec, settings)) is not None:
             raise DataInvalid(reason)
+        # The names of the parameters that `train` has after the weights and the examples.
         takes = self._trainer.takes
         arguments = self._arguments(base, x, y)
         if SAMPLE_WEIGHT in y and SAMPLE_WEIGHT not in takes:
@@ -164,12 +169,16 @@ class TrainerProgram:
         passed_weights = dict(arguments[0])  # the code may remove entries
         with self._calling("train", arguments, TrainingFailed, seed) as train:
             returned, declared = call_train(lambda: train(**keyword_arguments), settings)
+            # `counts` means that the trainer loads and counts its examples itself, as a Flower app does. Its result is
+            # always (weights, report).
             examples = examples_in("train", returned[1], least=1) if self._trainer.counts else None
             trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
             trained = self._frozen.removed(trained, passed_weights)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
+            # If `train` reports no steps, they are inferred: it calls `correct`, and takes a batch, once for each.
             steps = steps or correct.calls or batches.taken
             figures, notes = self._read_figures(returned[1] if isinstance(returned, tuple) else {})
+            # A training that the deadline has cut short cannot be expected to have done all this.
             if not batches.stopped:
                 notes += check_declared(declared, settings, takes)
                 _check_used(takes, batches, correct, mu, correction)
@@ -205,6 +214,7 @@ class TrainerProgram:
         if not self.spec.evaluated:
             return {}
         with self._calling("evaluate", self._arguments(weights, x, y), TaskInvalid) as evaluate:
+            # Only the wrapper of a Flower app counts its examples, and it passes the round on to the app.
             returned = evaluate(round=x.round) if self._trainer.counts and isinstance(x, OwnData) else evaluate()
             counted = {EXAMPLES: examples_in("evaluate", returned, least=0)} if self._trainer.counts else {}
             metrics = {name: _number("evaluate", name, returned[name]) for name in _metrics_in(returned, self.spec)}
@@ -309,6 +319,7 @@ def _metrics_in(returned: Any, spec: TaskSpec) -> list[str]:
             f"evaluate returns {computed[0]}, which is computed from the answers of predict: "
             "remove it, or give yours a name that ends in _score or _error"
         )
+    # It must return exactly these names, except that the loss is optional if `predict` can supply it.
     if returned.keys() | ({"loss"} if spec.predicts else set()) != set(names):
         which = "`metrics` that do not follow from predict" if spec.predicts else "`metrics`"
         unlisted = [name for name in returned if name not in names]

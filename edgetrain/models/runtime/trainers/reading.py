@@ -94,9 +94,11 @@ def _has_columns(returned: Sized) -> bool:
         return type(returned) is dict and _is_table(returned)
     if not all(map(_is_collection, members)):
         return False
+    # A short tuple or mapping of collections is always taken for columns.
     if not isinstance(returned, list):
         return True
     shapes = [tuple(getattr(member, "shape", ())) for member in members]
+    # Arrays are columns if they have one length but different ranks, like x [n, 28, 28] and y [n].
     if all(shapes):
         return len({shape[0] for shape in shapes}) == 1 and len({len(shape) for shape in shapes}) > 1
     return len({*map(len, returned)}) == 1 and len(returned[0]) > 1 and _are_unlike_columns(returned)

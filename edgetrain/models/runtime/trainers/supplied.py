@@ -64,6 +64,7 @@ def complete(module: ModuleType) -> Supplied:
         return Supplied()
     if supplied.read is not None:
         defined.setdefault("read", supplied.read)
+    # The metrics are supplied only to a file that reads its own data, and so gets no arrays from Edgetrain.
     if "read" in defined and "example_shape" not in defined:
         defined.setdefault("metrics", supplied.metrics)
     return supplied
