@@ -30,9 +30,8 @@ class Encoder(InputEncoder):
         """Return the images and the arrays, in the order that the model prefers."""
         images = [*filter(is_image_file, files)]
         if self.kind is IMAGES:
-            # An encoder of another kind than images is that of `digits`, which is trained on arrays but also takes
-            # images.
             return [images, select_endings(files, *ARRAY_ENDINGS)]
+        # This is the task `digits`, which is trained on arrays, but also takes images.
         return [*super().group_files(files), images]
 
     def read_body(self, body: bytes, media_type: str, origin: InputOrigin, /) -> Inputs:

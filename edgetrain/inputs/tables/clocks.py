@@ -25,7 +25,7 @@ NAME: Final = re.compile(
 #: Seconds since 1970 in the years 1990 to 2040, and the parts of a second in which they are counted.
 UNIX_TIMES: Final = (6.3e8, 2.2e9)
 UNITS: Final = (1, 1e3, 1e6, 1e9)
-#: The fewest steps that show an order, and the most that may go the other way, as after a restart, for each of these.
+#: The fewest steps that show an order, and the largest share that may go back, as after a restart.
 MIN_STEPS: Final = 10
 RESTARTS: Final = 0.02
 #: An even pace: of at least this many steps, this share differs from the usual one by at most this fraction.

@@ -56,6 +56,7 @@ class Number:
     thousands: Literal[".", ","] | None = None
 
     def __post_init__(self) -> None:
+        # The chained comparison means that both are set, and equal.
         if not {self.decimal, self.thousands} <= {None, ".", ","} or self.decimal == self.thousands is not None:
             raise ValueError(
                 f"{self.name} has decimal={self.decimal!r} and thousands={self.thousands!r}: "
@@ -106,6 +107,7 @@ class Category:
     @property
     def scales(self) -> list[tuple[float, float]]:
         """See `Number`."""
+        # Each input has the mean 0 and the standard deviation 1, so that the model leaves it unscaled.
         return [(0.0, 1.0)] * len(self.values)
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
@@ -117,6 +119,7 @@ class Category:
             alone: Read each cell as it would be without the other rows, as a prediction does.
         """
         chosen, gaps = read_categories(table, place, [*map(str, self.values)], alone=alone)
+        # `chosen` is negative for a gap or an unknown word, which therefore sets no input.
         return chosen[:, None] == np.arange(len(self.values)), gaps
 
 
@@ -148,6 +151,7 @@ class Date:
     @property
     def scales(self) -> list[tuple[float, float]]:
         """See `Number`."""
+        # The mean and the standard deviation of each input. Only the year is scaled.
         scales = []
         for part in self.parts:
             if part == TREND:
@@ -175,6 +179,7 @@ class Date:
                 angle = 2 * math.pi * seconds / CYCLES[part]
                 inputs += [np.sin(angle), np.cos(angle)]
         gaps = np.isnan(seconds)
+        # A gap gets each input's mean. For a cycle that is (0, 0), which no angle gives.
         return np.where(gaps[:, None], [mean for mean, _ in self.scales], np.stack(inputs, 1)), gaps
 
 
@@ -197,6 +202,7 @@ class Text:
     @property
     def scales(self) -> list[tuple[float, float]]:
         """See `Number`."""
+        # Each bucket has the mean 0 and the standard deviation 1, so that the model leaves it unscaled.
         return [(0.0, 1.0)] * self.buckets
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:  # noqa: ARG002
@@ -280,6 +286,7 @@ class Columns:
         for column in self.columns:
             if isinstance(column, Number):
                 numbers[place] = column
+            # `gaps` counts as 1 for the input that marks them.
             place += len(column.scales) + column.gaps
         return numbers
 
@@ -292,6 +299,7 @@ class Columns:
             x: Examples as `encode` returns them.
         """
         added = {*self.added}
+        # `kept` has a flag for each input, in the order of an example. It stays empty if nothing was added.
         kept = list[bool]()
         for column in self.columns if added else ():
             are_old = [True] * len(column.scales)
@@ -352,6 +360,7 @@ class Columns:
         pairs = zip(self.columns, places, strict=True)
         for column, place in pairs if alone else track(f"Encoding {table.name}", pairs, len(places)):
             inputs, gaps = column.encoded(table, place, alone=alone)
+            # An empty text is no loss, because it simply has no words.
             if not column.gaps and not isinstance(column, Text):
                 table.note(describe_unmarked_gaps(f"Gaps in {table.describe_column(place)}"), gaps)
             parts = (inputs, gaps[:, None]) if column.gaps else (inputs,)
@@ -359,6 +368,7 @@ class Columns:
                 with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
                     x[:, begin : begin + part.shape[1]] = part
                 begin += part.shape[1]
+            # Only a number can overflow, and it is its column's first input, so only that one is checked.
             if not (finite := np.isfinite(x[:, begin - inputs.shape[1] - column.gaps])).all():
                 raise DataFileInvalid(f"{table.cell(int(finite.argmin()), place)}: {TOO_LARGE_NUMBER}")
         return x
@@ -393,7 +403,7 @@ def describe_column(column: Column) -> dict[str, Any]:
 
 
 def without_unit(table: Table, place: int, unit: str) -> Table:
-    """Return a table in which a column's cells do not begin or end with the unit."""
+    """Return a table in which a column's cells have lost the first occurrence of the unit."""
     if not unit:
         return table
     cells, codes = distinct(table.columns[place])

@@ -19,13 +19,17 @@ HOUR: Final = 3_600
 DAY: Final = 86_400
 YEAR: Final = 365.2425 * DAY
 MONTH: Final = r"(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?"
+#: The forms of a date: 2024-12-31, 31/12/24, 31 Dec 2024 and Dec 31, 2024. The `\2` repeats the first separator. It
+#: counts the group that `WRITTEN` puts around this pattern.
 DAYS: Final = (
     rf"\d{{4}}([-/.])\d\d?\2\d\d?|\d\d?[-/.]\d\d?[-/.]\d\d(\d\d)?|"
     rf"\d\d?[ -]{MONTH}[ -]\d\d(\d\d)?|{MONTH} \d\d?,? \d{{4}}"
 )
+#: A time of day, perhaps with seconds, AM or PM, and a zone.
 CLOCK: Final = r"\d\d?:\d\d(:\d\d([.,]\d+)?)? ?([ap]m)? ?(z|utc|[-+]([01]\d|2[0-3])(:?[0-5]\d)?)?"
 WRITTEN: Final = re.compile(rf"({DAYS})(,?[ t]{CLOCK})?|{CLOCK}", re.IGNORECASE)
 ONLY_CLOCK: Final = re.compile(CLOCK, re.IGNORECASE)
+#: A time that is followed by a sign, a Z, or the C of UTC.
 ZONED: Final = re.compile(r":\d\d.*[-+zZcC]")
 #: A date whose first two numbers are the day and the month, in some order.
 UNORDERED: Final = re.compile(r"(\d\d?)([-/.])(\d\d?)[-/.]\d\d")
@@ -54,6 +58,7 @@ def parse_moment(cell: Cell, *, day_first: bool) -> datetime | None:
 def parse_milliseconds(cell: Cell) -> datetime | None:
     """Return the moment of a number that can only be the milliseconds since 1970, or None."""
     number = number_of(read_cell_text(cell))
+    # A small number counts only if it is a midnight, as dates near 1970 are.
     if not number or abs(number) >= MILLISECONDS[1] or (abs(number) < MILLISECONDS[0] and number % (1000 * DAY)):
         return None
     try:
@@ -100,6 +105,7 @@ def choose_zone(offsets: Iterable[float]) -> str | None:
     ordered = sorted(offsets)
     if not ordered:
         return LOCAL
+    # Standard time has the smaller offset.
     hours, minutes = divmod(round(abs(ordered[0]) / 60), 60)
     sign = "-" if ordered[0] < 0 else "+"
     return f"{sign}{hours:02}:{minutes:02}" if ordered[-1] - ordered[0] <= HOUR else None
@@ -131,6 +137,7 @@ def _parse_text(text: str, *, day_first: bool) -> datetime | None:
     if len(text) > MAX_CHARACTERS or not WRITTEN.fullmatch(text):
         return None
     unordered = UNORDERED.match(text)
+    # Groups 1 and 3 are the date's first two numbers.
     if unordered and int(unordered[3 if day_first else 1]) > MONTHS:  # the parser would take the other order
         return None
     if "24:00" in text and END_OF_DAY.search(text):
@@ -144,6 +151,8 @@ def _parse_text(text: str, *, day_first: bool) -> datetime | None:
         moment: datetime = parser.parse(
             ZONE_AFTER_HALF.sub(" ", text.upper()),
             default=START,
+            # Only an ambiguous date may have its day first. The parser would otherwise read 2024/01/02 as the first of
+            # February.
             dayfirst=day_first and unordered is not None,
             tzinfos={"UTC": 0},
         )

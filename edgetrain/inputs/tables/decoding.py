@@ -28,12 +28,14 @@ def decode_row(columns: Columns, example: Array) -> dict[str, str]:
     for column in columns.columns:
         inputs = example[end : end + len(column.scales)]
         end += len(inputs) + column.gaps
+        # The input that marks a gap is the column's last.
         cells[column.name] = GAP if column.gaps and example[end - 1] else _decode_cell(column, inputs)
     return cells
 
 
 def format_input(value: float) -> str:
     """Return the shortest text that gives this float32."""
+    # Very small and very large numbers are written with an exponent.
     is_plain = not value or 1e-6 <= abs(value) < 1e16
     return np.format_float_positional(np.float32(value), trim="-") if is_plain else str(np.float32(value))
 
@@ -67,7 +69,8 @@ def _decode_date(column: Date, inputs: Array) -> str:
         if not (sine or cosine):
             return GAP
         seconds[part] = round(math.atan2(sine, cosine) / math.tau * CYCLES[part]) % CYCLES[part]
-    # A float32 has a year only to some minutes, so the time of day decides on which side of midnight it is.
+    # A float32 has a year only to some minutes, which could put a time near midnight on the wrong day. So the date is
+    # read at the noon of its day, or without a time of day ten minutes later.
     to_noon = DAY / 2 - seconds["hour"] if "hour" in seconds else 600
     if TREND in seconds:
         words = [f"{START + timedelta(seconds=seconds[TREND] + to_noon):%Y-%m-%d}"]

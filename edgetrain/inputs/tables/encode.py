@@ -109,6 +109,7 @@ class Encoder(InputEncoder):
                     yield held
                 with as_input_invalid(), worded(words):
                     held = EncodedInputs(columns.encode(table, alone=True), table=table)
+                    # A note names the columns that are neither inputs, nor ignored on purpose, nor labels.
                     learned = (*self.form.learned, *(head.name for head in self.form.heads))
                     note_unused(table, [*map(table.find, (*columns.names, *columns.ignored, *learned))])
             notes.add(table)
@@ -118,6 +119,7 @@ class Encoder(InputEncoder):
 
     def _read_pieces(self, file: TableFile, columns: Columns) -> Iterator[Table]:
         reading = self.form.request(file.origin.reading or Reading())
+        # The rows of a batch. Each takes its inputs, and for its answers the memory of eight numbers for each label.
         size = max(BATCH_NUMBERS // (columns.width + 8 * len(self.form.labels)), 1)
         try:
             with as_input_invalid():
@@ -157,6 +159,7 @@ def build_table(
         row = f"{where}, {unit} {first + number}"
         if not isinstance(instance, Mapping):
             raise InputInvalid(f"{row} is not an object: expected {describe_expected_instance(interface)}")
+        # The object's key for each column. Usually the keys are exactly the names, and need no matching.
         keys = names if instance.keys() == wanted else _match_column_keys(instance, names, row)
         if len(instance) > len(names):
             unused_keys |= dict.fromkeys(sorted(map(str, instance.keys() - {*keys})))

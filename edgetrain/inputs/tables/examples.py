@@ -71,6 +71,7 @@ class Form:
                 "imported with this version"
             )
         columns = Columns.of_json(spec.preprocessing[TABLE_COLUMNS])
+        # Without a label column, `create` takes the labels' own names as those of their columns.
         label = spec.preprocessing.get(LABEL_COLUMN) or ("label" if spec.kind == "classification" else None)
         return replace(cls.create(spec.task, spec.kind, spec.labels, label, columns), heads=spec.heads), columns
 
@@ -94,6 +95,7 @@ class Form:
 
     def request(self, given: Reading) -> Reading:
         """Return how to read a file for a prediction: as `adapt_reading` does, but each row is read alone."""
+        # Setting `measured` is what tells the reader that the rows want predictions.
         columns = self.columns.columns if self.columns else ()
         return replace(
             self.adapt_reading(given), measured=[column.name for column in columns if isinstance(column, Number)]
@@ -118,10 +120,12 @@ class Form:
                 table, y = with_classes(table, places[0], Classes(self.labels))
             else:
                 table, y = with_numbers(table, places)
+        # A column `sample_weight` has the examples' weights, unless the task takes it as an input.
         place = table.find(SAMPLE_WEIGHT)
         if place is None or (self.columns is not None and SAMPLE_WEIGHT in self.columns.names):
             return table, y, None, places
         weights = table.require_numbers(place).values
+        # A gap is NaN, which fails the comparison, too.
         if not (good := weights >= 0).all():
             raise DataFileInvalid(f"{table.cell(int(good.argmin()), place)}: expected a number from 0")
         return table, y, weights, [*places, place]

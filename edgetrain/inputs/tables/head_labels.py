@@ -24,9 +24,11 @@ def extract_head_labels(table: Table, heads: Sequence[Head], labels: Sequence[st
     Raises:
         DataFileInvalid: a column is missing, or a label is invalid.
     """
+    # `part` is a head's slice of the labels. A head without a loss is not trained, so it needs no column.
     wanted = [
         (head, part, _find_columns(table, head, labels[part])) for head, part in locate_heads(heads) if head.has_loss
     ]
+    # This first pass only drops the rows that lack a head's label.
     for head, _, places in wanted:
         table, _ = _read_head(table, head, places)
     # Each head may have dropped rows, so their labels are read again, without repeating the notes.
@@ -37,6 +39,8 @@ def extract_head_labels(table: Table, heads: Sequence[Head], labels: Sequence[st
 
 
 def _find_columns(table: Table, head: Head, labels: Sequence[str]) -> list[int]:
+    # A single number or class may be in one column under the head's name. That is used unless the first label has a
+    # column.
     fits_one_column = head.size == 1 or (head.is_one_hot and not head.steps)
     if fits_one_column and table.find(labels[0]) is None:
         return [table.place(head.name, "one for each output of the model")]
@@ -46,6 +50,7 @@ def _find_columns(table: Table, head: Head, labels: Sequence[str]) -> list[int]:
 def _read_head(table: Table, head: Head, places: Sequence[int]) -> tuple[Table, Array]:
     """Return the rows that have a label for this head, and these labels in the shape of its output."""
     has_names = head.kind == "classification" and head.labels != UNNAMED
+    # Only a single column with the names of classes is read as classes. All other labels are numbers.
     if len(places) > 1 or not (head.is_one_hot or has_names):
         return with_numbers(table, places)
     table, classes = with_classes(table, places[0], Classes(head.labels))

@@ -53,6 +53,7 @@ def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) ->
         DataFileInvalid: several sheets of a workbook have a known name.
     """
     candidates = [(sheet, top) for sheet in sheets if (top := _top_if_readable(sheet, sheets))]
+    # A space is a separator only if it gives columns, because any prose has spaces.
     candidates = [(sheet, top) for sheet, top in candidates if sheet.separator != " " or _is_aligned(top)]
     if any(_has_free_text(top) for sheet, top in candidates if sheet.separator != " "):
         # Between its spaces, a word such as "class" would be taken for the name of a column.
@@ -70,6 +71,7 @@ def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) ->
     if not candidates:
         raise NoTable(f"{where} has no rows: expected a table")
     sheet, top = max(candidates, key=rank)
+    # Only a workbook has other sheets. Those of text, which have a separator, are the same rows again.
     others = [(other.name, rows) for other, rows in candidates if other is not sheet and not sheet.separator]
     if tables := [name for name, rows in others if _find_row_of_names(rows, known) is not None]:
         raise DataFileInvalid(
@@ -93,6 +95,7 @@ def read_header(
     Raises:
         DataFileInvalid: the first row may be names as well as an example.
     """
+    # First choose the row that may be the header, and then decide whether it has names or is an example.
     known_row = None if has_names is False else _find_row_of_names(top, known)
     filled = [_count_filled(cells) for _, cells in top]
     width = max(filled)
@@ -105,6 +108,7 @@ def read_header(
         # The candidate is the fullest row above the first one with a number, or else that row itself.
         above_numbers = (row for row in full if row < first_with_number)
         row_index = max(above_numbers, key=filled.__getitem__, default=first_with_number)
+    # The header of a pandas Series fills only one of two cells, and so was taken for a title above.
     if (
         has_names is not False
         and known_row is None
@@ -113,8 +117,10 @@ def read_header(
     ):
         row_index -= 1
     line, cells = top[row_index]
+    # Repetitions of the header are left out, or its names would seem to recur as values.
     below = [later for _, later in top[row_index + 1 :] if later != cells]
     if has_names is None:
+        # Line 0 exists only in Parquet, where it has the names.
         has_names = known_row is not None or not line or _are_names(f"{where}, {sheet.unit} {line}", cells, below)
     if not has_names:
         line, cells = top[full[0]]
@@ -189,9 +195,11 @@ def _are_names(where: str, cells: Sequence[Cell], below: Sequence[Sequence[Cell]
     """Return whether a row has names: words above numbers, or words that its columns do not repeat."""
     words = [place for place, cell in enumerate(cells) if not is_gap(cell) and not is_number(cell)]
     numbers = [value for cell in cells if (value := number_in(cell, ".")) is not None]
+    # A word that its column does not repeat, above numbers, is a name.
     unrepeated = [place for place in words if not recurs(cells[place], below, place)]
     if any(is_of_numbers(below, place) for place in unrepeated):
         return True
+    # In a row of only words, names are mostly new to their columns, whereas an example's categories recur.
     if not any(map(is_number, cells)):
         if 2 * len(unrepeated) < len(words):
             return False
@@ -241,6 +249,7 @@ def _find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None
         counts_from_zero = names == tuple(map(str, range(len(names))))
         matches = sum(plain(name) in wanted and (counts_from_zero or not is_number(name)) for name in names)
         ranks.append((matches, _count_filled(cells)))
+    # A rank is the number of known names, and then that of filled cells. Of equal rows, the first wins.
     best = max(ranks)
     return ranks.index(best) if best[0] else None
 
@@ -282,6 +291,7 @@ def _has_row_names(sheet: Sheet, names: int, rows: Sequence[Sequence[Cell]]) -> 
     """
     firsts = [read_cell_text(cells[0]) for cells in rows]
     if (
+        # Two rows are needed as evidence, or one if the second line begins with a quote.
         len(rows) < 2 - sheet.quotes_first
         or any(len(cells) != names + 1 for cells in rows)
         or not any(read_cell_text(cells[-1]) for cells in rows)

@@ -42,6 +42,7 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
     values = clip_to_float32(values[~np.isnan(values)])
     if len(values) < COUNTED:
         return None if is_strict or name else "it has no name"
+    # Ids and counters are whole. A column with fractions is a measurement, unless it has times such as `08.30`.
     if (values != np.floor(values)).any():
         padded = _find_clock_cell(table, place)
         return f"it has times or days, such as {padded!r}" if padded else None
@@ -49,10 +50,12 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
     count = len(np.unique(values))
     if (steps == 1).all() and (values[0] in (0, 1) or not is_strict):
         return "it counts the rows"
+    # pandas writes its index without a name. With many unnamed columns, a missing name means nothing.
     max_unnamed = 1 if is_strict else 2
     is_index = NUMBERING.fullmatch(plain(name)) if name else table.names.count("") <= max_unnamed
     if (is_index and count == len(values)) or (not is_strict and (ID.fullmatch(name) or (is_index and not name))):
         return "it is an index or an id"
+    # What remains are dates, Unix times and long ids, all of which are larger than `EXACT`.
     if not (np.abs(values) > EXACT).all():
         return None
     are_days = are_compact_dates(values)
@@ -84,6 +87,7 @@ def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kep
     """
     places = [place for place in places if table.names[place] or not table.numbers(place).gaps.all()]
     numbers = [place for place in places if place in kept or not np.isnan(table.numbers(place).values).all()]
+    # `certain` lacks the columns that are surely no measurements, and `likely` also those that are probably none.
     certain, likely = (
         [place for place in numbers if place in kept or not not_measured(table, place, is_strict=is_strict)]
         for is_strict in (True, False)
@@ -107,6 +111,7 @@ def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kep
             f"{ignore if len(numbers) > count else 'A new task name generates a task for these columns'}"
         )
     for place in chosen:
+        # A column that is surely no measurement may have made the count fit by chance, so the user has to confirm it.
         if place not in certain and place in numbers:
             raise DataFileInvalid(
                 f"{table.where}: {table.describe_column(place)} would be an input, "

@@ -52,8 +52,10 @@ def read_iso_seconds(column: Cells, zone: str | None) -> Array | None:
 
 
 def _read_part(cells: Array, zone: str | None) -> Array | None:
+    # A cell has to be empty (a zero byte), or begin with 1 or 2.
     if not np.isin(view_bytes(cells)[:, 0], [*b"\x0012"]).all():  # the years 1000 to 2999
         return None
+    # The column's own zone needs no conversion, so it is cut off. A cell with another zone then fails `FORM`.
     if zone is not None and parse_zone(zone) is not None:
         cells = _remove_ending(cells, b"Z" if zone == "+00:00" and cells[0].endswith(b"Z") else zone.encode())
     # With all digits set to 0, a column has only a few different cells, and only those are matched.
@@ -71,10 +73,12 @@ def _compute_seconds(cells: Array) -> Array | None:
     """
     characters = view_bytes(cells.astype(f"S{max(cells.itemsize, FIELDS['microsecond'].stop)}"))
     is_filled = characters[:, 0] > 0
-    # The zeros that pad a short cell count as the digit 0.
+    # The low four bits of an ASCII digit are its value, and the zeros that pad a short cell count as the digit 0. Each
+    # field [cells, digits] is multiplied by its powers of ten.
     year, month, day, hour, minute, second, microsecond = (
         (characters[:, place] & 0x0F) @ 10 ** np.arange(place.stop - place.start)[::-1] for place in FIELDS.values()
     )
+    # NumPy counts months from 1970.
     months = (MONTHS * (year - 1970) + month - 1).astype("datetime64[M]")
     days = months.astype("datetime64[D]") + (day - 1)
     # A day such as 30 February has moved into the next month.
@@ -89,5 +93,6 @@ def _compute_seconds(cells: Array) -> Array | None:
 
 
 def _remove_ending(cells: Array, ending: bytes) -> Array:
+    # Byte strings end at their padding, so setting the ending's bytes to zero removes it.
     lengths = np.strings.str_len(cells) - len(ending) * np.strings.endswith(cells, ending)
     return np.asarray((view_bytes(cells) * (np.arange(cells.itemsize) < lengths[:, None])).view(cells.dtype)[:, 0])

@@ -56,6 +56,7 @@ def number_classes(table: Table, place: int, classes: Classes) -> tuple[Array, A
         texts = index_words(table, place)[0]
         same = same_answers(classes.names, [texts[code] for code in np.unique(codes[~gaps])])
         numbers = np.where(unknown, np.array([same.get(text, -1) for text in texts], np.int64)[codes], numbers)
+        # The class with the number 0 may be `yes`, so the user could expect the opposite.
         if same.get("1") == 0 or same.get("0") == 1:
             table.notes.append(("The labels 1 and 0 are read as yes and no, not as numbers of classes", table.name))
     return numbers, (numbers < 0) & ~gaps
@@ -66,9 +67,11 @@ def skip_new_classes(table: Table, place: int, classes: Classes) -> tuple[Table,
 
     If such a label looks like a mistake instead, the table stays whole, so that `with_classes` refuses it.
     """
+    # The copy discards the notes, which `with_classes` adds later.
     numbers, unknown = number_classes(replace(table, notes=[]), place, classes)
     counts = count_words(table, place, unknown)
     known = [classes.names[number] for number in np.unique(numbers[numbers >= 0])]
+    # If the encoding was guessed (`doubt`), a label beyond ASCII may be a known class that was decoded wrongly.
     is_garbled = bool(table.doubt) and not all(map(str.isascii, counts))
     if not counts or is_garbled or len(classes.find_new([*known, *counts])) < len(counts):
         return table, Counter()
@@ -82,6 +85,7 @@ def with_numbers(table: Table, places: Sequence[int]) -> tuple[Table, Array]:
         DataFileInvalid: a label is not a number.
     """
     values = np.stack([(table.flags(place) or table.require_numbers(place)).values for place in places], 1)
+    # The loop runs at most once, for the first such cell.
     for row, column in np.argwhere(find_too_large(values))[:1]:
         raise DataFileInvalid(f"{table.cell(row, places[column])}: {TOO_LARGE_NUMBER}")
     unlabelled = np.asarray(np.isnan(values).any(1))

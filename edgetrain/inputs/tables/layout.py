@@ -60,6 +60,8 @@ def list_inputs(columns: Columns) -> list[ColumnInput]:
     An empty name, or that of a column which is used twice, gets an underscore.
     """
     inputs = list[ColumnInput]()
+    # `taken` has all names, also those of later columns, so that a new name avoids them. `seen` has only those given
+    # out so far.
     taken = {"", *columns.names}
     seen = {""}
     begin = 0
@@ -87,6 +89,8 @@ def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
             inputs[graph_input.name] = np.where(is_gap, np.nan, encoded[:, 0].astype(np.float64))
         elif isinstance(column, Category):
             unknown = find_free_name(UNKNOWN_TEXT, {plain(str(value)) for value in column.values})
+            # A row has at most one 1, so its product with 1, 2, 3 and so on is a position in `texts`: 0 for an unknown
+            # category, and the last for a gap, which is an empty text.
             texts = np.array([unknown, *map(str, column.values), ""], object)
             inputs[graph_input.name] = texts[
                 (encoded @ np.arange(1, graph_input.width + 1, dtype=np.float32)).astype(np.intp)
