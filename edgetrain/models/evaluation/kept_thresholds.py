@@ -43,6 +43,8 @@ def keep_thresholds(base: Manifest, own: TaskSpec, spec: TaskSpec) -> KeptThresh
         spec: the spec of the task as it is trained now.
     """
     task_thresholds = name_thresholds(spec.labels, spec.thresholds)
+    # No operator has chosen, so nothing is kept. A note is needed only if the predecessor had the same classes, and
+    # thresholds that differ from the task's present ones.
     if TASK_THRESHOLDS not in base.lineage:
         if own.labels != spec.labels or name_thresholds(own.labels, own.thresholds) in ({}, task_thresholds):
             return KeptThresholds()

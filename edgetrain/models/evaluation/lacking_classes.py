@@ -27,6 +27,7 @@ def name_lacking_classes(results: ResultsT, labels: Sequence[str], untrained: Co
     if untrained:
         caveats.append(f"No training example has {listed([*untrained])}, so the model could not learn that: add some.")
     if isinstance(results, Assessment):
+        # `untrained` keeps only the classes that are also tested, for the verdict's advice.
         missed = tuple(name for name in untrained if name in tested)
         results = cast("ResultsT", results.model_copy(update={"untrained": missed}))
     return add_caveats(results, caveats)

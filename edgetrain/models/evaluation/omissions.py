@@ -78,6 +78,7 @@ def list_omission_remarks(results: ModelResults | None, task: str, *, is_noisy: 
         return (describe_unknown_omissions(f"the {owners}"),)
     noun = str(omissions.unit)
     beside = f", beside {omissions.used:,} that they use"
+    # For detectors, `used` counts objects, but the files that are left out are images, so the two cannot be compared.
     if noun == "objects":
         noun = "images"
         beside = ""

@@ -50,6 +50,7 @@ def list_threshold_remarks(thresholds: Mapping[str, float], found: Assessment | 
     """Return what a verdict says about a model's thresholds; nothing if it answers the most likely class."""
     if not thresholds:
         return ()
+    # `trades` has tables only for rare classes. The first one's class is named.
     rare = found.trades[0].label if found is not None and found.trades else None
     remarks = [f"{describe_thresholds(thresholds, rare)} {NEXT_STEP}"]
     if found is not None and found.classes and not found.trades and found.tested_by in ("sites", "devices"):
@@ -100,6 +101,7 @@ def warn_of_miscalibration(verdict: Verdict, *, is_private: bool) -> Verdict:
 def _describe_miscalibration(fault: Miscalibration) -> str:
     mean = format_percent(fault.mean_probability, None)
     share = format_percent(fault.share, None)
+    # A fault without a class is about the confidence in the most likely one, whichever that is.
     if fault.label is None:
         return (
             f"Warning: this model is overconfident: it gives its most likely class a mean probability of {mean}, "
@@ -133,6 +135,7 @@ def write_thresholds_line(found: AnswerResults) -> str:
     sizes = {name: counts.examples for name, counts in found.classes.items() if counts.examples}
     total = max(found.examples, sum(sizes.values()))
     rarest_first = sorted(sizes, key=sizes.__getitem__)
+    # If no class is rare, the line names the smallest one.
     rare = [name for name in rarest_first if sizes[name] < RARE * max(sizes.values())] or rarest_first[:1]
     shares = {name: float(f"{sizes[name] / total:.2g}") for name in rare}
     # A backtick would end the code in the sentence.

@@ -16,6 +16,7 @@ ADD_SCORE: Final = "add a score such as `balanced_accuracy` or `auc` to the task
 
 def explain_score(score: str, metrics: Iterable[str]) -> str | None:
     """Return why models are compared by `score`, if the first of a task's `metrics` is unfit for that."""
+    # The task's first own metric. The loss and the baselines, such as that of a constant box, are stored among them.
     first = next((name for name in metrics if name != "loss" and name not in BASELINES), score)
     if first == score or is_score(first, value=1):  # with this value, a top-k accuracy is no score either
         return None

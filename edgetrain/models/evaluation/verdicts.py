@@ -183,6 +183,8 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
         task=manifest.task,
         thresholds=lineage.get(THRESHOLDS),
     )
+    # `WEIGHTS_OF` marks a version that only has other thresholds than an earlier one, and `SIMULATION` an imported
+    # simulation. `MEASURED_IN` is set if a run has measured the version.
     if WEIGHTS_OF in lineage and MEASURED_IN not in lineage:
         verdict = verdict or Verdict(is_poor=False, summary=describe_thresholds(lineage.get(THRESHOLDS, {})))
         verdict = append_caveats(verdict, [UNMEASURED_THRESHOLDS])
@@ -214,11 +216,13 @@ def find_rare_class(manifest: Manifest) -> str | None:
 
 def is_private(manifest: Manifest) -> bool:
     """Return whether a version was trained with differential privacy, for clients or for examples."""
+    # Any of these entries shows it.
     return not manifest.lineage.keys().isdisjoint({"epsilon", "privacy", "example_uses"})
 
 
 def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -> bool:
     """Return whether another value of a metric is better than the judged model's `own` by more than chance explains."""
+    # By how much `own` is worse than `other`: a difference, or for most errors a fraction.
     gain = metric_of(metric).worsening(own, other)
     interval = None if verdict.assessment is None else verdict.assessment.intervals.get(metric)
     if interval is None:
@@ -263,6 +267,7 @@ def add_history(
         return verdict.model_copy(update={"remarks": tuple(remarks)})
     facts = metric_of(metric)
     last = history[-1][metric]
+    # The round than which the last one is worse by most. In a tie, the latest.
     _, number = max(
         (facts.worsening(last, of_round[metric]), round_number)
         for round_number, of_round in enumerate(history, 1)

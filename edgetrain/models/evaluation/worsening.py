@@ -21,6 +21,7 @@ PLACES: Final = {"sites": "at sites", "devices": "on devices"}
 
 def estimate_chance(examples: int, deviation: float = 0) -> float:
     """Return how far chance may move a result on this many examples, with noise of this standard deviation."""
+    # A share has a standard error of at most 0.5 / sqrt(examples), so both terms are two standard deviations.
     return 1 / math.sqrt(max(examples, 1)) + 2 * deviation
 
 
@@ -45,6 +46,7 @@ def judge_worsening(
     value = evaluation.metrics[metric]
     facts = metric_of(metric)
     constant = evaluation.baseline.get(metric)
+    # The noise of the two results is independent, so their variances add.
     deviation = math.hypot(evaluation.metrics_deviation or 0, expected_deviation)
     margin = compute_margin(metric, evaluation.examples, deviation)
     place = PLACES.get(evaluation.tested_by, "in the cloud")
@@ -57,6 +59,7 @@ def judge_worsening(
         constant is not None
         and constant != perfect
         and evaluation.verdict.is_poor
+        # The constant answer is at least as good as the model.
         and facts.is_reached(constant, value)
     ):
         return True, f"{result}, no better than a constant answer's {format_metric(metric, constant)}."

@@ -47,6 +47,7 @@ def count_finds(classes: Mapping[str, ClassCounts | BoxCounts]) -> dict[str, Fou
 
 def count_imported(index: DataIndex) -> TrainingData:
     """Return the clients, the training examples and the classes of an import."""
+    # If the examples are not counted, each client has the placeholder 1, so their number is unknown, and given as 0.
     examples = sum(client.num_examples for client in index.clients) if index.is_counted else 0
     labels = index.encoding.labels if index.encoding else ()
     classes = tuple(name for name, count in zip(labels, index.examples_per_label, strict=False) if count)
@@ -71,6 +72,7 @@ def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
     It never falls, so small losses cannot add up.
     It rises only by what chance does not explain, so a lucky result refuses no successor.
     """
+    # `earlier` covers all versions since a person last chose the live one. Without it, the live version is the level.
     old = terms.earlier or terms.live
     if old is None:
         return shorten(new)
@@ -80,6 +82,7 @@ def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
         new_floor, old_floor = (_discount_chance(one).metrics[metric] for one in (best, old))
         if is_worse(metric, new_floor, old_floor):
             best = old
+    # The metrics are taken whole from one of the two. The classes and the amount of data are raised one by one.
     classes = dict(old.classes)
     for name, found in new.classes.items():
         if found.right >= MIN_LASTING_FINDS:
@@ -93,6 +96,7 @@ def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
 def _discount_chance(yardstick: Yardstick) -> Yardstick:
     """Return a yardstick whose metrics are worse by as much as chance may have improved them, if that is known."""
     chance = estimate_chance(yardstick.test_examples, yardstick.deviation) if yardstick.test_examples else 0
+    # An error has the unit of what is predicted, so its chance is a fraction of its value.
     metrics = {
         name: value + chance * abs(value) if metric_of(name).is_error else value - chance
         for name, value in yardstick.metrics.items()
