@@ -61,7 +61,8 @@ def list_answer_parts(spec: TaskSpec, model: FrozenModel) -> list[AnswerPart]:
     output = model.output()
     parts = []
     for head, place in locate_heads(spec.heads):
-        # Heads of different kinds are trained as one row of numbers.
+        # Heads of different kinds are trained as one row of numbers. The task's kind is then "regression", and each
+        # head says whether its own outputs are probabilities.
         if head.kind == "regression":
             are_logits = False
         elif spec.kind == "regression":

@@ -62,6 +62,7 @@ class Answers:
     @property
     def reading_notes(self) -> tuple[str, ...]:
         """Return the notes that are not about outliers."""
+        # The notes about outliers are the last ones.
         return self.notes[: len(self.notes) - len(describe_outliers(self.outliers))]
 
     def note_outliers(self, outliers: tuple[Outliers, ...]) -> Self:
@@ -127,6 +128,8 @@ class Answers:
             # Going through text gives the shortest decimal of each float32: 0.1, and not 0.10000000149011612.
             shortest = self.values.astype(np.float32).astype(str).astype(np.float64)
             return [{"values": dict(zip(labels, row, strict=True))} for row in np.moveaxis(shortest, -1, 1).tolist()]
+        # The labels move to the front, [instances, labels, *steps], so that each label gets its number or its nested
+        # list.
         by_label = np.moveaxis(self.values.round(PROBABILITY_DECIMALS), -1, 1).tolist()
         if kind == "multilabel":
             field = "labels"
@@ -184,6 +187,7 @@ def convert_outputs(interface: ModelInterface, raw: npt.NDArray[Any], *, are_pro
     """Convert a model's outputs [instances, *steps, numbers] into probabilities or predicted numbers."""
     if interface.kind == "regression":
         return raw.astype(np.float64)
+    # With a single class, its probability is always 1. The one output must not be taken for the logit of two classes.
     if interface.kind == "classification" and len(interface.labels) == 1:
         return np.ones(raw.shape)
     if are_probabilities:
@@ -200,6 +204,7 @@ def split_head_values(heads: Sequence[Head], kind: Kind | None, values: Float64)
         outputs = values[:, place].reshape(len(values), *head.steps, -1)
         if head.kind == "regression":
             yield head, outputs
+        # For a multilabel task, `convert_outputs` has already applied the sigmoid to all heads.
         elif head.are_probabilities or kind == "multilabel":
             yield head, complete_probabilities(head.kind, outputs)
         else:
@@ -218,6 +223,7 @@ def parse_answers(
         )
         return Answers(interface, compute_best_scores(found, len(interface.labels)), found, tuple(notes))
     field = "values" if interface.kind == "regression" else "probabilities"
+    # [instances, labels, *steps], from which the labels move back to the end.
     values = np.array([[*document[field].values()] for document in documents], np.float64)
     return Answers(interface, np.moveaxis(values, 1, -1), notes=tuple(notes))
 
