@@ -41,6 +41,7 @@ class HistogramCounter:
 
     def __init__(self, quantities: Sequence[Quantity]) -> None:
         self.left_out: list[str] = []
+        # For each histogram: the position of its quantity among all, and its fixed fields.
         self._places: list[int] = []
         self._fields: list[dict[str, Any]] = []
         #: All histograms' bins and categories in one row: the histogram's position, its field, and the key there.
@@ -73,6 +74,8 @@ class HistogramCounter:
         ]
         self._stepping_places = [self._places[index] for index in self._stepping]
         self._starts = np.array(starts, int)
+        # The number of each histogram's categories, which is 0 for a number. It is also the position of the unknown
+        # category.
         self._sizes = np.array([len(quantity.categories) for quantity in kept])
         self._centres = np.array([quantity.centre for quantity in kept])
         self._scales = np.array([quantity.scale or 1 for quantity in kept])
@@ -91,6 +94,7 @@ class HistogramCounter:
         histograms = [{**fields, "bins": {}, "categories": {}} for fields in self._fields]
         filled = np.flatnonzero(totals > 0)
         for cell, total in zip(filled.tolist(), totals[filled].tolist(), strict=True):
+            # Several categories may share a key, such as `OTHER`, so their counts are added.
             index, field, key = self._cells[cell]
             histograms[index][field][key] = histograms[index][field].get(key, 0) + total
         if series is not None:
@@ -132,11 +136,13 @@ class Monitor:
                 self._fences.append(build(quantity.name, quantity.centre, quantity.scale, known_range))
             else:
                 self._fences.append(Fence())
+        # The first two fields of a fence are its `low` and its `high`.
         self._lows, self._highs = (np.array([fence[side] for fence in self._fences]) for side in (0, 1))
         self._may_be_flag = np.array([*map(_may_be_flag, self._inputs)], bool)
         #: Whether any input can get a note.
         self.has_fences = any(fence.remark for fence in self._fences)
         self._counter: HistogramCounter | None = None
+        # The last values of the previous call, from which the first step of the next is measured.
         self._last_row: Array | None = None
 
     @property
@@ -162,11 +168,13 @@ class Monitor:
 
         Their steps continue from the last call.
         """
+        # The counter is made on first use, because only answers show which quantities they have.
         quantities, answered = measure_answers(answers)
         if self._counter is None:
             self._counter = HistogramCounter([*self._apply_grids(quantities), *self._counted])
             if all(one.key != ("answer", "") for one in quantities):  # each label has its own histogram
                 self._counter.left_out += answers.labels[limits.MAX_COUNTED_LABELS :]
+        # The counter ignores the columns of the magnitudes, which come last.
         rows = np.hstack([answered, values])
         series = rows if self._last_row is None else np.vstack([self._last_row, rows])
         self._last_row = rows[-1].copy()
@@ -193,6 +201,7 @@ class MeasuredExamples:
 
     def __getitem__(self, row: int) -> Array:
         example: Array = self._x[row]
+        # An array is measured as a whole later, which is faster.
         if not isinstance(self._x, np.ndarray):
             self._rows[row] = self._meter.measure(example[None])
         return example
@@ -210,6 +219,7 @@ def _measure_steps(series: Array) -> list[dict[str, float]]:
     has_moved = changes > 0
     moves = has_moved.sum(0)
     logarithms = np.log(changes, out=np.zeros_like(changes), where=has_moved)
+    # The geometric mean of the changes that are not 0.
     sizes = np.where(moves, np.exp(logarithms.sum(0) / np.maximum(moves, 1)), 0)
     return [
         {"repeats": len(changes) - count, "moves": count, "size": size}

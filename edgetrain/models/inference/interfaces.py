@@ -42,6 +42,7 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
     kind = find_kind(spec)
     declared = find_settings(spec)
     settings = declared or kind.settings()
+    # Predicted numbers without names are called by their positions.
     labels = spec.labels or tuple(map(str, range(spec.y[0].size if spec.kind == "regression" else 0)))
     return ModelInterface(
         task=spec.task,
@@ -171,6 +172,7 @@ def _count_answers_per_reply(
 
 def _count_answer_bytes(labels: Sequence[str], steps: Sequence[int]) -> int:
     """Return the most bytes of one answer in JSON."""
+    # Each name is followed by two characters, such as a colon and a space.
     name_bytes = [len(json.dumps(label)) + 2 for label in labels]
     # A step has a number for each label, and names what was chosen: one class, or without steps up to all labels.
     step_bytes = NUMBER_BYTES * len(name_bytes) + (max(name_bytes, default=0) if steps else sum(name_bytes))

@@ -57,6 +57,7 @@ def encode_self_test(found: tuple[Array, Array], output: str, size: int, share: 
         share: the tolerance, as a fraction of the answer's largest absolute value.
     """
     numbers, answer = found
+    # Only each `every`th number of the answer is stored.
     every = math.ceil(len(answer) / MAX_TEST_NUMBERS)
     test = SelfTest(
         input=numbers[:size].tolist(),
@@ -77,7 +78,9 @@ def find_finite_answer(
     that span the bounds are tried first, then fractions of 1, ones, and zeros.
     """
     low, high = bounds or (-math.inf, math.inf)
-    # Multiplying modulo a prime shuffles the numbers, without a random generator.
+    # Multiplying by 97 modulo the prime 251 shuffles the numbers 0 to 250, without a random generator; any factor below
+    # the prime gives each once. Adding 1 and dividing by 256 gives fractions between 0 and 1 that float32 holds
+    # exactly.
     fractions = (np.arange(MAX_TEST_NUMBERS) * 97 % MAX_TEST_NUMBERS + 1) / 256
     spread = [low + (high - low) * fractions] if high - low <= MAX_RANGE_WIDTH else []
     for made_up in (*spread, fractions, np.ones(MAX_TEST_NUMBERS), np.zeros(MAX_TEST_NUMBERS)):

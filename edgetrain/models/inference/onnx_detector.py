@@ -93,6 +93,8 @@ class OnnxDetector(OnnxModel):
         If the graph outputs final detections, this is only the best score, because their order varies.
         """
         candidates = self.find_candidates(example)
+        # The queries of a transformer have no fixed order, so its logits are sorted. Raw candidates are in the order of
+        # their anchors, and are compared as they are.
         if self._format == "transformers":
             return np.sort(super().run(example, output).ravel())
         scores = candidates.scores if candidates.need_suppression else np.array([candidates.scores.max(initial=0)])

@@ -119,6 +119,7 @@ class OnnxModel:
         try:
             return [*self._session.run([*names], {self._name: batch})]
         except Exception as error:
+            # ONNX Runtime reports an index outside a table, such as an embedding, only in these words.
             if "out of data bounds" in str(error):
                 raise DataInvalid("an example has an id that the model's embedding has no row for") from error
             raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_format_on_one_line(error)}") from error
@@ -200,6 +201,7 @@ def _find_image_layout(
             fits = len(sides) == len(layout) and all(
                 side == size or not isinstance(side, int) for side, size in zip(sides, layout, strict=True)
             )
+            # The mean and the deviation each have one number for all colours, or one for each.
             if fits and {len(image.mean), len(image.std)} <= {1, colours}:
                 return (height, width, colours), layout, is_first
     raise ProgramInvalid(

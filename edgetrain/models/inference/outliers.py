@@ -68,6 +68,7 @@ def compute_ranges(counts: Counts) -> dict[str, tuple[float, float]]:
             ranges[histogram.name] = round_outwards(histogram.centre, histogram.centre)
         elif histogram.bins:
             ranges[histogram.name] = round_outwards(*compute_span(histogram))
+        # A column of zeros and ones is counted in categories. `RARE` stands for those that were too rare to be named.
         elif histogram.categories.keys() <= {*FLAGS, UNKNOWN, RARE}:
             ranges[histogram.name] = (0.0, 1.0)
     return ranges
@@ -100,6 +101,7 @@ def build_fence(
     if known is not None:
         low, high = known
         margin = (high - low) / 2
+        # Without a deviation, the range is taken to be its middle plus or minus two deviations.
         if deviation is None:
             mean = low + margin
             deviation = margin / 2 or 1
@@ -124,6 +126,7 @@ def build_log_fence(name: str, mean: float, deviation: float | None, known: tupl
         return build_fence(name, mean, deviation, known)
     low, high = known
     if name.startswith(MAGNITUDE_OF):
+        # The magnitude is a logarithm, so a factor is a margin on both sides.
         margin = math.log(MAX_MAGNITUDE_FACTOR)
         remark = build_fence(name, mean, deviation, known, "; check the unit").remark
         return Fence(low - margin, high + margin, remark)
@@ -138,8 +141,10 @@ def build_log_fence(name: str, mean: float, deviation: float | None, known: tupl
 
 def round_outwards(low: float, high: float) -> tuple[float, float]:
     """Widen a range to multiples of the power of ten that fits 3 to 30 times into it."""
+    # For a single value, its size stands in for the width, and for 0 the width is 1.
     exponent = math.floor(math.log10((high - low or abs(high) or 1) / 3))
     step = float(f"1e{exponent}")
+    # Going through text gives 0.3, and not 0.30000000000000004.
     return float(f"{math.floor(low / step)}e{exponent}"), float(f"{math.ceil(high / step)}e{exponent}")
 
 

@@ -84,6 +84,8 @@ class Predictor:
         self.reference: Reference | None = None
         if (folder / keys.REFERENCE_FILE).exists():
             self.reference = _read_spec(folder / keys.REFERENCE_FILE, Reference)
+        # There are three kinds of version: a detector with its own description, any other `model.tflite`, and a
+        # trainer's `model.onnx`.
         if (folder / keys.DETECTOR_FILE).exists():
             self.detector = detector = Detector(folder, threads, delegate)
             self.interface = describe_interface(detector.spec)
@@ -178,6 +180,7 @@ class Predictor:
         """Run the model on a batch from the `encoder`. Its arguments and errors are those of `predict`."""
         monitor = self.monitor
         detector = self.detector
+        # Measuring takes time, so it is left out if neither histograms nor notes on outliers can come of it.
         if not (count or monitor.has_fences):
             return self._run_model(examples, min_score, max_detections)
         measured = MeasuredExamples(monitor.meter, examples.x)
@@ -234,6 +237,7 @@ class Predictor:
         onnx = self._onnx
         x = examples.x
         raw = self._compute_outputs(examples)
+        # The graph has its classes before its steps or pixels, as PyTorch does, and answers have them last.
         if onnx and onnx.classes_first:
             raw = np.moveaxis(raw, 1, -1)
         raw = raw.reshape(len(x), *interface.steps, -1)

@@ -70,6 +70,7 @@ class InputMeter:
         """The quantities, in the order of their values."""
         if self._columns is not None:
             return [quantity for quantity, _, _ in self._places]
+        # Summarising a blank example gives the names, which do not depend on its values.
         blank = np.zeros((1, *self._interface.shape), np.uint8)
         return [Quantity("input", name) for name in self._summarize(self._settings, blank)]
 
@@ -86,6 +87,7 @@ class InputMeter:
         """
         if self._columns is not None or not self._settings.is_forecast:
             return answers
+        # The forecast is appended to the readings of the first channel, as if it were the next one.
         continued = np.column_stack([np.asarray(x)[..., 0], answers.values])
         interface = answers.interface.model_copy(update={"labels": (f"the {RELATIVE_STEP_OF}{answers.labels[0]}",)})
         return Answers(interface, measure_relative_step(continued)[:, None])
@@ -95,6 +97,7 @@ class InputMeter:
         if self._columns is None:
             return np.array([*self._summarize(self._settings, x).values()], float).T
         x = x.reshape(len(x), -1)
+        # A number or a gap marker is its first input. Categories and texts are replaced below.
         values = x[:, [inputs.start for _, inputs, _ in self._places]].astype(np.float32, copy=False)
         for index, (_, inputs, column) in enumerate(self._places):
             if isinstance(column, Category):
@@ -124,6 +127,8 @@ def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
         return [Quantity("answer", label) for label in counted_labels], means[:, : len(counted_labels)]
     if answers.detections is not None:
         objects = np.array([*map(len, answers.detections)])
+        # Category 0 is `NONE`, for an image without objects, so the classes count from 1. Silence is counted likewise
+        # below.
         quantities = [Quantity("answer", "", (NONE, *labels)), Quantity("answer", "objects")]
         measured = [np.where(objects, best + 1, 0), objects]
     elif kind == "multilabel":
@@ -169,5 +174,6 @@ def _describe_number(column: Number) -> Quantity:
     deviation = abs(column.deviation)
     if mean is None or deviation in (0, 1):
         return Quantity("column", column.name, centre=mean or 0)
+    # The tolerance allows for the rounding of the task's mean and deviation.
     is_flag = 0 < mean < 1 and math.isclose(deviation**2, mean * (1 - mean), abs_tol=deviation / 1000)
     return Quantity("column", column.name, FLAGS if is_flag else (), mean, deviation)

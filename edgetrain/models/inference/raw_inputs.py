@@ -22,6 +22,7 @@ def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
     """Return a copy of the task's `preprocessing` with the data set's input columns and label column, if known."""
     preprocessing = dict(spec.preprocessing)
     columns = () if index is None else index.columns
+    # Columns are found by their names, so these are of use only if all exist and differ. The task's own `columns` win.
     if columns and all(columns) and len(set(columns)) == len(columns):
         preprocessing.setdefault(TABLE_COLUMNS, Columns(*map(Number, columns)).to_json())
     if index is not None and TABLE_COLUMNS in preprocessing and "label_column" in index.source:
@@ -34,7 +35,10 @@ def make_from_arrays_entry(spec: TaskSpec, index: DataIndex | None) -> dict[str,
 
     Without it, their shape would make the version take image files.
     """
+    # "pictures" is the stored name for imported images. With `AT_SITES`, the operator has no data that could show their
+    # form.
     are_arrays = index is not None and index.dataset_id != AT_SITES and index.source.get("kind") != "pictures"
+    # The entry is made only if it changes the kind that is guessed.
     marked = spec.model_copy(update={"preprocessing": spec.preprocessing | {FROM_ARRAYS: True}})
     return {FROM_ARRAYS: True} if are_arrays and find_kind(marked) is not find_kind(spec) else {}
 

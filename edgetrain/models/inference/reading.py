@@ -63,6 +63,7 @@ def read_body(
         separator: if rows in JSON were copied from a CSV file, that file's separator.
         options: the caller's options for a log.
     """
+    # The standard library's parser for mail headers gives the type in lower case, without its parameters.
     header = Message()
     interface = predictor.interface
     header["Content-Type"] = media_type or "none/none"
@@ -86,6 +87,7 @@ def read_body(
         bounds.check_instances(interface, instances)
         inputs = read_instances(predictor, instances)
         if isinstance(inputs, Table):
+            # The separator helps to decide whether a cell such as `1,250` has a decimal comma.
             inputs = replace(inputs, separator=separator or ",")
     elif content_type in (CSV, *list_media_types()):
         inputs = encoder.read_body(
@@ -101,6 +103,7 @@ def read_body(
     has_reading = origin.reading != Reading() or separator is not None
     if has_reading and not all(takes_option(encoder, inputs, name) for name in QUERY_READING):
         raise InputInvalid(f"{', '.join(QUERY_READING)} and separator are for the rows of a table: leave them out")
+    # A file's reader has already used the options. Parsed JSON and arrays get them only now.
     return encoder.limit_request(encoder.apply_options(inputs, origin) if content_type in (JSON, NPY) else inputs)
 
 
@@ -129,10 +132,12 @@ def parse_instances(
     if not instances:
         raise InputInvalid(f"{where} is empty: expected at least {describe_expected_instance(interface)}")
     rows = [f"{where}, {unit} {first + at}" for at in range(len(instances))]
+    # A task that was generated from arrays has columns called `x[0]`, `x[1]` and so on, and reads a list as such a row.
     if are_positions(column.name for column in interface.columns):
         instances = [name_by_position(one) if isinstance(one, list) else one for one in instances]
     if isinstance(instances[0], Mapping):
         return open_encoder(interface).parse_objects(instances, where, first, unit)
+    # What remains are lists of numbers, which cannot hold categories, dates or text.
     if any(column.kind != "number" for column in interface.columns):
         raise InputInvalid(f"{rows[0]} is not an object: expected {describe_expected_instance(interface)}")
     return np.stack([parse_numbers(interface, instance, row) for instance, row in zip(instances, rows, strict=True)])
