@@ -62,6 +62,7 @@ class RecordingEncoder(InputEncoder):
         """Make one recording of the files of several sensors, and leave out a logger's side files."""
         recordings = {name: inputs.items[0] for name, inputs in read if isinstance(inputs, Recordings)}
         files = {name: item.content for name, item in recordings.items() if isinstance(item.content, Path)}
+        # Only several files of tables can belong together, and only if all inputs are such files.
         if not self.kind.reads_tables or len(files) < max(2, len(read)):
             return read
         origin = next(iter(recordings.values())).origin
@@ -80,6 +81,7 @@ class RecordingEncoder(InputEncoder):
         if media_type not in (CSV, *self.kind.media_types):
             return super().read_body(body, media_type, origin)
         if self.kind.reads_tables:
+            # The first line is the header.
             bounds.check_log_rows(bounds.count_lines(body) - 1)
         options = {**origin.options, "max_columns": bounds.compute_max_columns(self.interface)}
         return Recordings([Recording(body, replace(origin, options=options))])
@@ -99,6 +101,8 @@ class RecordingEncoder(InputEncoder):
                 ]
             )
         counts = Counter(key for one in instances if isinstance(one, Mapping) for key in one)
+        # The keys of an example row are the task's columns. `gaps` has a None for each column, which a row's own values
+        # replace.
         known = find_served_settings(self.interface).make_example() or {}
         gaps = {
             str(key): None for key, count in counts.items() if count >= MIN_KEY_SHARE * len(instances) or key in known

@@ -46,9 +46,11 @@ def sample_reference(
     interface = describe_interface(spec)
     most = limits.MAX_REFERENCE_IMAGES
     if not is_like_image(spec.x.shape):
+        # The numbers of an example or of its answer, whichever are more.
         size = max(spec.x.size, math.prod(spec.steps) * len(spec.labels))
         most = min(max(MAX_SAMPLE_NUMBERS // size, most), limits.MAX_REFERENCE_EXAMPLES)
     if len(x) > most:  # even steps could follow a period of the rows
+        # The seed is fixed, so the same examples always give the same sample.
         x = x[np.sort(np.random.default_rng(0).choice(len(x), most, replace=False))]
     if infer is None:
         return build_reference(spec, x, None)

@@ -17,6 +17,7 @@ MAX_SHOWN_NUMBERS: Final = 100
 def format_curl(api_url: str, task: str, interface: ModelInterface) -> str:
     """Return a `curl` command that requests a prediction from a task's live version. It expects a token in `$TOKEN`."""
     if (kind := find_served_kind(interface)).media_types:
+        # A kind whose files can be sent as they are gets that form. Only images list no endings.
         file = f"recording{kind.endings[0]}" if kind.endings else "image.jpg"
         media_type = kind.media_types[0]
         body = f"--data-binary @{file}"
@@ -37,4 +38,5 @@ def make_sample(interface: ModelInterface, max_numbers: float = MAX_SHOWN_NUMBER
     if math.prod(interface.shape) > max_numbers:
         return None
     low, high = interface.x_range or (0, 0)
+    # All numbers are 0, or the end of the range that is nearest to it.
     return [min(max(0, low), high)] * math.prod(interface.shape)

@@ -39,6 +39,8 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
         file = folder / keys.SELF_TEST_FILE
         if file.exists():
             _check_answer(model, SelfTest.model_validate_json(file.read_bytes()))
+        # Then the whole predictor is tried once: a detector on its test image, or else on a grey one, and any other
+        # model on a made-up input. Only errors matter in the last two cases, so their results are discarded.
         if golden is not None and isinstance(predictor.detector, Detector):
             _check_detections(predictor.detector, _read_image(folder / golden.picture), golden)
         elif predictor.detector is not None:
@@ -78,6 +80,7 @@ def _read_image(file: Path) -> Array:
 
 def _check_detections(detector: Detector, rgb: Array, golden: GoldenTest) -> None:
     """Fail if an expected object is not found in the test image, or an unexpected one is found with a clear score."""
+    # A row is [class, score, xmin, ymin, xmax, ymax].
     rows = [detection.row() for detection in detector.detect(rgb)]
     # An object whose score is just above the threshold here may have been just below it on another machine.
     certain = [row for row in rows if row[1] >= detector.spec.min_score + golden.score_tolerance]

@@ -60,6 +60,7 @@ def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
     Stored signatures cover the result, so its encoding must never change.
     """
     listed = Manifest.model_validate_json(manifest)
+    # The attached files follow those that the manifest lists itself.
     attached = add_attached_onnx(listed, get).files[len(listed.files) :]
     if not attached:
         return manifest
@@ -71,6 +72,7 @@ def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
 def is_detector(manifest: Manifest) -> bool:
     """Return whether a version finds objects in images."""
     has_detector_files = {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _collect_file_names(manifest)
+    # A trainer's version has a score threshold only if it is a detector.
     return has_detector_files or manifest.trainer_min_score is not None
 
 

@@ -63,9 +63,11 @@ class Judge:
         # A single huge loss is only one standard error, so the best candidate's losses limit the spread.
         squares = np.minimum(excess.var(1) * len(best), MAX_SPREAD * np.square(best).sum())
         with np.errstate(over="ignore"):
+            # Each weight falls with the square of the standard errors by which a candidate is behind the best.
             weights = np.exp(-np.square(excess.sum(1) / self._compute_error(squares)))
         return np.asarray(weights / weights.sum())
 
     def _compute_error(self, squares: Float64) -> Float64:
         """Return the standard error of a sum whose terms have these squared deviations in all."""
+        # Examples that count as one widen the variance by their number. The tiny term prevents a division by 0.
         return np.asarray(np.sqrt(self.repeats * squares + self.min_spread**2 + 1e-200))

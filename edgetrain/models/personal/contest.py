@@ -57,11 +57,13 @@ class Entrants:
         program = self.trainer.program
         if not (splits := split_examples(program.spec, self.examples)):
             return 0.0
+        # The last split is enough, with a sample of its tested rows, and with the shortest further training.
         trained, tested = splits[-1]
         tested = tested[:: math.ceil(len(tested) / MAX_SAMPLE)]
         probe = self.trainer.continue_network(self.examples.select(trained), FURTHER_ROUNDS[:1])
         costs = weigh_classes(program.spec, self.examples)
         losses = measure_candidates(program, probe, self.examples.select(tested), costs)
+        # Row 0 is the shared model, which is compared with the best candidate.
         return _make_judge(program.spec, costs).measure_gain(losses[losses.sum(1).argmin()], losses[0])
 
     def train_alone(self) -> Tensors | None:
@@ -112,9 +114,11 @@ class Contest:
         candidates_and_tests = [
             (candidates, one.tested) for one in trials if (candidates := one.entrants.continued) is not None
         ]
+        # [candidates, tested examples of all trials]
         self._losses = np.hstack(
             [measure_candidates(trainer.program, *one, self._costs) for one in candidates_and_tests]
         )
+        # All trials have the same mixtures.
         self._shares = candidates_and_tests[0][0].shares
 
     def decide(self, rows: Array | slice) -> Decision:
@@ -130,6 +134,7 @@ class Contest:
             wins = alone is not None and self._is_clear(self._judge.measure_gain(alone[rows], losses[0]))
             return Decision("alone" if wins else "shared")
         weights = self._judge.weigh_candidates(losses)
+        # The winner is the weighted mean of the candidates, as shares of the models from which they are mixed.
         shares = weights @ self._shares
         best = losses[weights.argmax()]
         is_unlike = self._trainer.is_unlike_others(best.sum() / losses[0].sum())

@@ -39,6 +39,8 @@ class Distinct(NamedTuple):
 
 def drop_copies(spec: TaskSpec, training: Examples, held_out: Examples) -> Distinct:
     """Return the examples without those that repeat an earlier one's input and label. The order stays."""
+    # The rows count through the training examples and then the held-out ones. A row that is no copy is its own
+    # original.
     originals = _find_originals(spec, training, held_out)
     settings = find_encoding_settings(spec)
     # The logs of a forecast are joined by their dates, and features no longer show their readings.
@@ -66,7 +68,10 @@ def _find_originals(spec: TaskSpec, *parts: Examples) -> Array:
         return rows
     parts = tuple(one for one in parts if one.size)
     inputs = np.concatenate([hash_rows(one.x) for one in parts])
+    # One key for an input with its label. The factor is odd, so it loses no bits, and equal hashes of the two parts do
+    # not merely double.
     keys = inputs + np.concatenate([_hash_labels(spec, one) for one in parts]) * np.uint64(3)
+    # `firsts[kinds]` is the first row with each row's key.
     _, firsts, kinds = np.unique(keys, return_index=True, return_inverse=True)
     if len(firsts) == len(rows):
         return rows
@@ -96,12 +101,15 @@ def _find_shifted_windows(settings: Windows, *parts: Examples) -> Array:
     half = settings.length // 2
     if half < MIN_READINGS or not len(rows):
         return rows
+    # `stretches` [windows, offsets] has the key of every run of `half` readings, as a difference of running sums.
     sums = np.pad(readings.cumsum(1), ((0, 0), (1, 0)))
     stretches = sums[:, half:] - sums[:, :-half]
     keys, firsts = np.unique(stretches, return_index=True)
     originals = rows
+    # Look up each window's first and last half among all runs. `first` is the earliest window that has that run.
     for half_window, key in ((readings[:, :half], stretches[:, 0]), (readings[:, -half:], stretches[:, -1])):
         first = firsts[keys.searchsorted(key)] // stretches.shape[1]
+        # A nearly constant run may recur by chance, and a neighbouring window shares readings because it overlaps.
         different = 1 + np.count_nonzero(np.diff(np.sort(half_window)), axis=1)
         is_copy = (different >= MIN_READINGS) & (rows - first > math.ceil(settings.length / settings.hop))
         originals = np.where(is_copy, np.minimum(originals, first), originals)

@@ -52,6 +52,7 @@ def split_examples(spec: TaskSpec, examples: Examples) -> list[Split]:
     settings = find_encoding_settings(spec)
     rows = np.arange(examples.size)
     if not isinstance(settings, Windows):
+        # A recording and its copies are `group` consecutive rows, which get one fold. Only the original is tested.
         group = 1 + settings.count_copies()
         folds = NETWORK_FOLDS if spec.learner is None else FOLDS
         fold = deal_folds(spec, examples.select(slice(None, None, group)), folds)[rows // group]
@@ -66,6 +67,7 @@ def split_examples(spec: TaskSpec, examples: Examples) -> list[Split]:
         splits = []
         for test_fold in range(FIRST_STRETCHES, FOLDS):
             tested = rows[fold == test_fold]
+            # Both searches agree if no tested row is within `reach` of a row.
             is_apart = tested.searchsorted(rows - reach) == tested.searchsorted(rows + reach, "right")
             splits.append(Split(rows[(fold < test_fold) & is_apart], tested))
     return [one for one in splits if len(one.trained) and len(one.tested)]

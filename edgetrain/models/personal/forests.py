@@ -29,12 +29,12 @@ from edgetrain.federated.learners.trees.random_trees import add_random_trees
 from edgetrain.models.personal.candidates import REFITTED_SHARES, Candidates
 from edgetrain.models.personal.refitting import Affine, Labelled, measure_difference, refit
 
-#: The most examples on which the further trees grow, and the most further terms.
+#: The most examples on which the further trees grow and the further terms are chosen, and the most further terms.
 MAX_GROWING_EXAMPLES: Final = 1000
 MAX_TERMS: Final = 64
 #: The share of the further trees in the inner product of two examples.
 OWN_TREES: Final = 0.25
-#: So few that a byte can count them.
+#: The trees whose leaves `compute_gram` compares at once. They are few enough for a byte to count them.
 TREES_AT_ONCE: Final = 32
 
 
@@ -52,6 +52,7 @@ class _LeafDesign:
     nodes: int
 
     def compute_gram(self, rows: Array) -> Float64:
+        # Two examples gain a tree's squared scale if they reach the same leaf in it.
         gram = self.terms[rows] @ self.terms[rows].T
         for scale in np.unique(self.scales):
             # The nodes of one tree are consecutive, so two bytes tell its leaves apart.
@@ -62,11 +63,13 @@ class _LeafDesign:
         return gram
 
     def multiply(self, weights: Float64) -> Float64:
+        # The weights are [features, n]: first those of the terms, and then those of the nodes.
         of_terms, of_nodes = np.split(weights, [self.terms.shape[1]])
         of_leaves = np.stack([self.scales @ one.take(self.reached) for one in of_nodes.T], 1)
         return np.asarray(self.terms @ of_terms + of_leaves)
 
     def project(self, values: Float64) -> Float64:
+        # For each node, the sum of the scaled values of the examples that reach it.
         of_nodes = [
             np.bincount(self.reached.ravel(), np.outer(self.scales, one).ravel(), self.nodes) for one in values.T
         ]
@@ -77,6 +80,8 @@ def continue_forest(
     spec: TaskSpec, learner: TreesLearner, shared: Tensors, examples: Labelled, rng: np.random.Generator
 ) -> Candidates:
     """Return a client's candidates: mixtures of the shared forest, a corrected one, and one fitted to the labels."""
+    # There are three phases: add terms and random trees, fit all leaves and terms by ridge regressions, and write the
+    # fitted weights back into forests.
     forest = learner.read_forest(shared)
     values = encode_features(learner.features, examples.x)
     targets = examples.targets - examples.targets.mean(0)
@@ -86,6 +91,7 @@ def continue_forest(
     rows = rng.permutation(len(values))[:MAX_GROWING_EXAMPLES]
     grown = add_random_trees(forest, values[rows], targets[rows], rng)
     is_category = np.array([one.categories > 0 for one in learner.features])
+    # `walk` adds the trees' values to `scores`. With the bias and the linear part, they are the shared model's scores.
     scores = np.zeros((len(values), len(forest.bias)))
     reached = learner.kernels(grown, is_category).walk(grown.roots, values, scores)
     scores += forest.bias
@@ -94,6 +100,7 @@ def continue_forest(
 
     shared_trees = len(forest.roots)
     added_trees = len(grown.roots) - shared_trees
+    # The squared scales of all trees add up to 1, of which the added trees have `OWN_TREES`.
     scales = np.sqrt(
         np.repeat([(1 - OWN_TREES) / shared_trees, OWN_TREES / max(added_trees, 1)], [shared_trees, added_trees])
     )
@@ -104,6 +111,8 @@ def continue_forest(
     difference = measure_difference(spec, of_shared, examples, scores)
     by_node = scales.repeat(grown.count_nodes())[:, None]
     if forest.linear is not None:
+        # The first of the new terms is the constant, which the forest has already. `make_model` adds its weight to the
+        # bias.
         joined = {name: np.concatenate([getattr(forest.linear, name), getattr(terms, name)[1:]]) for name in LAYOUT}
         grown = replace(grown, linear=LinearPart(**joined))
 
@@ -130,6 +139,8 @@ def _choose_terms(
 
     Trees of version 1 have no linear part, so they get only the constant.
     """
+    # A row is a term's feature, code, low, centre and high. There is one for each category that occurs (code 0 is a
+    # gap), and one for each number whose range float32 can hold.
     rows = [(0, CONSTANT, 0.0, 0.0, 1.0)]
     lows = np.fmin.reduce(values).tolist()
     highs = np.fmax.reduce(values).tolist()
@@ -142,11 +153,14 @@ def _choose_terms(
         elif high - low >= 2 * MIN_WIDTH and max(-low, high) <= MAX_BOUND / 2:
             rows.append((index, NUMBER, low, min(max(centres[index], low), high), high))
     terms = LinearPart.from_rows(rows, len(forest.bias))
+    # [terms, examples], without the constant. A term that does not vary gets an infinite spread, and so no strength.
     term_values = terms.compute_terms(values[:MAX_GROWING_EXAMPLES])[1:].astype(np.float64)
     targets = targets[:MAX_GROWING_EXAMPLES]
     spread = np.where(np.ptp(term_values, axis=1) > 0, term_values.std(1), np.inf)
+    # A term's strength is the squared covariance of its standardised values with the targets, up to a common factor.
     strength = np.square((term_values - term_values.mean(1, keepdims=True)) @ targets / spread[:, None]).sum(1)
     best = np.argsort(-strength, kind="stable")[: min(MAX_TERMS, np.count_nonzero(strength))]
+    # Squaring again favours the strongest terms. The factors make the variances of the chosen ones add up to 1.
     strength = np.square(strength[best] / strength.max(initial=1))
     factors = np.sqrt(strength / strength.sum()) / spread[best]
     return terms.select(np.append(0, best + 1)), np.append(1.0, factors)

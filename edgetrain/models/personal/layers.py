@@ -25,6 +25,8 @@ VARIANCE_FLOOR: Final = 0.3
 def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, examples: Labelled) -> Candidates | None:
     """Return the candidates for a client with these features, or None if no example has a target."""
     x = examples.x.reshape(len(examples.x), -1).astype(np.float64)
+    # A forecast's layer predicts a change relative to its window. Its last `REFERENCES` features only turn that into a
+    # reading, and are no inputs of the layer.
     if settings.is_relative:
         targets, has_target = compute_targets(x, examples.targets)
         kept = has_target[:, 0]
@@ -36,14 +38,18 @@ def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, ex
     centre = x.mean(0)
     variance = x.var(0)
     varies = np.ptp(x, axis=0) > 0
+    # Dividing by the root of their number makes the squares of an example's features add up to about 1, as the
+    # penalties of `ridge.py` expect.
     spread = np.sqrt((variance + VARIANCE_FLOOR * variance.mean()) * varies.sum())
     factors = np.divide(1, spread, out=np.zeros_like(spread), where=varies)
     design = DenseDesign(np.hstack([np.ones((len(x), 1)), (x - centre) * factors]))
+    # `scale` and `offset` are those of a rescaling behind the layer, which `make_model` has to undo.
     scores = (x @ kernel + bias) * settings.scale + settings.offset
     correction, replacement = refit(spec, design, examples, scores, len(bias))
 
     def make_model(change: Affine, kept: float) -> Tensors:
         """Return the layer whose scores are the change, plus this share of the shared model's."""
+        # Row 0 of the weights belongs to the design's column of ones.
         slopes = change.weights[1:] * factors[:, None]
         offset = change.offset + change.weights[0] - centre @ slopes - (1 - kept) * settings.offset
         layer = kept * kernel + slopes / settings.scale, kept * bias + offset / settings.scale

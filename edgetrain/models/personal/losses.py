@@ -33,6 +33,7 @@ def weigh_classes(spec: TaskSpec, training: Examples) -> Float64:
 
     The least cost is 1.
     """
+    # A class with half the threshold is worth twice as much.
     costs = np.ones(1) if spec.thresholds is None else 1 / np.array(spec.thresholds)
     if spec.class_weight == "balanced":
         counts = np.bincount(training.y[spec.y[0].name].astype(np.intp).ravel(), minlength=len(spec.labels))
@@ -56,6 +57,7 @@ def measure_models(program: TrainingProgram, models: Iterable[Tensors], examples
     if not _needs_own_loss(program.spec):
         answers = (program.infer(one, examples.x) for one in models)
         return np.stack([_compute_losses(program.spec, one, examples, costs) for one in answers])
+    # The program's loss is that of a whole batch, so each example is a batch of its own.
     singles = [examples.select(slice(row, row + 1)) for row in range(examples.size)]
     return _limit(np.array([[program.loss(weights, *one) for one in singles] for weights in models]))
 
@@ -74,6 +76,7 @@ def find_min_spread(spec: TaskSpec, costs: Float64) -> float:
 def _needs_own_loss(spec: TaskSpec) -> bool:
     """Return whether only the program's loss can judge an answer: for heads, padding, or an unusual score."""
     has_known_score = spec.kind != "regression" or _name_score(spec) in (MAE, *SQUARED_SCORES)
+    # `spec.masked` means that the model's output has a mask, as for padded sequences.
     return not spec.is_standalone and (bool(spec.heads) or spec.masked or not has_known_score)
 
 
@@ -99,9 +102,11 @@ def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples, costs: F
                 chances /= spec.thresholds
                 chances /= chances.sum(-1, keepdims=True)
             truth = labels[..., None] == np.arange(chances.shape[-1])
+            # Halving limits a mistake to 1, which is then multiplied by the cost of the true class.
             losses = np.square(chances - truth).sum(-1) / 2 * (truth * costs).sum(-1)
     return _limit(losses.reshape(examples.size, -1).mean(1))
 
 
 def _limit(losses: Float64) -> Float64:
+    # `fmin` also replaces NaN.
     return np.asarray(np.fmin(losses, MAX_LOSS))

@@ -62,6 +62,7 @@ def compute_probabilities(spec: TaskSpec, logits: Array) -> Float64:
     """Return the probability of each class or label."""
     if spec.kind == "classification":
         return _softmax(complete_logits(logits).astype(np.float64))
+    # The sigmoid, in a form that cannot overflow.
     return (1 + np.tanh(logits.astype(np.float64) / 2)) / 2
 
 
@@ -111,6 +112,7 @@ def refit(
     residuals = _compute_residuals(spec, examples, shared_scores)
     correction = Affine(ridge.fit(residuals, is_joint=has_classes).weights, np.zeros_like(mean))
     if outputs < len(mean):  # one logit for two classes
+        # That logit is the second class's score minus the first's.
         return Affine(*map(np.diff, correction)), Affine(*map(np.diff, replacement))
     return correction, replacement
 
@@ -123,10 +125,13 @@ def _calibrate_classes(scores: Float64, truth: Float64, weights: Float64) -> tup
     shares = weights / weights.sum()
     smoothed = (len(truth) * truth + 1 / truth.shape[1]) / (len(truth) + 1)
     wanted = shares @ smoothed
+    # All factors are tried at once: [factors, examples, classes]. Each step moves a class's offset by the logarithm of
+    # its wanted share over its predicted one.
     logits = SHARPNESS[:, None, None] * scores
     offsets = np.zeros((len(SHARPNESS), 1, len(wanted)))
     for _ in range(OFFSET_STEPS):
         offsets += np.log(wanted / (shares @ _softmax(logits + offsets)))[:, None]
+    # The factor with the highest weighted log-likelihood wins.
     best = ((smoothed * np.log(_softmax(logits + offsets))).sum(2) @ shares).argmax()
     return np.full(len(wanted), SHARPNESS[best]), offsets[best, 0]
 
@@ -137,9 +142,11 @@ def _calibrate_labels(scores: Float64, truth: Float64, weights: Float64) -> tupl
         _calibrate_classes(np.stack([-score, score], 1), np.stack([1 - label, label], 1), weights)
         for score, label in zip(scores.T, truth.T, strict=True)
     ]
+    # A label's logit is the difference of the pair's. The scores were -s and s, so the two factors add up.
     return np.array([factors.sum() for factors, _ in by_label]), np.concatenate([np.diff(one) for _, one in by_label])
 
 
 def _softmax(logits: Float64) -> Float64:
+    # The floor keeps every probability above 0, so that its logarithm is finite.
     powers = np.exp(np.maximum(logits - logits.max(-1, keepdims=True), -500))
     return np.asarray(powers / powers.sum(-1, keepdims=True))

@@ -50,6 +50,7 @@ class PersonalModel:
         `rows` limits it to some of the tested examples.
         With other weights `instead`, these are measured on the same examples.
         """
+        # The tally of no examples is the zero to which the folds are added.
         total = tally_of(self.program, self.weights, *self.tested.select(slice(0)), detailed=detailed)
         for fold in self.folds:
             part = self.tested.select(fold.rows if rows is None else np.intersect1d(fold.rows, rows))

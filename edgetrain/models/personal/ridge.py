@@ -43,16 +43,16 @@ class DenseDesign:
     matrix: Float64
 
     def compute_gram(self, rows: Array) -> Float64:
-        """See `Design`."""
+        """Return the inner products of these examples, [rows, rows]."""
         chosen = self.matrix[rows]
         return chosen @ chosen.T
 
     def multiply(self, weights: Float64) -> Float64:
-        """See `Design`."""
+        """Return the matrix times `weights` [features, n]."""
         return self.matrix @ weights
 
     def project(self, values: Float64) -> Float64:
-        """See `Design`."""
+        """Return the transposed matrix times `values` [examples, n]."""
         return self.matrix.T @ values
 
 
@@ -72,8 +72,10 @@ class Ridge:
 
     def __init__(self, design: Design, weights: Float64, repeats: int = 1) -> None:
         self._design = design
+        # Multiplying features and targets by the roots of the weights makes the weighted regression an ordinary one.
         self._roots = np.sqrt(weights / weights.mean())[:, None]
         self._repeats = repeats
+        # The sample is spread evenly over the first examples of each group of `repeats`.
         separate = np.arange(0, len(weights), repeats)
         self.sample = separate[
             np.linspace(0, len(separate) - 1, min(len(separate), MAX_SAMPLE)).round().astype(np.intp)
@@ -89,6 +91,8 @@ class Ridge:
         penalties, duals, left_out = self._solve_sample(targets, is_joint=is_joint)
         if len(self.sample) == len(targets):
             return Fit(self._design.project(self._roots * duals), left_out)
+        # The sample has counted each group of `repeats` once, so all examples need a penalty that is as many times as
+        # large.
         return Fit(self._iterate(self._roots * targets, self._repeats * penalties), left_out)
 
     def leave_out(self, targets: Float64, *, is_joint: bool) -> Float64:
@@ -99,10 +103,12 @@ class Ridge:
         """Return each target's best penalty, and with it the sample's dual weights and its scores when left out."""
         columns = np.arange(targets.shape[1])
         weighted = (self._roots * targets)[self.sample]
+        # `duals` and `residuals` are [penalties, sample, targets], and `errors` is [penalties, targets].
         duals = self._vectors @ (self._inverses[:, :, None] * (self._vectors.T @ weighted))
         residuals = duals / self._diagonals[:, :, None]
         errors = np.square(residuals).sum(1)
         best = np.full(len(columns), errors.sum(1).argmin()) if is_joint else errors.argmin(0)
+        # Indexing takes each target at its own best penalty, and gives [targets, sample].
         left_out = targets[self.sample] - residuals[best, :, columns].T / self._roots[self.sample]
         return PENALTIES[best], duals[best, :, columns].T, left_out
 
@@ -112,6 +118,7 @@ class Ridge:
         weights = np.zeros_like(gradient)
         direction = gradient.copy()
         squared_norm = np.square(gradient).sum(0)
+        # This prevents a division by 0 for a target that is already solved.
         tiny = 1e-24 * squared_norm + 1e-300
         for _ in range(STEPS):
             product = self._design.project(np.square(self._roots) * self._design.multiply(direction))
