@@ -75,7 +75,7 @@ def test_data(task: str, dataset_id: str) -> str:
     return f"datasets/{task}/{dataset_id}/test.safetensors"
 
 
-# A detector's validation images, on which its threshold is chosen.
+# The examples that an import holds out for validation, in addition to its test set.
 def validation_data(task: str, dataset_id: str) -> str:
     return f"datasets/{task}/{dataset_id}/validation.safetensors"
 

@@ -68,8 +68,7 @@ def _find_originals(spec: TaskSpec, *parts: Examples) -> Array:
         return rows
     parts = tuple(one for one in parts if one.size)
     inputs = np.concatenate([hash_rows(one.x) for one in parts])
-    # One key for an input with its label. The factor is odd, so it loses no bits, and equal hashes of the two parts do
-    # not merely double.
+    # One key for an input with its label. The factor is odd, so the product loses no bits of the hash.
     keys = inputs + np.concatenate([_hash_labels(spec, one) for one in parts]) * np.uint64(3)
     # `firsts[kinds]` is the first row with each row's key.
     _, firsts, kinds = np.unique(keys, return_index=True, return_inverse=True)
