@@ -139,6 +139,7 @@ class _Timing:
 
     def work(self, run: RunInput, capacity: Capacity) -> Work:
         """Return the work of a round."""
+        # `functions` is the number of clients in a round that Lambda functions train, not a number of functions.
         clients = run.functions
         return _work(run, clients, capacity, clients * self.client_seconds, _planned_clients(run) * self.update_bytes)
 
@@ -166,7 +167,10 @@ def _work(run: RunInput, clients: int, capacity: Capacity, client_seconds: float
 
 
 def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -> PlanDocument:
-    """Estimate the time, data transfer and cost of a run that `check_plan` has accepted."""
+    """Estimate the time, data transfer and cost of a run that `check_plan` has accepted.
+
+    It finds the time for one example, predicts a round from that, and then prices all rounds and adds the warnings.
+    """
     checked = planned.run
     wanted = checked.input
     index = checked.index
@@ -214,6 +218,7 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
         largest=rate * _trained(largest, 1, settings),
         seconds=lambda run, within: timing.duration(run, within).training,
     )
+    # Every round also reads and writes each array of the strategy's state, such as its momentum.
     arrays = len(state_names(get_strategy(wanted.strategy, code=checked.strategy_code)))
     rounds_of_plan = _rounds(wanted, work, expected, arrays, platform)
     lines = lines_of(rounds_of_plan, wanted, model_bytes)
@@ -274,6 +279,8 @@ def _warnings(wanted: RunInput, work: Work) -> Iterator[str]:
     most = limits.STS_REQUESTS_PER_SECOND
     functions = min(wanted.max_concurrency, wanted.functions)
     seconds_of_a_client = work.client_seconds / wanted.functions + CLIENT_REQUESTS_SECONDS
+    # Each of the concurrent `functions` opens one session per client, so together they ask for `functions /
+    # seconds_of_a_client` sessions a second. A round with at most `most` clients cannot exceed the quota.
     if wanted.functions > most and functions > most * seconds_of_a_client:
         fewer = max(1, int(most * seconds_of_a_client))
         yield (
@@ -292,6 +299,7 @@ def durations(rounds: Sequence[RoundFacts]) -> list[Duration]:
             training=(round_.sealed_at or round_.closed_at) - round_.started_at,
             closing=round_.closed_at - (round_.sealed_at or round_.closed_at),
             evaluating=round_.ended_at - round_.closed_at,
+            # A longer gap means that the run was interrupted, and says nothing about the next run.
             between=min(gap, MAX_STEP_SECONDS),
         )
         for round_, gap in zip(rounds, [*between, usual], strict=True)
@@ -309,6 +317,7 @@ def _recorded(stores: RunRecordStores) -> Iterator[_Recorded]:
 
 def _trained(examples: float, clients: int, settings: ClientSettings) -> int:
     """Return the number of examples that clients process in all passes. `examples` is the number for each client."""
+    # A strategy may let each client train several times in one round.
     trainings = 1 if settings.strategy is None else settings.strategy.trainings
     return clients * trainings * examples_trained(max(1, round(examples)), settings)
 
@@ -318,6 +327,7 @@ def _update_bytes(alike: Sequence[_Recorded], wanted: RunInput, exchanged: TaskS
 
     `examples` are those of a round.
     """
+    # A learner's update is a vector of `sums` integers. Masked ones have a fixed width, so no record is needed.
     if exchanged.learner is not None and wanted.secure_aggregation:
         return exchanged.learner.sums * exchanged.learner.count_masked_bytes(examples)
     sizes = [
@@ -329,6 +339,7 @@ def _update_bytes(alike: Sequence[_Recorded], wanted: RunInput, exchanged: TaskS
     ]
     if not sizes and (learner := exchanged.learner) is not None:
         # Sums take four bytes each if those of an average client fit into 32 bits, and otherwise eight.
+        # `max_term` is the most that one example adds to a sum.
         return learner.sums * (4 if examples * learner.max_term < 2**31 * wanted.clients_per_round else 8)
     return round(median(sizes)) if sizes else FORMATS[wanted.update_format].expected_size(exchanged)
 
@@ -411,6 +422,7 @@ def _time_sums(program: TrainingProgram, base: bytes, x: Array, y: dict[str, Arr
     return seconds
 
 
+# @@
 def _measured_examples(spec: TaskSpec) -> int:
     return min(MEASURED_EXAMPLES, max(spec.program_batch, MEASURED_NUMBERS // spec.x.size))
 

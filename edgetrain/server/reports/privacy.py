@@ -30,6 +30,7 @@ def privacy(facts: RunFacts) -> Markup | None:
     text = "The model has no epsilon."
     lines = []
     if losses:
+        # These words name both epsilons. "The second" is the one for those who know which clients were drawn.
         loss = describe_privacy_loss(losses[-1][1])
         text = f"After round {last.number} the model has {loss}. The second applies to readers of this report."
         lines = [
@@ -103,6 +104,7 @@ def _of_examples(facts: RunFacts, delta: float) -> Markup:
 
 
 def _conditions(facts: RunFacts) -> Markup:
+    """Build the table of the parts of the run that epsilon has to cover, each with its state and the reason."""
     rows = [[condition.name, condition.state, condition.why] for condition in facts.conditions]
     return table("What epsilon has to cover", ["part", "state", "why"], rows)
 

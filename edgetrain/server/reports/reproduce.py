@@ -29,13 +29,16 @@ def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any
     """
     wanted = flat(run_input.model_dump(mode="json", exclude_none=True))
     usual = flat(RunInput(task=run_input.task, sites=run_input.sites).model_dump(mode="json", exclude_none=True))
+    # The default deadline grows with the clients that each function trains, so it is taken from this input.
     usual["round_timeout_seconds"] = run_input.default_deadline
     strategy = run_input.strategy
     # Each strategy has its own default rate and schedule, so these two are compared with that strategy's.
     strategy_defaults = StrategySettings(name=strategy.name)
     if strategy_defaults.server_learning_rate != strategy.server_learning_rate:
+        # Without a usual value to equal, the rate is always stated.
         del usual["strategy.server_learning_rate"]
     if strategy_defaults.schedule is not None and strategy.schedule is None:
+        # `exclude_none` has dropped the field, but only an explicit null switches the default schedule off.
         wanted["strategy.schedule"] = None
         usual["strategy.schedule"] = strategy_defaults.schedule
     always = {*ALWAYS, "sites"}
@@ -59,6 +62,7 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None, *
     words = ["edgetrain", "federate"]
     rest = {}
     for name, value in typed.items():
+        # True is an option without a value. False has no such spelling, so it goes into the JSON.
         if name in OPTIONS and value is not False:
             words += [OPTIONS[name]] if value is True else [OPTIONS[name], _word(value)]
         elif name.startswith("client.tunable."):
@@ -92,6 +96,7 @@ def simulate_command(run_input: RunInput, defaults: RunDefaults | None, data: Da
     words = ["edgetrain", "simulate", "--task", file, "--data", "DIR", *(["--test", "DIR"] if data.test.size else [])]
     if "hold_out" in data.source:
         words += ["--test-share", str(data.source["hold_out"]["share"])]
+    # `simulate` takes the same options as `federate`, so the rest of that command is reused.
     start = shlex.join(["edgetrain", "federate", "--task", run_input.task])
     return shlex.join(words) + federate_command(run_input, defaults).removeprefix(start)
 
@@ -106,6 +111,8 @@ def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...
     source = data.source
     words = ["edgetrain", "data", "import", "--task", data.task]
     kind = source.get("kind")
+    # An import that has recorded its options is repeated with them. Otherwise they are rebuilt from the source:
+    # generated scenes, generated writers, another named kind, or the task's own data split over clients.
     if IMPORT_OPTIONS in source:
         words += source[IMPORT_OPTIONS]
     elif "scenes" in source:
@@ -123,6 +130,8 @@ def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...
     if model:
         words += ["--model", model]
     commands = [shlex.join(words)]
+    # `hold_out` describes the test set that the import made. `held_out` is written by a later `edgetrain data
+    # hold-out`.
     later = source.get("held_out")
     if isinstance(later, Mapping):
         share = str(later.get("share"))

@@ -49,16 +49,18 @@ def learning(facts: RunFacts) -> Markup:
     charts = [
         draw(_metric_chart(name, rounds, _test_data(facts), means), f"chart-{index}")
         for index, name in enumerate(metrics)
+        # This baseline gets no chart: it is a second line in the chart of ap50.
         if name != CONSTANT_AP50
     ]
     if facts.last is not None or any(round_.train_loss is not None for round_ in rounds):
         charts.append(draw(_loss_chart(rounds, _test_data(facts), means), "chart-loss"))
+    # The names of a trainer's own figures, each once and in the order in which they first appear.
     figures = dict.fromkeys(name for round_ in rounds for name in round_.train_metrics)
     charts += [draw(_figure_chart(name, rounds), f"chart-own-{index}") for index, name in enumerate(figures)]
     headings = [heading_of(name, means) for name in (*metrics, "loss")]
     columns = ["round", *headings, "training loss", "clients", "refused", "examples", "rate", "seconds"]
     rows = [_round_row(round_, metrics) for round_ in thinned(rounds, MAX_ROUNDS)]
-    if facts.is_private:  # only the metrics
+    if facts.is_private:  # only the round's number, the metrics and the loss
         columns = columns[: len(metrics) + 2]
         rows = [row[: len(metrics) + 2] for row in rows]
     elif not facts.spec.has_learning_rate:
@@ -105,6 +107,7 @@ def _learned(facts: RunFacts) -> str:
 def _test_data(facts: RunFacts) -> str:
     """Name the examples on which the run's models were measured."""
     if not any(round_.has_reported_metrics for round_ in facts.rounds):
+        # A task that reads its own data may have no common test file. Each client then has its own test set.
         is_divided = facts.spec.reads_own_data and not facts.data.test.size
         return "the clients' own test sets" if is_divided else "the test set"
     noise = ", with noise" if any(round_.metrics_deviation is not None for round_ in facts.rounds) else ""
@@ -112,6 +115,7 @@ def _test_data(facts: RunFacts) -> str:
 
 
 def _scores(round_: RoundFacts, means: Sequence[str]) -> str:
+    """List a round's metrics in words. `means` names the metrics that are only means of the clients' values."""
     names = numbers.metrics_in([round_.metrics])
     scores = (f"{name} {numbers.metric(name, round_.metrics[name], round_.metrics_deviation)}" for name in names)
     return ", ".join(scores) + means_words(names, means)
@@ -175,6 +179,7 @@ def _course(points: Sequence[tuple[float, float]], name: str) -> str:
 
 
 def _round_row(round_: RoundFacts, metrics: Sequence[str]) -> list[object]:
+    """Return a round's cells in the order of the `columns` in `learning`, which removes some by their position."""
     return [
         round_.number,
         *(numbers.metric(name, round_.metrics.get(name), round_.metrics_deviation) for name in metrics),
@@ -262,6 +267,7 @@ def _by_client(taken: Mapping[str, Participation]) -> list[tuple[int, int]]:
         ((participation.accepted, participation.refused) for participation in taken.values()),
         key=lambda pair: (-sum(pair), pair),
     )
+    # The step is the number of clients for each bar, rounded up.
     return counts[:: max(1, -(-len(counts) // MAX_BARS))]
 
 

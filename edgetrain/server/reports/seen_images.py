@@ -38,6 +38,7 @@ def seen(
     if not shown:
         return None
     which = f"The {numbers.counted(len(shown), f'{part} image')} with most missed objects and wrong boxes"
+    # Earlier releases counted no errors, and kept the first images instead of the worst.
     if shown[0].missed is None:
         which = f"The first {numbers.counted(len(shown), 'image')} of the test set"
     return section(
@@ -60,6 +61,7 @@ def embed_png(file: bytes) -> str:
 
 
 def _key(kind: str, text: str) -> Markup:
+    """Build an entry of the legend. `kind`, "truth" or "found", is the CSS class that styles such a box."""
     sample = element("svg", _outline(kind, 2, 2, 30, 10), viewBox="0 0 34 14", aria_hidden="true", class_="sample")
     return element("span", sample, " ", text, class_="sampled")
 
@@ -94,6 +96,7 @@ def _outline(kind: str, x: float, y: float, width: float, height: float) -> Mark
 
 
 def _names_of(labels: Sequence[str], rows: Sequence[Sequence[float]], *, scores: bool) -> str:
+    """Name the objects for a caption. Each row begins with its class and its score, as in `_box`."""
     names = [labels[int(row[0])] if 0 <= row[0] < len(labels) else f"class {row[0]:g}" for row in rows]
     if len(rows) > MAX_NAMED:
         names = [f"{count}\u00a0{name}" for name, count in Counter(names).most_common()]

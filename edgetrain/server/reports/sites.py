@@ -24,6 +24,7 @@ def sites(facts: RunFacts) -> Markup | None:
     rows: list[list[object]] = [
         [
             site,
+            # A site without an entry has had no update accepted.
             f"{getattr(facts.participation.get(site), 'accepted', 0)} of {len(facts.rounds)}",
             *(numbers.metric(name, by_site[site].get(name)) if site in by_site else "not shared" for name in metrics),
             _events(facts, site),
@@ -62,6 +63,7 @@ def sites(facts: RunFacts) -> Markup | None:
 
 
 def _events(facts: RunFacts, site: str) -> str:
+    """Say in how many rounds a site's update did not count, by cause, and in how many it had to be woken again."""
     events = Counter(STATES.get(refusal.error, "invalid update") for refusal in facts.refused if refusal.client == site)
     events.update("woken again" for round_ in facts.rounds if site in round_.woken_again)
     return ", ".join(f"{event} in {numbers.counted(count, 'round')}" for event, count in events.items())

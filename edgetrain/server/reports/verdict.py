@@ -74,5 +74,6 @@ def _by_class(quality: Quality) -> Markup:
 
 
 def _shares(counts: BoxCounts | None) -> list[str]:
+    """Return two cells: the percentage of objects that were found, and that of boxes that are wrong."""
     shares = (None, None) if counts is None else (counts.found_share, counts.wrong_share)
     return ["-" if share is None else format_percent(share, 0) for share in shares]

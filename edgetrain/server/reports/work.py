@@ -28,12 +28,15 @@ def steps(facts: RunFacts) -> Markup:
     model_bytes = facts.model_bytes
     sum_bytes = 2 * facts.model_bytes  # eight bytes for each number, where a model has four
     if facts.spec.learner is not None:
+        # A learner's clients send sums, so the size of what is summed is not the size of the model.
         model_bytes = facts.spec.model_bytes
     updates = bytes_out_of_clients(rounds)
     all_sums = sum(round_.tiles for round_ in rounds) * sum_bytes
     all_states = sum(round_.state_arrays for round_ in rounds) * sum_bytes
+    # @@
     rows = [
         [
+            # Each batch of clients reads the model once, and each client its examples.
             "select and train",
             *_seconds(rounds, lambda round_: _between(round_.started_at, round_.sealed_at)),
             numbers.size(
@@ -43,6 +46,7 @@ def steps(facts: RunFacts) -> Markup:
             numbers.size(updates),
         ],
         [
+            # The updates are read. Partial sums, the model and the strategy's state are both written and read.
             "seal, sum and close",
             *_seconds(rounds, lambda round_: _between(round_.sealed_at, round_.closed_at)),
             numbers.size(updates + all_sums + len(rounds) * model_bytes + all_states),
@@ -170,6 +174,7 @@ def settings(facts: RunFacts) -> Markup:
     trained = facts.record.client.model_dump(mode="json") if used is None else used
     del run_input["client"]
     if facts.spec.learner is not None:
+        # A learner does not use these settings, and `pairs` leaves out what is None.
         run_input |= {"strategy": None, "max_abs_delta": None, "norm_statistics": None, **trained}
         trained = {}
     return section(
@@ -206,6 +211,7 @@ def lineage(facts: RunFacts) -> Markup:
     record = facts.record
     row = facts.row
     size = "" if facts.spec.is_standalone else f", {facts.spec.parameters:,} parameters"
+    # `AT_SITES` replaces the data set's id if the operator has no data.
     has_data = record.dataset_id != AT_SITES
     source = facts.data.source if has_data else {}
     version = None if row.model_version is None else f"version {row.model_version} of {row.task} ({facts.manifest_key})"
@@ -283,6 +289,7 @@ def again(facts: RunFacts) -> Markup:
     record = facts.record
     trainer = facts.spec.trainer
     where = "in a cloud without this run"
+    # A trainer that reads the clients' folders itself is repeated by a simulation on those folders.
     if trainer is not None and trainer.reads and facts.data.clients:
         where = "on the same folders"
         commands = [simulate_command(record.input, record.defaults, facts.data, trainer.file)]

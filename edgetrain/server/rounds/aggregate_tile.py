@@ -72,6 +72,7 @@ def _aggregate_and_store(stores: RoundStores, request: AggregateTileRequest) -> 
         summed = compute_tile(stores.runs, run, cohort, sealed, tile, spec, writer, code)
         written = writer.finish()
     finally:
+        # This discards an unfinished object, and has no effect after `finish`.
         writer.abort()
     return _build_tile_result(run, cohort, tile, receipts, summed, written)
 
@@ -129,6 +130,7 @@ def _apply_robust_rule(
     tile_updates = {update.client: update for update in updates[tile.start : tile.stop]}
     accepted = tuple(client for client in tile_updates if client in valid_clients)
     return TileSum(
+        # A robust rule gives every update the same weight, whatever its number of examples.
         weight=len(accepted),
         examples=sum(tile_updates[client].num_examples for client in accepted),
         accepted=accepted,
@@ -149,6 +151,7 @@ def _open_updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Updat
 
     If they are small and the store is remote, each is fetched with one request and kept in memory.
     """
+    # `ahead` is the number of reads to start in advance. It is 0 for a store that needs no network.
     cached = store.ahead > 0 and sum(receipt.size for receipt in receipts) <= limits.CACHED_UPDATES_BYTES
     updates = []
     for receipt in receipts:

@@ -28,7 +28,8 @@ def choose_best_round(
 ) -> BestRound:
     """Return the best round up to round `number`, whose validation metrics are `validation`.
 
-    In a tie, the later round wins, but it does not count as an improvement.
+    In a tie, the later round wins, but it does not count as an improvement. `classes` is the task's number of classes,
+    which decides whether a top-k accuracy can serve as a score.
 
     Raises:
         TaskInvalid: no score is defined on the validation examples.
@@ -52,6 +53,8 @@ def choose_best_round(
 
 def _count_spared_rounds(run: RunRecord) -> int:
     """Return how many of a run's first rounds never count against its patience."""
+    # Some of the first rounds of boosted trees add no tree: they find scales and thresholds, or learn the linear part.
+    # So the score need not improve in them.
     has_trees = run.learner is not None and run.learner.is_standalone
     return LAST_ROUND_WITHOUT_TREE if has_trees else 0
 

@@ -21,6 +21,7 @@ def compute_running_cost(stores: RoundStores, run: RunRecord, closed: ClosedRoun
         refused=closed.refused,
         tiles=len(sealed.tiles),
         state_arrays=len(closed.state),
+        # Devices and sites train on their own hardware, which costs the operator nothing.
         client_seconds=sum(
             one.seconds or 0.0 for one in sealed.accepted if one.client in accepted and not is_remote(one.kind)
         ),
@@ -62,4 +63,5 @@ def can_afford_round(stores: RoundStores, run: RunRecord, rounds_done: int) -> b
     price = prices.LAMBDA_GB_SECOND_ON
     memory_factor = max(1.0, memory.client_mb / last.client_mb, memory.server_mb / last.server_mb)
     factor = memory_factor * price[stores.architecture].dollars / price[last.architecture].dollars
+    # Functions that have become cheaper do not lower the estimate.
     return last.leaves_room_in(run.input.budget_dollars, max(1.0, factor))

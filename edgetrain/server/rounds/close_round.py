@@ -98,6 +98,7 @@ def _compute_closed_round(
     cohort, cohort_sha256 = read_digested(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     sealed, sealed_sha256 = read_digested(stores.runs, keys.sealed_round(run.run_id, request.round), SealedRound)
     previous_round = None
+    # The chain begins at the run's record, which the first round names in place of a previous round.
     previous_sha256 = run_sha256
     if request.round > 1:
         previous_round, previous_sha256 = read_digested(
@@ -115,6 +116,8 @@ def _compute_closed_round(
     masks = fetch_mask_sum(stores, run, cohort, sealed, accepted, spec.exchanged(run.client))
     secret = read_round_secret(stores.runs, seeds, cohort)
     next_model, state = _write_next_model(stores, run, cohort, spec, results, accepted, masks, previous_round, secret)
+    # A client's stored state is identified by its last update that counted, so the next round needs that list. Devices
+    # are left out: theirs is in their registry rows (`_record_device_outcomes`).
     if run.client.has_state:
         this_round = {
             receipt.client: CountedUpdate(round=cohort.round, sha256=receipt.sha256)
@@ -200,6 +203,7 @@ def _write_next_model(
         secret: the secret from which a private round's noise is derived, or empty.
     """
     spec = task.exchanged(run.client)
+    # A partial sum has eight bytes for each parameter, which gives its size if the tile's record lacks it.
     partials = [
         stores.runs.open(
             result.key, version_id=result.version_id, size=8 * spec.parameters if result.size is None else result.size
@@ -214,12 +218,14 @@ def _write_next_model(
 
         def open_writer(key: str) -> ObjectWriter:
             writer = stores.runs.writer(key)
+            # This discards the object after an error, and has no effect after `finish`.
             stack.callback(writer.abort)
             return writer
 
         model = open_writer(keys.global_model(run.run_id, cohort.round))
         sums = unmask_partial_sums(stores.runs, partials, masks, cohort.number_format)
         base = open_verified(stores.runs, cohort.base.key, cohort.base.sha256)
+        # A learner, such as boosted trees, makes the model from the sums. It needs no strategy, and so has no state.
         if run.learner is not None:
             record = partial(record_training_counts, stores.runs, run.run_id, cohort.round)
             model.write(
@@ -228,6 +234,8 @@ def _write_next_model(
             stored_model = model.finish().stored
             return ModelPointer(key=stored_model.key, sha256=stored_model.sha256), ()
         arrays = {name: open_writer(keys.strategy_state(run.run_id, cohort.round, name)) for name in names}
+        # If the run standardises its input columns, updates apply to the model in those units, and the result is
+        # converted back. Otherwise `start` and `write` are simply `base` and `model.write`.
         with in_standardised_units(run, task, cohort.round, accepted, base, model.write) as (start, write):
             make_next_model(
                 [*sums, *build_noise_sources(run, cohort, spec, secret)],
@@ -240,6 +248,7 @@ def _write_next_model(
                 state=_open_previous_state(stores, run, last, names),
                 write_state={name: array.write for name, array in arrays.items()},
                 statistics=spec.statistics,
+                # With a robust rule, the tiles' outputs are consecutive ranges of the result, and not sums to add.
                 ranges=run.input.strategy.is_robust,
                 round_number=cohort.round,
                 share=compute_participation_rate(run, weight),
@@ -315,7 +324,7 @@ def build_update_entry(receipt: Receipt) -> UpdateEntry:
 
 
 def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRound) -> None:
-    """Record in each remote client's registry row whether its update has counted.
+    """Record in the registry row of each device, browser or site whether its update has counted.
 
     A row's `settled` names the last round that was applied to it, so a retry of this step counts nothing twice. A
     device that sends several invalid updates in a row is suspended.
@@ -330,7 +339,9 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
     updates = {entry.client: {run_id: CountedUpdate(round=closed.round, sha256=entry.sha256)} for entry in with_state}
     closed_at = datetime.fromtimestamp(closed.closed_at, UTC).isoformat(timespec="seconds")
 
+    # @@
     def remember_run(row: CheckIn) -> CheckIn:
+        """Return a device's row with this update added to its counts of recent runs."""
         # A private run does not publish who has taken part.
         if row.kind != "device" or row.settled == round_id or run.input.privacy is not None:
             return row

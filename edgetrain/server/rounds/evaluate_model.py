@@ -128,6 +128,7 @@ def evaluate_model(
     """
     began = time.monotonic()
     run = read_run_record(stores.runs, request.run_id)
+    # Such a run has no rounds, and only measures a published version.
     if run.input.is_evaluation:
         evaluate_version(stores, programs, run, request)
         return find_run_position(stores, run, stores.state_table.run(run.run_id), clock())
@@ -204,7 +205,10 @@ def _record_final_quality(
     evaluated = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
     index = read_run_index(stores, run)
+    # The assessment by sites or devices is used unless this step can make its own below.
     assessment = None if reported is None else reported.assessment
+    # `origins.metrics` says whether a private run's metrics come from a public test set or have noise. No epsilon would
+    # cover an assessment on any other test set.
     if run.input.privacy is not None and (run.origins is None or run.origins.metrics != "public"):
         return
     if program is not None and evaluated.metrics:
@@ -229,10 +233,12 @@ def _record_final_quality(
             )
         assessment = add_caveats(assessment, list_caveats(stores, run))
         assessment = add_new_clients(stores, sessions, program, run, evaluated, assessment, began)
+    # `is_protected` means privacy for clients or for single examples. Such a run keeps only these fields.
     elif assessment is not None and run.is_protected:
         assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by", "thresholds"}))
     if assessment is not None:
         assessment = assessment.with_client_results(
+            # The results by client are those measured here, or else those that sites have reported.
             rank_evaluations(evaluated.clients or (reported or evaluated).clients)
         )
         shown = _prepare_for_publishing(assessment, run, index)
@@ -244,6 +250,7 @@ def _prepare_for_publishing(assessment: Assessment, run: RunRecord, index: DataI
     if run.is_protected:
         assessment = drop_examples(assessment).model_copy(update={"naive": {}, "has_dates": False})
     if run.divides_test_set:
+        # `rows[i]` is the row in the whole test set of the measured half's example `i`.
         rows = range(index.test_examples)[TEST_HALF]
         worst = tuple(example.model_copy(update={"row": rows[example.row]}) for example in assessment.worst)
         assessment = assessment.model_copy(update={"worst": worst})
@@ -291,6 +298,7 @@ def _evaluate_round(
         weights.decode_as_views(read_verified(stores.runs, closed.next.key, closed.next.sha256))
     )
     clients = _evaluate_on_clients(stores, sessions, program, run, index, model, number)
+    # The branches are the sources of metrics that the module's docstring lists. Without test examples there are none.
     statistics = None
     if not index.test_examples:
         metrics = {}
@@ -308,8 +316,10 @@ def _evaluate_round(
         )
         if statistics is not None:
             model |= weights.decode_as_views(read_verified(stores.runs, statistics.key, statistics.sha256))
+        # `after_round` gives the round's number to a task that reads its own data, and leaves arrays as they are.
         metrics = metrics_on(program, model, after_round(examples[0], number), examples[1])
         if program.spec.kind == "detection":
+            # The baseline for a detector: the score of always answering the same box.
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
     best = None
     if run.input.keep == "best":
@@ -376,6 +386,7 @@ def _compute_private_metric(
     if noise is None or run.input.privacy is None:
         return {}
     name = program.spec.metrics[0]
+    # The noise needs values from 0 to 1. So an error is divided by `max_error`, and a larger one is clipped.
     max_value = run.input.privacy.max_error or 1.0
     tests = {member.client: member for member in index.client_tests}
     count = count_measured_clients(run.origins, len(index.clients))
@@ -394,6 +405,7 @@ def _compute_private_metric(
         measure_client(member.client)
         for member in sampling.select_uniform_sample(index.clients, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
     ]
+    # The values are passed as [clients, 1 group, 1 number], and the result is [1, 1]. NaN leaves a client out.
     return {name: max_value * float(compute_noisy_means(np.reshape(values, (-1, 1, 1)) / max_value, noise)[0, 0])}
 
 
@@ -515,6 +527,7 @@ def _store_norm_statistics(
     names = list_local_statistics(program.spec, run.input.norm_statistics)
     if not names:
         return None
+    # @@
     body = weights.encode({name: model[name] for name in names})
     stored = runs.put_once(keys.round_statistics(run.run_id, number), body).stored
     return ModelPointer(key=stored.key, sha256=stored.sha256)

@@ -73,6 +73,7 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
         # Expect the published value, or else the first one that was measured in the same place.
         earlier = (one.value for one in points if (one.metric, one.tested_by) == (metric, evaluation.tested_by))
         published = read_published_result(manifest, is_imported=evaluation.tested_by == "cloud")
+        # @@
         expected = (manifest.metrics | published.metrics).get(metric, next(earlier, None))
         if is_forecast(spec):  # its error follows the season and the clients' levels
             expected = None
@@ -97,6 +98,7 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
         points = sorted([*points, point], key=lambda one: one.at)
         if expected is not None:
             stores.measures.add("EvaluateModelWorsening", 100 * facts.worsening(point.value, expected), task=run.task)
+    # The points are oldest first, so each place's newest one stays.
     latest = {one.tested_by: one for one in points}
     if alarming := [one for one in latest.values() if one.is_alarming]:
         alarming.sort(key=lambda one: one.at, reverse=True)
@@ -115,6 +117,7 @@ def _measure_version(
         quality = find_quality(read_spec(stores, run.task, run.program_id), measured, "cloud")
         if quality is not None and not is_private(_read_manifest(stores, run)):
             write_record(stores.runs, keys.round_quality(run.run_id, EVALUATION_ROUND), RunQuality(quality=quality))
+        # Single examples stay out of `reported.json`, because an erasure could not remove them there.
         return drop_examples(measured)
     reported = sum_reports(stores, run, request)
     count = len(reported.sites) + len(reported.devices)
@@ -148,6 +151,8 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
     clients = index.test_row_clients
     owners = index.test_row_owners
     objects = y[spec.y[0].name]
+    # The task has changed since the version was trained, so the version's own model file is measured. Otherwise its
+    # weights, which StartRun has stored as the model of round 0, run in the run's program.
     if run.measured_as is not None and run.measured_as.model == "export":
         measured = _measure_export(stores, run, spec, x, objects)
         result = result.model_copy(update={"caveats": (*measured.caveats, *result.caveats)})
@@ -170,6 +175,7 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
             assessment = assess_on(program, model, x, y, metrics, clients, owners)
     if assessment is not None:
         return result.model_copy(update={"metrics": metrics, "assessment": assessment})
+    # Only a detector has no assessment. Its metrics and findings are computed from its detections.
     metrics = average_precision(detections, objects, spec.labels) | constant_metrics(objects, spec.labels)
     min_score = read_version_threshold(stores.models, run)
     findings = findings_in(detections, objects, spec.labels, min_score, clients, owners)

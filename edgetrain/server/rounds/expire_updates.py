@@ -36,6 +36,7 @@ def expire_updates(
             if min(version.stored_at for version in (*content.updates, *content.sums)) <= cutoff
         }
         privacy = read_run_record(runs, run_id).input.privacy if due else None
+        # `where` names who adds the noise.
         if privacy is not None and privacy.where == "client":
             return 0
         for number, content in due.items():

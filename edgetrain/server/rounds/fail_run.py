@@ -26,6 +26,7 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
 
     with suppress(RunNotFound):  # it failed before the run was created
         stores.state_table.change_run(run_id, mark_failed)
+    # A long run continues in a nested execution, whose input has the field `STARTED_BY`.
     was_handed_over = isinstance(request.input, dict) and STARTED_BY in request.input
     if not was_handed_over:  # otherwise the execution that waits for this one records it
         stores.measures.add("FailRunFailed", reason=failure.error)

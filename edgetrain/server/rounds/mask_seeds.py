@@ -49,6 +49,7 @@ def choose_run_masks(run_input: RunInput, against: KeeperTerms | str | None) -> 
     weighting = run_input.strategy.weighting
     if isinstance(against, str):
         return PeerMasks(peers=against, nonce=nonce, fewest=len(run_input.sites), weighting=weighting)
+    # `fewest` is the smallest number of clients whose sum may be unmasked. The run and the keeper each set a minimum.
     fewest = max(run_input.fewest_masked, against.fewest)
     return Masks(keeper=against.key, nonce=nonce, fewest=fewest, weighting=weighting, version=against.version)
 

@@ -55,6 +55,7 @@ def fetch_mask_sum(
     keeper = mask_keeper(stores)
     fields = build_keeper_request_fields(run.masks, cohort) | {"masked_bytes": size}
     seeds = {receipt.client: sealed.seeds[receipt.client] for receipt in accepted}
+    # The sum is requested in parts. Each question has all seeds, and names a range of the elements.
     questions = [
         SumQuestion(**fields, seeds=seeds, first=start, count=stop - start)
         for start, stop in split_into_chunks(count_elements(spec.weights, spec.statistics), limits.MASKS_AT_ONCE)
@@ -78,6 +79,7 @@ def unmask_partial_sums(
 
     `masks` points to the keeper's sum of masks; it is None for peers.
     """
+    # `masked_bytes` is the width of a masked number. It is None in a run without secure aggregation.
     if number_format.masked_bytes is None:
         return partials
     mask_sum = None if masks is None else open_verified(store, masks.key, masks.sha256)

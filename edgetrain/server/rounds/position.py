@@ -29,6 +29,7 @@ def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: 
 def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition:
     """Return the position, without the extra time for sleeping devices."""
     rounds_done = row.rounds_done
+    # A run that only measures a version has no rounds, and goes straight to the last evaluation.
     if record.input.is_evaluation:
         evaluation = LastEvaluation(round=EVALUATION_ROUND, seconds=record.input.device_wait_seconds)
         return RunPosition(
@@ -38,6 +39,7 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
     if more_rounds and rounds_done and record.input.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
         has_reached_target = record.input.target is not None and record.input.target.reached_by(
+            # Sites and devices measure a model one round later, so their newest metrics are the previous round's.
             last.metrics or _read_reported_metrics(stores, record, rounds_done - 1)
         )
         has_stalled = last.best is not None and last.best.exhausts(record.input.patience)

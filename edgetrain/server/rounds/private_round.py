@@ -58,6 +58,8 @@ def build_noise_sources(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: 
         return []
     sigma = 0.0  # clients have already added their noise
     if cohort.privacy.where == "server":
+        # A run without `origins` was begun by an earlier release, which divided the noise differently between the sum
+        # and the count for an adaptive clip norm.
         noise = compute_sum_noise(run.input.privacy, cohort.privacy, earlier=run.origins is None)
         sigma = compute_noise_deviation(cohort.privacy.clip_norm, noise, cohort.number_format, spec.parameters)
     return [Noise(derive_seed(secret, "sum", cohort.round), sigma, spec.weights, spec.statistics)]

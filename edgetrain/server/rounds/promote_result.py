@@ -55,6 +55,7 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
             return published.model_copy(update={"evaluation": {**promotion.input, "run_id": promotion.run_id}})
         if promotion.is_promoted:
             audience = describe_api_audience(manifest)
+            # The same sentence about who can query the model, without the names of the sites.
             anonymous_audience = describe_api_audience(manifest, names_sites=False)
             remarks = {
                 "audience": audience,
@@ -91,7 +92,9 @@ def _promote_if_good_enough(
     if isinstance(promotion, RunPromotion) and promotion.is_promoted:
         try:
             promotions.point(manifest, stores.models, before)
+        # @@
         except PromotionFailed as failure:
+            # The pointer has changed since it was read. A retry compares the version with the new live one.
             raise TransientError(str(failure)) from failure
     return promotion
 
@@ -109,6 +112,7 @@ def _judge_version(
             return RunPromotion(is_promoted=False, why=str(error), obstacle="failed")
     decision: Decision | Evaluation
     if run.compared_at is None:
+        # Without `compared_at`, the versions are compared here on the imported test set, and not at devices or sites.
         index = read_run_index(stores, run)
         test_set = read_test_set(stores, index.test)
         decision = judge_run_in_cloud(

@@ -67,8 +67,10 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     kept_round = read_kept_round(stores.runs, run, row.rounds_done)
     # Each owner gets one version number. A completed run that got more rounds needs another, so it is a new owner.
     owner = f"{run.run_id}@{row.rounds_done}" if row.rounds_done > run.input.rounds else run.run_id
+    # This raises if the data have got a privacy budget since a run without privacy started.
     require_privacy(stores, run.input)
     reported = _read_reported_round(stores, run, kept_round)
+    # A detector's thresholds from the cloud's validation images take precedence over those from clients' tallies.
     min_score, doubt_score = _resolve_thresholds(stores, run, reported if kept_round.min_score is None else kept_round)
     files = _build_version_files(stores, run, kept_round, min_score)
     measured = find_record(stores.runs, keys.round_quality(run.run_id, kept_round.closed.round), RunQuality)
@@ -77,6 +79,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     spec = read_spec(stores, run.task, run.program_id)
     lineage_fields = make_threshold_lineage(spec, run.thresholds)
     if spec.is_solved and spec.learner is not None:
+        # The published task.json loses its learner (`_build_version_files`), so the lineage records it.
         lineage_fields[SOLVED_LAYER] = spec.learner.model_dump(mode="json")
     if doubt_score is not None:
         lineage_fields[DOUBT_SCORE] = doubt_score
@@ -90,6 +93,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     if not kept_round.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
     if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
+        # The empty reference says that nobody has described the training data, so the task's scales may not be theirs.
         files.setdefault(keys.REFERENCE_FILE, EMPTY_REFERENCE)  # a constant, which needs no origin in a private run
     version = stores.state_table.claim_version(run.task, owner)
     manifest = Manifest(
@@ -104,6 +108,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     write_record(stores.models, key, manifest)
     row = stores.state_table.change_run(run.run_id, lambda row: _set_published_version(row, version, run.input.promote))
     stores.measures.add("PublishModelPublished")
+    # A retry does not ask for a promotion that is already decided.
     promote = run.input.promote and row.promotion is None
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key, promote=promote)
 
@@ -151,6 +156,7 @@ def _set_published_version(row: RunRow, version: int, promote: bool) -> RunRow:
 
     With `promote`, the run ends only when PromoteResult has decided.
     """
+    # A decision about an earlier version of this run, which has got more rounds since, does not hold for this one.
     promotion = row.promotion if row.model_version == version else None
     row = row.model_copy(update={"model_version": version, "promotion": promotion})
     if promote and promotion is None:
@@ -219,6 +225,8 @@ def _build_version_files(
         spec.program_file: read_built(spec.program_file),
         keys.SPEC_FILE: spec_body,
     }
+    # The weights are read only if a frozen model is made from them, or if they have to change. `spec.frozen` lists the
+    # weights that go into the frozen model's template.
     if spec.frozen or run.learner or run.client.auxiliary_groups or last.statistics is not None:
         files[keys.WEIGHTS_FILE] = weights = _read_version_weights(stores, run, last)
     if spec.has_model_file:
@@ -233,6 +241,8 @@ def _build_version_files(
             files[keys.DETECTOR_FILE] = _set_detector_threshold(read_built(keys.DETECTOR_FILE), min_score)
     if stores.runs.find(reference := keys.round_reference(run.run_id, last.closed.round)) is not None:
         files[keys.REFERENCE_FILE] = stores.runs.get(reference)
+    # Both are stored as the version's LICENSE. NOTICES comes last and wins: a program has it only if its own LICENSE
+    # lacks a notice.
     for name in (keys.LICENSE_FILE, keys.NOTICES_FILE):
         if stores.models.find(keys.program_file(run.task, run.program_id, name)) is not None:
             files[keys.LICENSE_FILE] = read_built(name)

@@ -56,10 +56,15 @@ def record_reported_metrics(stores: RoundStores, run: RunRecord, request: RoundR
 
 
 def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> ReportedRound:
-    """Sum the tallies that sites or devices sent in this round or last evaluation, and return their metrics."""
+    """Sum the tallies that sites or devices sent in this round or last evaluation, and return their metrics.
+
+    It sums the valid tallies, computes the metrics, adds the details of a last evaluation, and then corrects the
+    results for omitted test examples.
+    """
     number = _get_measured_round(request)
     reports = get_awaited_participants(run).read_reports(stores, request)
     spec = set_thresholds(read_spec(stores, run.task, run.program_id), run.thresholds)
+    # This also selects the tallies' layout (`constant_box`): only devices send the counts for a detector's baseline.
     from_devices = not run.input.sites
     summed = _sum_valid_tallies(stores, spec, reports, from_devices=from_devices)
     total = summed.total
@@ -98,6 +103,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     omissions = None if is_noisy else _read_omissions(stores, run, spec, summed, number)
     if is_final and spec.kind == "detection":
         if run.input.is_evaluation:
+            # A published version is judged at its own threshold, not at the best one for these tallies.
             min_score = read_version_threshold(stores.models, run)
             doubt_score = None
         published, _ = resolve_threshold(stores.models, run, min_score, "test")
@@ -107,6 +113,8 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
 
     wrong = count_wrong(spec, omissions)
     if omissions is not None and wrong:
+        # Each factor turns a metric on the measured examples into that on all examples. A metric that would need the
+        # model's answers for the omitted ones gets none, and is listed as uncorrected.
         factors = find_factors(spec, assessment or assess_tally(spec, total), omissions)
         metrics = correct_metrics(metrics, factors)
         assessment = assessment and correct_assessment(assessment, metrics, factors, wrong)
@@ -144,6 +152,7 @@ def _read_omissions(
         omissions = omissions.model_copy(update={"beyond_cap": 0})
     elif (closed := find_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)) is not None:
         owners = max(owners, sum(is_remote(update.kind) for update in closed.updates))
+    # `telling` is the number of clients whose omissions are in the sum. Those of the other owners are unknown.
     return hide_small_omissions(
         omissions.model_copy(update={"unknown_owners": owners - summed.telling}), limits.MIN_GROUP
     )

@@ -82,6 +82,7 @@ def _reserve_round(
     secret, secret_sha256 = _read_or_create_secret(seeds, run, previous)
     drawn = sampling.draw_poisson_sample(index.clients, run.input.functions, derive_seed(secret, "clients", number))
     share = _find_prior_share(run, len(index.clients), previous)
+    # A metric with noise costs privacy too. It is measured, and charged, only in the run's last round.
     is_measured = share.metric_noise is not None and number >= stores.state_table.run(run.run_id).rounds
     share = share.model_copy(update={"rounds": number, "measurements": share.measurements + is_measured})
     epsilon = compute_epsilon(Uses(runs=(share,)), settings.delta)
@@ -94,6 +95,7 @@ def _reserve_round(
         clip_norm=_choose_clip_norm(stores, run, settings, number),
         noise_multiplier=get_noise_multiplier(run.input, share),
         where=settings.where,
+        # Only imported clients are drawn. Without any, sampling protects nobody, which is a probability of 1.
         sampling_probability=run.input.functions / len(index.clients) if run.input.functions else 1.0,
         expected_clients=run.input.clients_per_round,
         epsilon=epsilon,
@@ -131,6 +133,7 @@ def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None)
     if run.origins is None:  # an earlier version began the run, and charges devices for every round
         probability = 1.0 if run_input.devices else share.sampling_probability
         return share.model_copy(update={"clients": None, "sampling_probability": probability})
+    # The planned share includes the run's measurement, which `_reserve_round` adds only when it is due.
     return share.model_copy(update={"measurements": 0})
 
 

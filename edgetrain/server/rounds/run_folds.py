@@ -98,6 +98,7 @@ def _measure_folds(
     index = read_run_index(stores, run)
     trained = {update.client for update in last.closed.updates}
     members = [member for member in index.clients if member.client in trained]
+    # Each input number is counted as a float32.
     largest_bytes = 4 * program.spec.x.size * max(member.num_examples for member in members)
     if largest_bytes > MAX_CLIENT_BYTES and not stores.is_simulated:
         raise _NoFolds("a client's examples are too large for a function; a simulation has no such limit")
@@ -112,6 +113,7 @@ def _measure_folds(
 
 def _choose_share(spec: TaskSpec, members: Sequence[ClientData]) -> float:
     """Return the share of each client's examples that the folds use."""
+    # `spec.x` is one example's input, and `spec.seen` its features: the output of the frozen layers.
     most = min(MAX_EXAMPLES, MAX_INPUTS / spec.x.size, MAX_FEATURES / spec.seen.size)
     return min(1, most / sum(one.num_examples for one in members))
 
@@ -141,6 +143,7 @@ class _FeatureReader:
         its test examples. The noisy copies that follow each training example are not tested.
         """
         name = self._program.spec.y[0].name
+        # The stored rows are an example, its copies, the next example, and so on. So `[::group]` are the originals.
         group = 1 + find_encoding_settings(self._program.spec).count_copies()
         x, y, own_naive = self._read_part(member, group)
         features = [x[::group]]
@@ -160,12 +163,15 @@ class _FeatureReader:
         """
         x, y = read_client_examples(self._sessions.open_stores(self._run_id, part.client), self._program, part)
         originals = math.ceil(len(x) / group)
+        # `is_drawn` has one flag for each original, true for a random `share` of them. A row gets the flag of its
+        # group.
         is_drawn = self._rng.permutation(originals) < self._share * originals
         rows = np.flatnonzero(is_drawn[np.arange(len(x)) // group])
         features = []
         for first in range(0, len(rows), ROWS_AT_ONCE):
             self._check_time()
             batch = as_array(x)[rows[first : first + ROWS_AT_ONCE]]
+            # `features_of` returns a function from row numbers to features, which is called for all rows of the batch.
             features.append(self._program.features_of(batch)(np.arange(len(batch))))
         labels = {name: values[rows] for name, values in y.items()}
         naive = compute_naive_answers(self._program.spec, as_array(x))

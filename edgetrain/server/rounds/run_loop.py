@@ -58,6 +58,7 @@ def execute_run(
         on_round: called with each round after its model was evaluated.
         measure: evaluates a model on clients' own test sets in other processes. By default this process does it.
     """
+    # There is no execution of a state machine here, so the run's id serves as its ARN and its name.
     position = start_run(
         stores, StartRunRequest(execution_arn=run_id, execution_name=run_id, input={**run_input, "run_id": run_id})
     )

@@ -112,6 +112,7 @@ def _measure_in_cloud(
 
     Unless the run is private, also measure training images, and list the worst images.
     """
+    # The threshold from the cloud's validation images comes first, and then the one from the clients' tallies.
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
     min_score, chosen_on = resolve_threshold(stores.models, run, chosen, "validation")
     labels = model.spec.labels
@@ -122,6 +123,8 @@ def _measure_in_cloud(
     test = findings_in(*detections_and_truth, labels, min_score, clients, owners)
     if run.is_protected:
         return RunQuality(quality=_build_quality(run, model.spec, min_score, chosen_on, test))
+    # `test` is complete. From here on, `detections_and_truth` only supplies the worst images, which come from the
+    # validation set if there is one.
     if index.validation is not None:
         detections_and_truth = model.detect(read_verified(stores.data, index.validation.key, index.validation.sha256))
     elif run.divides_test_set:  # the images are shown by their rows in the whole test set

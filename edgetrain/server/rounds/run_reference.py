@@ -46,6 +46,7 @@ def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpe
         min_score = 0.0
         if spec.kind == "detection":
             reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
+            # The answers are counted at the threshold with which the detector is published.
             chosen = last.min_score or (reported or last).min_score
             min_score, _ = resolve_threshold(stores.models, run, chosen, "validation")
         reference = sample_reference(spec, x, infer, min_score)

@@ -85,6 +85,7 @@ def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoun
     ]
     collected = CollectedUpdates.join(after_closing[::-1])
     if run.input.devices or run.input.sites:
+        # Remote clients may upload an update in parts. No update can count from now on, so the remaining parts go.
         delete_parts(stores.runs, keys.update_parts(run.run_id, request.round))
     accepted, without_seeds, seeds = collect_mask_seeds(stores, run, cohort, collected.accepted)
     refused = [*collected.refused, *without_seeds]
@@ -95,6 +96,7 @@ def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoun
     map_at_once(stores.state_table.put_refusal, new_refusals, REQUESTS_AT_ONCE)
     # A private run does not publish who has taken part.
     unanswered = collected.unanswered if run.input.privacy is None else ()
+    # A ticket without an answer is *lost* if it was handed back or its heartbeats have stopped, and otherwise *late*.
     late = tuple(ticket.client for ticket in unanswered if not invitations.is_lost(ticket, now))
     sealed = SealedRound(
         run_id=run.run_id,

@@ -85,12 +85,14 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
     key = keys.batches(run.run_id, request.round)
     body = BATCHES.dump_json(batches)
     stores.runs.put_once(key, body, content_type="application/json")
+    # Sleeping devices ask for work less often, so both waits for devices are extended by this time.
     waking_seconds = find_waking_seconds(stores.tickets, run_input, now)
     return SelectedCohort(
         run_id=run.run_id,
         round=request.round,
         batches_key=key,
         max_concurrency=run_input.max_concurrency,
+        # The time limit of one invocation. A round may last longer than Lambda lets a function run.
         timeout_seconds=min(run_input.round_timeout_seconds, limits.LAMBDA_TIMEOUT_SECONDS) + GRACE_SECONDS,
         deadline=now + run_input.round_timeout_seconds,
         deadline_at=f"{datetime.fromtimestamp(now + run_input.round_timeout_seconds, UTC):%Y-%m-%dT%H:%M:%SZ}",

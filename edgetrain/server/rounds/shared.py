@@ -186,6 +186,8 @@ def require_quorum(
         site_reasons = by_cause(
             (refusal.client, f"{refusal.error}: {refusal.message}") for refusal in refused if refusal.kind == "site"
         )
+        # Sites are all named with their causes. Other clients are grouped by cause, and the first of each group is
+        # named.
         reasons = site_reasons or "; ".join(
             f"{cause.clients[0]} {cause.error}: {cause.message}"
             + (f" (and {len(cause.clients) - 1} more)" if len(cause.clients) > 1 else "")

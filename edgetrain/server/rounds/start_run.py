@@ -67,13 +67,18 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     except ObjectNotFound:
         checked = check_run(StoredContext(stores, stores.memory, stores.is_simulated), request.input)
         record = _build_run_record(stores, request.execution_arn, checked, run_id, clock())
+        # So far `initial_sha256` is that of the source weights. If round 0's model differs from them, the record gets
+        # that model's checksum.
         if (initial := _make_initial_model(stores, record, record.initial_sha256)) is not None:
             record = record.model_copy(update={"initial_sha256": hashlib.sha256(initial).hexdigest()})
         record = write_record(stores.runs, keys.run_record(run_id), record)
         stores.measures.add("StartRunStarted")
+    # A new run passes through these steps too, because a concurrent execution may have stored the record first. The
+    # input may differ from the stored one only by asking for more rounds.
     run_input = check_resumable(record, request.input)
     check_example_epsilon(record, run_input.rounds)
     _put_initial_model(stores, record, initial)
+    # The runs of earlier releases have to be indexed and numbered before this run's row exists.
     stores.state_table.run_index.add_earlier()
     row = stores.state_table.create_run(first_row(record))
     stores.state_table.run_index.add(row)
@@ -85,6 +90,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
         run_id, lambda row: _take_over_run(request.execution_arn, run_input.rounds, row)
     )
     if row.status == "SUCCEEDED" or not can_afford_round(stores, record, row.rounds_done):
+        # Only this copy is changed, so that the position has no more rounds.
         row = row.model_copy(update={"rounds": row.rounds_done})
     return find_run_position(stores, record, row, clock())
 
@@ -99,7 +105,9 @@ def _parse_run_input(raw_input: Any) -> RunInput:
     except InvalidRunInput as error:
         cause = error.__cause__
         if isinstance(cause, ValidationError) and all(
-            problem["type"] == "extra_forbidden" and problem["loc"] != (PLACEHOLDER,) for problem in cause.errors()
+            # `PLACEHOLDER` is the field that the Step Functions console proposes, which no release knows.
+            problem["type"] == "extra_forbidden" and problem["loc"] != (PLACEHOLDER,)
+            for problem in cause.errors()
         ):
             remedy = "if a newer version of Edgetrain has it, run `edgetrain up` or `cdk deploy` again"
             raise InvalidRunInput(f"{error}; {remedy}") from cause
@@ -134,6 +142,7 @@ def _build_run_record(
     spec = checked.spec
     client = checked.client
     weights = checked.first_weights
+    # SCAFFOLD, and perhaps a user's own strategy, needs the fraction of all examples that took part in a round.
     needs_total_examples = (
         run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
     )
@@ -187,9 +196,11 @@ def _build_run_record(
 def _list_averaged_metrics(checked: CheckedRun, *, is_simulated: bool) -> tuple[str, ...]:
     """Return the names of the trainer's metrics that the run measures at each client, and then averages."""
     spec = checked.spec
+    # In a deployment only clients run a trainer, so all metrics of its `evaluate` are means.
     if not is_simulated:
         return spec.evaluated
     if checked.origins is not None and checked.origins.metrics != "public":
+        # A private run without a public test set measures only the first metric, as a noisy mean over clients.
         return spec.metrics[:1]
     return spec.evaluated if spec.reads_own_data and not has_public_test(checked.index) else ()
 
@@ -223,6 +234,8 @@ def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | No
     It has to be built if the strategy adds auxiliary tensors, or if weights are *carried* over from a version of a task
     that has changed since (ADR 65). `sha256` is the checksum of the first weights, if it is known.
     """
+    # `measured_as` says how a run without rounds measures a version whose task has changed. With "export" it runs the
+    # version's own model file, so no weights need adapting.
     measured = None if record.measured_as is None else record.measured_as.model
     is_carried = bool(record.carried) or measured == "carried"
     if measured == "export" or not (is_carried or record.client.auxiliary_groups):
@@ -237,6 +250,7 @@ def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | No
             record.task,
             record.input.base_version,
             record.program_id,
+            # Weights that only measure the old version must never predict a class that was added since.
             only_old=record.input.is_evaluation,
         )
     else:
@@ -257,6 +271,7 @@ def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
     refuse_deleted_run(row, "resumed")
     if _is_complete(row, rounds) or execution_arn in (row.execution_arn, *row.earlier_executions):
         return row
+    # The executions of a run are numbered by their names, from 1. Any other name gives 0, and may always take over.
     number = parse_execution_number(row.run_id, execution_arn)
     owner_number = parse_execution_number(row.run_id, row.execution_arn)
     if 0 < number < owner_number:

@@ -142,6 +142,7 @@ def train_client(
             failed.append(f"{client}: {type(error).__name__}: {error}")
 
     is_small = work.program.spec.exchanged(work.run.client).model_bytes <= limits.OVERLAPPED_UPDATE_BYTES
+    # `ahead` is 0 for a store without a network, where storing involves no wait to overlap.
     _run_client_steps(map(train_catching_errors, request.batch.clients), overlap=is_small and shared.runs.ahead > 0)
     if failed:
         raise TransientError(
@@ -249,6 +250,7 @@ def _train_one(stores: RoundStores, work: _BatchWork, client: str) -> ClientStep
     yield
     # The receipt is written last: it makes the update count, and a retry skips a client that has one.
     if run.client.has_state:
+        # @@
         ClientStates(stores.data, client, run.run_id).keep(
             cohort.round, update.file, update.state, cohort.last_updates.get(client)
         )

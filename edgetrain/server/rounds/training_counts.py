@@ -30,6 +30,7 @@ def record_training_counts(runs: ObjectStore, run_id: str, number: int, counts: 
     earlier = find_training_counts(runs, run_id, number - 1)
     known = {histogram.name: histogram.bins for histogram in earlier.histograms} if earlier else {}
     histograms = tuple(
+        # The union of two counters keeps the larger count of each bin.
         histogram.model_copy(update={"bins": dict(Counter(histogram.bins) | Counter(known.get(histogram.name, {})))})
         for histogram in counts.histograms
     )
@@ -39,5 +40,6 @@ def record_training_counts(runs: ObjectStore, run_id: str, number: int, counts: 
 
 def find_training_counts(runs: ObjectStore, run_id: str, number: int) -> Counts | None:
     """Return the counts of the rounds up to `number`, if there are any."""
+    # Clients count only in some rounds. The record of the latest such round includes the earlier counts.
     last = next(filter(is_counting, range(number, 0, -1)), None)
     return None if last is None else find_record(runs, keys.training_counts(run_id, last), Counts)

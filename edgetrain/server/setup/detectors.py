@@ -74,6 +74,7 @@ class FirstDetectors:
         if not is_wanted:
             return "skipped"
 
+        # @@
         def load() -> Mapping[str, bytes]:
             files = detector.load()
             if self._has_own_coco(detector):
@@ -81,6 +82,7 @@ class FirstDetectors:
             self.say(f"uploading {sum(map(len, files.values())) / 1e6:.0f} MB as task {COCO_TASK}")
             return files
 
+        # The wrapped `load` checks the name again after the download, before anything is stored.
         registered = register_next_version(self.models, self.state_table, COCO_TASK, replace(detector, load=load))
         self._promote_first(registered.manifest)
         return "live"
@@ -102,11 +104,13 @@ class FirstDetectors:
         cold_start = ColdStart(self.say)  # this is the first request to a new endpoint
         while True:
             try:
+                # With `replace=False`, the promotion succeeds only if no other version is live.
                 promote(self.promotions, self.endpoints, manifest, self.models, self.say, replace=False)
             except TransientError as error:
                 cause = error.__cause__
                 if not isinstance(cause, ServiceBusy) or cause.code not in STARTING:
                     raise
+                # `pause` waits before the next attempt, and returns False when the time for a cold start is over.
                 if not cold_start.pause(cause.retry_after):
                     raise
             else:

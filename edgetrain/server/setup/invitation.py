@@ -82,6 +82,7 @@ class OperatorInvitation:
         A name that belongs to someone else is skipped, so that this other person does not become an operator.
         """
         pages = self._idp.get_paginator("list_user_pool_clients").paginate(UserPoolId=self._pool_id)
+        # Programs sign in as app clients, whose names count as user names too.
         machine_users = {client["ClientName"] for page in pages for client in page["UserPoolClients"]}
         names = list_names(self._address)
         for name in names:

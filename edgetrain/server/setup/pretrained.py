@@ -92,6 +92,7 @@ def register_first_version(
         origin = lineage.get("run_id") or lineage.get("source") or lineage.get("architecture")
         raise _make_version_taken_error(detector, f"it was published on {manifest.created_at} from {origin}")
     files = detector.load()
+    # The same owner, here the detector's source, always gets the same number, so a repeated call gets 1 again.
     if state_table.claim_version(PRETRAINED_TASK, detector.source) != FIRST_VERSION:
         raise _make_version_taken_error(detector, "another run has claimed it")
     return _publish(models, PRETRAINED_TASK, FIRST_VERSION, detector, files, clock)

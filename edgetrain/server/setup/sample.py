@@ -77,6 +77,7 @@ def add_sample(data: ObjectStore, models: ObjectStore, load: Callable[[], Sample
     model_objects = dict(sample.models)
     program_key = keys.program_pointer(SAMPLE_TASK)
     dataset_key = keys.dataset_pointer(SAMPLE_TASK)
+    # The pointers and the index are taken out of the objects, to be written after all others.
     program_pointer = model_objects.pop(program_key)
     dataset_pointer = data_objects.pop(dataset_key)
     sample_ids = (ProgramPointer.model_validate_json(program_pointer).program_id, sample.bare_program_id)

@@ -103,7 +103,7 @@ class WebFile:
 
     @property
     def tag(self) -> str:
-        """Return the entity tag that S3 gives to the object."""
+        """Return the entity tag that S3 gives to the object: for an upload in one piece, its MD5 in quotes."""
         return f'"{hashlib.md5(self.body, usedforsecurity=False).hexdigest()}"'
 
     @property
@@ -163,9 +163,9 @@ class SitePublisher:
         )
 
     def publish_unless_custom(self, load: Callable[[], Mapping[str, bytes]], say: Say) -> bool:
-        """Publish the application's web app, and return True.
+        """Publish the application's web app, which `load` returns, and return True.
 
-        A page of the user's stays, and gets only the configuration.
+        A page of the user's stays, and gets only the configuration. The result is then False.
         """
         stored = dict(self._list_objects())
         if INDEX not in stored or self._s3.head_object(Bucket=self._site.bucket, Key=INDEX).get("Metadata") != CUSTOM:

@@ -91,7 +91,7 @@ class TrainingFacts:
 
     @property
     def verdict(self) -> Verdict | None:
-        """Return how good the model is, once it is scored."""
+        """Return how good the model is, or None until it is scored."""
         scored = self.scored
         return None if scored is None else judge_training(scored)
 

@@ -17,6 +17,7 @@ BADGES: Final = {"PROMOTED": GOOD, "REJECTED": ODD, "RUNNING": ODD, "STOPPED": B
 def training_report(facts: TrainingFacts) -> str:
     """Return the file's text. All names and texts from outside are escaped."""
     cost = cost_of_training(facts)
+    # Each key is the id of its section, to which the page's navigation links. A section that is None is left out.
     parts = {
         "verdict": (verdict.TITLE, verdict.how_good(facts.verdict)),
         "clients": (client_tests.TITLE, client_tests.results_by_client(facts.verdict)),
@@ -51,12 +52,14 @@ def _images(facts: TrainingFacts) -> Markup | None:
     scored = facts.scored
     if scored is None:
         return None
+    # Only a model that is not a detector has an `Assessment`. A detector's images are drawn with their boxes.
     if isinstance(scored.quality, Assessment):
         return worst_examples(scored.quality, facts.images, facts.data.test_row_owners)
     return seen_images.seen(scored.pictures, scored.images_of, seen_images.select_images(facts.images), facts.labels)
 
 
 def _lead(facts: TrainingFacts) -> str:
+    """Return the line below the heading. The first 19 characters of the time are its date and whole seconds."""
     what = facts.spec.title if facts.spec else f"Task {facts.record.task}"
     return f"{what}: central training, started {facts.record.created_at[:19].replace('T', ' ')} UTC"
 

@@ -46,6 +46,7 @@ def decision(facts: TrainingFacts) -> Markup:
 def _comparison(
     new: Mapping[str, float], live: Mapping[str, float] | None, version: int | None, facts: TrainingFacts
 ) -> Markup:
+    """Build the table of the `new` model's metrics, next to those of the `version` that was live, if there was one."""
     examples = numbers.counted(facts.data.test_examples, "test example")
     columns = ["metric", "this model"]
     rows: list[list[object]] = [[name, numbers.metric(name, value)] for name, value in new.items()]
@@ -62,6 +63,8 @@ def learning(facts: TrainingFacts) -> Markup | None:
     history = facts.scored.history if facts.scored else ()
     if not history:
         return None
+    # These are names such as `train_loss` and `validation_loss`. The part after the first underscore is the metric, and
+    # each metric gets one chart.
     names = list(dict.fromkeys(name for epoch in history for name in epoch))
     kept = facts.kept_epoch
     which = "which has the lowest validation loss" if facts.record.input.patience else "the last one"
@@ -244,6 +247,7 @@ def lineage(facts: TrainingFacts) -> Markup:
 def again(facts: TrainingFacts) -> Markup:
     """Build the section about repeating the training."""
     record = facts.record
+    # `release_terms` are set by a schedule, and only decide whether the result goes live.
     typed = train_command(record.input.model_copy(update={"release_terms": None}), record.defaults)
     return section(
         "again",

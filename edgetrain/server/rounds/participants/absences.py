@@ -25,6 +25,7 @@ def count_enough(stores: RoundStores, run: RunRecord, row: OpenRound, now: float
     clients = read_awaited_clients(stores.tickets, row, row.only_devices)
     absent = sum(client.is_absent for client in clients)
     present = sum(not client.is_absent and _may_come(client, row, now) for client in clients)
+    # Each absent device lowers the goal by one, but not below the number of clients that may still come.
     enough = max(present, row.goal - absent)
     if enough >= row.goal or enough < _count_needed(run, row):
         return None
@@ -53,8 +54,10 @@ def _marked(known: CheckIn, current: CheckIn | None) -> CheckIn:
 
 def _may_come(client: CheckIn, row: OpenRound, now: float) -> bool:
     """Return whether a client without a mark is expected. A browser is, while its page asks for work."""
+    # `seen_at` is stored only every `CHECK_IN_KEPT_SECONDS`, so it may be that old for an open page.
     if client.kind == "browser" and (row.is_evaluation or client.seen_at < now - 2 * limits.CHECK_IN_KEPT_SECONDS):
         return False
+    # `set_aside_at` is set while a client is suspended for refused updates.
     return client.set_aside_at is None and client.may_join(row.run_id, row.round, row.device_rounds)
 
 
@@ -65,4 +68,5 @@ def _count_needed(run: RunRecord, row: OpenRound) -> int:
         return max(run.input.min_clients or 1, masked)
     # A private round draws a random number of the functions' clients, and may draw none.
     functions = run.input.functions if run.input.privacy is None else 0
+    # Devices have to supply what the functions' clients leave of secure aggregation's minimum and of the quorum.
     return max(needed_devices(run.input), masked - functions, run.input.quorum_of(functions) - functions)

@@ -70,7 +70,7 @@ class CollectedUpdates:
 
     @classmethod
     def join(cls, parts: Sequence[Self]) -> Self:
-        """Merge what was collected from several kinds of clients, keeping the order."""
+        """Merge what was collected from several kinds of clients, keeping the order. `declines` are left out."""
         return cls(
             tuple(verdict for part in parts for verdict in part.verdicts),
             sum(part.tickets for part in parts),
@@ -122,7 +122,10 @@ class Participants(ABC):
     def invite(
         self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
     ) -> InvitationResult:
-        """Offer the round's work to the clients. It is called again when an execution resumes the run."""
+        """Offer the round's work to the clients. It is called again when an execution resumes the run.
+
+        `wake` notifies a site of its work. The other kinds of clients ignore it.
+        """
 
     @abstractmethod
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
@@ -192,7 +195,7 @@ def judge_receipt(
 
 
 def choose_concurrency(stores: RoundStores) -> int:
-    """Return how many receipts are checked concurrently."""
+    """Return how many requests for clients run concurrently: one if the store needs no network (`ahead` is 0)."""
     return REQUESTS_AT_ONCE if stores.runs.ahead else 1
 
 

@@ -80,6 +80,8 @@ class Devices(Participants):
         if goal == 0 or (goal is None and stores.state_table.is_sealed(run.run_id, number)):
             return InvitationResult(available, is_done=True)
         row = build_open_round(stores, run, request, available, now)
+        # From here on, the row is adapted: to ask for metrics, to be a last evaluation, or to admit only the devices
+        # that measured in another run, so that two versions are compared on the same devices.
         if run.devices_report:
             is_last_round = goal is None and number >= stores.state_table.run(run.run_id).rounds
             measuring = build_measuring_request(run, number, request.work, is_last_round=is_last_round)
@@ -91,8 +93,10 @@ class Devices(Participants):
             same_devices = list_measuring_devices(stores.runs, run.input.same_devices_as)
             if not same_devices:  # that run was deleted meanwhile
                 return InvitationResult(available, is_done=True)
+            # A `share` of 1 lets all of them join at once.
             row = row.model_copy(update={"only_devices": same_devices, "goal": len(same_devices), "share": 1.0})
         deadline = row.deadline + compute_waking_seconds(census, run.task)
+        # Only a small fleet ends a round early for absent devices. In a large one, others take their seats.
         is_small_fleet = available <= limits.MAX_AWAITED_CLIENTS
         # The last evaluation of a training only expects the devices that have just trained.
         enough = (
@@ -229,6 +233,7 @@ class Devices(Participants):
         receipts = round_receipts
         missing = tuple[str, ...]()
         if request.is_last:
+            # A round and the evaluation of its model have the same number. `place_of` distinguishes their openings.
             received = stores.tickets.close(run.task, run.run_id, place_of(number, is_evaluation=True))
             receipts = select_measuring_receipts(
                 row.receipt for row in read_tickets(stores, request, received) if row.receipt
@@ -244,6 +249,7 @@ class Devices(Participants):
 
         tallies = dict(zip(clients, map_at_once(read_tally, clients, choose_concurrency(stores)), strict=True))
         left_out = {client: "it has sent no tally" for client, tally in tallies.items() if tally is None}
+        # A device that would ignore the model's thresholds may train, but is not asked for metrics.
         if THRESHOLDS in run.program_features:
             left_out = {client: f"{reason}, perhaps because {TOO_OLD}" for client, reason in left_out.items()}
             left_out |= dict.fromkeys(self._list_too_old(stores) if request.is_last else (), TOO_OLD)
@@ -298,4 +304,5 @@ def _estimate_available_devices(stores: RoundStores, run: RunRecord, number: int
         and client.may_join(run.run_id, number, get_max_device_rounds(run))
         for client in stores.tickets.some_checked_in(run.task, (row.client for row in group.sample))
     )
+    # `sampling` is the fraction of the polling devices that is in the sample.
     return round(ready / group.sampling)

@@ -28,6 +28,9 @@ def derive_tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
         return None
     nonce = hashlib.sha256(f"{work}/{run.masks.nonce}".encode()).hexdigest()[: len(run.masks.nonce)]
     if work == "evaluate" and run.site_needs is not None and run.site_needs.noisy:
+        # Some sites will add noise, so all must count only right and wrong answers. Sites read that from the nonce
+        # (`wants_noisy_tally`), because earlier ones would refuse a new field. The masks follow from the nonce, so a
+        # tally of the other kind cannot enter the sum.
         nonce = NOISY_TALLY_MARK + nonce[len(NOISY_TALLY_MARK) :]
     return run.masks.model_copy(update={"nonce": nonce})
 

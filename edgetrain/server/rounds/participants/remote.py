@@ -43,6 +43,7 @@ def read_tickets(stores: RoundStores, request: RoundRequest, counted: int) -> li
             A query may run between the two writes of the transaction that counts an update.
     """
     rows = stores.tickets.tickets(request.run_id, request.round)
+    # The last evaluation has the number of the last round, so the rows include the tickets of both.
     tickets = [row for row in rows if row.is_evaluation == request.is_last]
     found = sum(ticket.receipt is not None for ticket in tickets)
     if found < counted:
@@ -68,6 +69,7 @@ def collect_tickets(
         )
 
     verdicts = map_at_once(judge, tickets, choose_concurrency(stores))
+    # Sites are left out, because `Sites.collect` refuses each silent one by name.
     unanswered = tuple(ticket for ticket in tickets if ticket.state == "GIVEN" and ticket.kind != "site")
     return CollectedUpdates(
         tuple(verdict for verdict in verdicts if verdict is not None), tickets=len(tickets), unanswered=unanswered
@@ -99,9 +101,12 @@ def build_open_round(
 
     return OpenRound(
         **make_round_terms(run, cohort).terms(),
+        # The ids of the round's tickets are derived from this secret.
         secret=secrets.token_hex(SECRET_BYTES),
         task_token=request.task_token,
         goal=run_input.device_goal or run_input.devices,
+        # There may be more seats than the goal, because some devices drop out. `share` is the fraction of the available
+        # clients that may join at once.
         seats=seats,
         share=invitations.compute_invited_share(seats, available),
         opened_at=now,
@@ -115,6 +120,7 @@ def build_open_round(
         strategy=None if code is None else describe_cached(keys.strategy_file(code)),
         weights=describe_stored_file(stores.runs, model.key, model.sha256),
         device_rounds=get_max_device_rounds(run),
+        # Only measuring needs a client that applies the model's thresholds, so a round of training does not require it.
         program_features=tuple(name for name in run.program_features if request.is_last or name != THRESHOLDS),
         has_thresholds=THRESHOLDS in run.program_features,
     )

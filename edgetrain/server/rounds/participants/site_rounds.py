@@ -50,12 +50,15 @@ def plan_local_work(stores: RoundStores, run: RunRecord, rounds: int) -> Alone |
     if not run.input.personal:
         return alone
     settings = choose_personal_settings(run, read_spec(stores, run.task, run.program_id))
+    # Without a fair baseline, `is_comparable=False` makes the site train only its personal model.
     alone = alone or Alone(rounds=rounds, settings=settings, is_comparable=False)
     return alone.model_copy(update={"personal": settings})
 
 
 def choose_local_baseline(stores: RoundStores, run: RunRecord, rounds: int) -> Alone | None:
     """Return how each site trains alone after the run, or None if no known settings make that a fair comparison."""
+    # The run's client settings are a fair baseline only if they need no server, which otherwise sets the size of each
+    # step or scales the columns. The task's own settings are the alternative.
     if not run.input.strategy.has_server_optimizer and run.client.scaling is None:
         return Alone(rounds=rounds, settings=run.client)
     spec = read_spec(stores, run.task, run.program_id)
@@ -97,6 +100,8 @@ def invite_sites(
         )
 
     jobs = {site: build_job(site) for site in terms.sites}
+    # If all sites are at work, the last answer ends the wait. Otherwise some have answered before or cannot be reached,
+    # and there may be no answer left to come. Any job serves for the check, because all have the same terms.
     if hand_out(site_store(stores), wake, jobs):
         return False
     return is_over(jobs[terms.sites[0]], outcomes_of(site_store(stores), terms))

@@ -122,6 +122,7 @@ class Sites(Participants):
         tallies = tallies_in(outcomes)
         left_out = {}
         if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
+            # A `failure` is a pair of an error's name and its message, of which only the message is used.
             silent = ("", "it shares no metrics: its policy does not allow them, or its test set is too small")
             left_out = {
                 outcome.site: (outcome.failure or silent)[1] for outcome in outcomes if outcome.site not in tallies

@@ -95,6 +95,8 @@ class Recomputation:
         self._store = store
         self._run = run
         self._findings = findings
+        # `_task` describes the model, and `_spec` the tensors of an update: with a strategy's auxiliary tensors, or a
+        # learner's sums.
         self._task = spec.as_trained(run.client)
         self._spec = spec.exchanged(run.client)
         self._strategy_code = strategy_code
@@ -121,6 +123,7 @@ class Recomputation:
             what = f"{receipt.key} (version {receipt.version_id}), the update of {receipt.client},"
             stored = self._store.find(receipt.key, version_id=receipt.version_id)
             if stored is None:
+                # A deletion without a client means that all updates of the round have expired.
                 if cause := deleted_for.get(receipt.client) or deleted_for.get(None):
                     causes.add(cause)
                 elif receipt.client not in refused_as_missing:
@@ -191,6 +194,7 @@ class Recomputation:
                 key = keys.closed_round(self._run.run_id, cohort.round)
                 self._findings.add("differs", key, f"{key}: none of its updates matches the model in {spec}")
                 return None
+            # From here on, this has to match `_write_next_model` in close_round.py, argument for argument.
             sums = unmask_partial_sums(self._store, sources, masks, cohort.number_format)
             if self._task.learner is not None:
                 recomputed.model.write(make_learned_model(self._run, self._task, cohort.round, sums, start.model))
@@ -263,6 +267,7 @@ class Recomputation:
         before = len(self._findings.found)
         self._compare_record(recomputed, closed, cohort, sealed)
         key = keys.global_model(self._run.run_id, closed.round)
+        # A model has four bytes for each number, and an array of the strategy's state has eight.
         recorded_parts = [self._compare_bytes(recomputed.model, key, closed.next, width=4)]
         recorded = {pointer.name: pointer for pointer in closed.state}
         for name, array in recomputed.state.items():
@@ -336,6 +341,7 @@ class Recomputation:
                 f"{key}: byte {byte} ({place}) is {format_byte(stored, byte)}: "
                 f"{format_byte(recomputed, byte)} was recomputed from the round's updates"
             )
+            # If the record agrees with the recomputation, the stored object was changed afterwards.
             self._findings.add("altered" if recorded else "differs", key, message, byte=byte)
         return recorded or byte is None
 

@@ -62,10 +62,14 @@ class RecordChecker:
     def __init__(self, store: ObjectStore, findings: Findings) -> None:
         self._store = store
         self._findings = findings
+        # Whether any record so far has named the checksum of another.
         self._chained = False
 
     def read(self, key: str, kind: type[Record]) -> tuple[Record | None, str | None]:
-        """Return the record and its SHA-256, or None if it is missing or unreadable, which is a finding."""
+        """Return the record and its SHA-256.
+
+        A missing or unreadable record is a finding, and is returned as None. An unreadable one still has its SHA-256.
+        """
         try:
             body = self._store.get(key)
         except ObjectNotFound:

@@ -149,6 +149,7 @@ class _Verification:
 
         The result is kept as the next round's input.
         """
+        # The statistics cannot be recomputed here. Opening them checks their SHA-256, and adds a finding if it differs.
         if records.statistics is not None:
             self._recomputation.open_checked(records.statistics)
         records_agree = self._records.check(self._run, records, self._get_expected_base(number))
@@ -165,6 +166,8 @@ class _Verification:
             intact = False
         recomputed = None
         secret = self._read_noise_secret(cohort)
+        # None means that the noise's secret is needed but unavailable, so only the sums can be checked. Empty bytes
+        # mean that the round needs no secret.
         if records_agree and intact and secret is None:
             if self._recomputation.recompute_sums(closed, cohort, sealed):
                 self._summed.add(number)
@@ -187,7 +190,7 @@ class _Verification:
     def _read_noise_secret(self, cohort: Cohort) -> bytes | None:
         """Return the secret of the round's noise.
 
-        It is empty if another party added the noise, and None if it cannot be read.
+        It is empty if the round has no noise or another party added it, and None if it cannot be read.
         """
         if cohort.seeded_privacy is None:
             return b""
@@ -255,4 +258,5 @@ def _find_last_round(store: ObjectStore, run_id: str) -> int:
     last = max(numbers)
     if last and not is_closed(last):
         last -= 1
+    # Later rounds may have lost their models but kept their records, so the search continues upwards.
     return next(number for number in count(last) if not is_closed(number + 1))
