@@ -422,7 +422,6 @@ def _time_sums(program: TrainingProgram, base: bytes, x: Array, y: dict[str, Arr
     return seconds
 
 
-# @@
 def _measured_examples(spec: TaskSpec) -> int:
     return min(MEASURED_EXAMPLES, max(spec.program_batch, MEASURED_NUMBERS // spec.x.size))
 

@@ -33,7 +33,6 @@ def steps(facts: RunFacts) -> Markup:
     updates = bytes_out_of_clients(rounds)
     all_sums = sum(round_.tiles for round_ in rounds) * sum_bytes
     all_states = sum(round_.state_arrays for round_ in rounds) * sum_bytes
-    # @@
     rows = [
         [
             # Each batch of clients reads the model once, and each client its examples.

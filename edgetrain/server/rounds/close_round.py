@@ -339,7 +339,6 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
     updates = {entry.client: {run_id: CountedUpdate(round=closed.round, sha256=entry.sha256)} for entry in with_state}
     closed_at = datetime.fromtimestamp(closed.closed_at, UTC).isoformat(timespec="seconds")
 
-    # @@
     def remember_run(row: CheckIn) -> CheckIn:
         """Return a device's row with this update added to its counts of recent runs."""
         # A private run does not publish who has taken part.

@@ -527,7 +527,6 @@ def _store_norm_statistics(
     names = list_local_statistics(program.spec, run.input.norm_statistics)
     if not names:
         return None
-    # @@
     body = weights.encode({name: model[name] for name in names})
     stored = runs.put_once(keys.round_statistics(run.run_id, number), body).stored
     return ModelPointer(key=stored.key, sha256=stored.sha256)

@@ -73,7 +73,6 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
         # Expect the published value, or else the first one that was measured in the same place.
         earlier = (one.value for one in points if (one.metric, one.tested_by) == (metric, evaluation.tested_by))
         published = read_published_result(manifest, is_imported=evaluation.tested_by == "cloud")
-        # @@
         expected = (manifest.metrics | published.metrics).get(metric, next(earlier, None))
         if is_forecast(spec):  # its error follows the season and the clients' levels
             expected = None

@@ -92,7 +92,6 @@ def _promote_if_good_enough(
     if isinstance(promotion, RunPromotion) and promotion.is_promoted:
         try:
             promotions.point(manifest, stores.models, before)
-        # @@
         except PromotionFailed as failure:
             # The pointer has changed since it was read. A retry compares the version with the new live one.
             raise TransientError(str(failure)) from failure

@@ -250,7 +250,6 @@ def _train_one(stores: RoundStores, work: _BatchWork, client: str) -> ClientStep
     yield
     # The receipt is written last: it makes the update count, and a retry skips a client that has one.
     if run.client.has_state:
-        # @@
         ClientStates(stores.data, client, run.run_id).keep(
             cohort.round, update.file, update.state, cohort.last_updates.get(client)
         )

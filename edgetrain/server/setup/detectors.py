@@ -74,7 +74,6 @@ class FirstDetectors:
         if not is_wanted:
             return "skipped"
 
-        # @@
         def load() -> Mapping[str, bytes]:
             files = detector.load()
             if self._has_own_coco(detector):
