@@ -198,6 +198,7 @@ class _Saver:
     save: Callable[..., Path] | None = field(default=None, compare=False)
 
     def __reduce__(self) -> tuple[type["_Saver"], tuple[()]]:
+        # A deep copy or a serialised document gets an empty saver.
         return _Saver, ()
 
 

@@ -19,9 +19,15 @@ from edgetrain.sdk.models.predictions import Predictions, answer_in_batches, joi
 
 
 def answer_rows(running: Running, rows: Any, device: Device | None = None) -> Predictions:
-    """Return a version's answers for what `edgetrain.predict` takes. The `device` counts them."""
+    """Return a version's answers for what `edgetrain.predict` takes.
+
+    With a `device`, they count for its report and for the version's successes and failures. Without one, nothing is
+    recorded.
+    """
 
     def answer(batch: EncodedInputs) -> Answers:
+        # `running` is passed on, so that the version for which the batch was encoded answers it, even if a new one has
+        # just been installed.
         seen = None if device is None else device.predict(batch, running)
         return running.predictor.answer_examples(batch) if seen is None else seen.answers
 
@@ -49,10 +55,14 @@ def answer_or_fall_back(device: Device, running: Running, rows: Any, say: Callab
         predictions = answer_rows(running, rows, device)
     except (InputInvalid, PictureInvalid, ModelDiverged) as error:
         refusal = classify_unanswered(str(error), error, running.predictor.interface, _find_header(rows))
-        if isinstance(error, InputInvalid):  # the model's own errors have their rule
+        # Only refused input is tried with the previous version. If the model itself fails repeatedly, `device.predict`
+        # falls back, and an invalid image is not the version's fault.
+        if isinstance(error, InputInvalid):
+            # The cause is reported to the operator, so it is not the error's message, which may quote the input.
             cause = describe_cause(refusal.cause, refusal.columns)
             if message := device.models.fall_back_if(partial(_can_answer, rows), running, cause):
                 say(f"{message}. It had said: {error}")
+        # After a fallback, or a new version's arrival, the version that runs now gets the same input.
         successor = device.models.running
         if successor is not None and successor is not running:
             return answer_or_fall_back(device, successor, rows, say)

@@ -38,6 +38,8 @@ def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> E
     if not are_boxes(boxes):
         raise InputInvalid(f"the labels are not the objects of one image: expected {EXPECTED}")
     try:
+        # The result is an upright JPEG of limited size. The boxes are fractions of its size, so scaling leaves them
+        # valid.
         body = scale(read_bytes(image))
     except PictureInvalid as error:
         raise InputInvalid(f"the image is invalid: {error}") from error
@@ -46,11 +48,14 @@ def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> E
     for name, xmin, ymin, xmax, ymax in boxes:
         if not (0 <= xmin < xmax <= 1 and 0 <= ymin < ymax <= 1 and name.strip()):
             raise InputInvalid(f"an object is {(name, xmin, ymin, xmax, ymax)}: expected {EXPECTED}")
+        # `plain` makes the comparison ignore letter case and extra spaces.
         if known and plain(name) not in map(plain, known):
             raise InputInvalid(f"an object has the class {name!r}: expected one of {listed(known)}")
+        # A new class goes to the end, so that the numbers in the folder's earlier label files keep their meaning.
         if plain(name) not in map(plain, names):
             names.append(" ".join(name.split()))
         number = [*map(plain, names)].index(plain(name))
+        # The score 1.0 is only a placeholder: a YOLO line has none.
         lines.append(format_yolo_line(Detection(number, 1.0, xmin, ymin, xmax, ymax)))
     stem = name_by_content(body)
     classes = "".join(f"{name}\n" for name in names)
@@ -63,6 +68,7 @@ def _read_classes(data: Path, known: Sequence[str]) -> list[str]:
     files = [*files_below(data)]
     classes_file = data / CLASSES_FILE
     for file in files:
+        # Subfolders, a YOLO configuration or another list of classes show a layout that the new files may not fit.
         if file.parent != data or file.suffix.lower() in CONFIGS or (is_list_of_classes(file) and file != classes_file):
             raise UsageError(
                 f"{data} has {file.relative_to(data)}: boxes are only added to a folder with NAME.jpg, NAME.txt and "

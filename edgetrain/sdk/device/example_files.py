@@ -69,6 +69,7 @@ def convert_examples(
 
     `present` is the format of the folder's examples, if it has any.
     """
+    # The settings are `Windows` if the task takes logs. A DataFrame's times may be in its index, and become a column.
     log = None if predictor is None else find_served_settings(predictor.interface)
     if isinstance(log, Windows) and (log.is_forecast or is_frame(rows)):
         if log.is_forecast and labels is not None:
@@ -96,6 +97,7 @@ def read_bytes(item: Any) -> bytes:
         except OSError as error:
             raise InputInvalid(f"{item} cannot be read ({error.strerror}): expected a file") from error
     pixels = convert_to_array("the image", item)
+    # Accepted are [height, width, 1] for grey, and [height, width, 3] for RGB.
     if pixels.dtype != np.uint8 or pixels.shape[2:] not in ((1,), (3,)) or not pixels.size:
         raise InputInvalid(
             f"the image is {pixels.dtype} of shape {[*pixels.shape]}: expected its file, or uint8 [height, width, 3]"
@@ -125,6 +127,8 @@ def _copy_labelled_files(paths: Sequence[Any], labels: Any) -> ExampleFiles:
     files = {}
     for path, ending in zip(paths, endings, strict=True):
         body = read_bytes(path)
+        # A typed CSV file is one that Edgetrain has written. Readers recognise it by a tag in its name, so the copy's
+        # name needs that tag, too.
         typed = recognise_typed_csv(from_home(Path(path)))  # such as a window of `--keep`
         name = name_by_content(body) + ending if typed is None else name_typed_csv(typed.header, hash_for_name(body))
         files[name] = body
@@ -150,6 +154,7 @@ def _list_labels(labels: Any, count: int) -> list[Any]:
 
 
 def _sort_into_classes(items: Sequence[Any], labels: Any, predictor: Predictor | None) -> ExampleFiles:
+    """Return a file for each image or sound, in the folder of its class. Repeated examples become one file."""
     files = {}
     formats = set()
     for position, (item, label) in enumerate(zip(items, _list_labels(labels, len(items)), strict=True)):
@@ -164,6 +169,8 @@ def _sort_into_classes(items: Sequence[Any], labels: Any, predictor: Predictor |
 
 def _name_class_folder(label: Any, predictor: Predictor | None) -> str:
     if predictor is None:
+        # `name_class_folders` returns a class's number in place of a name that no folder may have. Without a version,
+        # the real number is unknown.
         if name_class_folders([str(label)]) != [str(label)]:
             raise InputInvalid(f"the class {label!r} cannot be the name of a folder: give its number")
         return str(label)
@@ -184,18 +191,24 @@ def _recognise_media(body: bytes, where: str) -> tuple[str, str]:
             name = soundfile.info(io.BytesIO(body)).format.lower()
         except soundfile.LibsndfileError:
             raise InputInvalid(f"{where} is neither a sound nor a valid image: {error}") from error
+        # `wavex` is libsndfile's name for the extensible variant of WAV.
         return "audio", ".wav" if name == "wavex" else f".{name}"
     with Image.open(io.BytesIO(body)) as image:
+        # MPO is a JPEG file with further images in it, as some cameras write.
         return "images", ".jpg" if image.format in ("JPEG", "MPO") else f".{image.format}".lower()
 
 
 def _convert_array(
     rows: Any, labels: Any, predictor: Predictor | None, settings: SiteData, present: str | None
 ) -> ExampleFiles:
+    """Return the files for an array with one example or several: images, a table, or else an `.npz` file."""
     x = convert_to_array("the input", rows)
+    # These are NumPy's kinds for floats, signed and unsigned integers, and booleans.
     if x.dtype.kind not in "fiub" or not x.ndim:
         raise InputInvalid(f"the examples are {type(rows).__name__}: expected {EXPECTED}")
     takes_images = predictor is not None and predictor.interface.takes == "pictures"
+    # Training reads only one format, so the folder's examples decide, and only in an empty folder the model does. Four
+    # axes are [images, height, width, channels]; any other array is one image.
     if present == "images" or (present is None and takes_images):
         return _sort_into_classes([*x] if x.ndim == 4 else [x], labels, predictor)
     if predictor is None and isinstance(labels, Mapping):
@@ -206,11 +219,14 @@ def _convert_array(
         labels = _join_head_labels(x, labels, predictor)
     y = convert_labels("the labels", labels)
     if predictor is None:
+        # The shape of an example is unknown, so the labels decide: a single label means that `x` is a single example.
         batch = x if y.ndim else x[None]
     elif isinstance(read := ensure_batch_axis(predictor.interface, x), Table):
+        # The model's columns are named by their positions, so the array has become a table.
         return _write_table(read, labels, predictor, settings)
     else:
         batch = read
+    # One label is repeated for all examples. `_list_labels` refuses an array of objects as having a missing label.
     if not y.ndim or y.dtype == object:
         y = np.array(_list_labels(labels, len(batch)))
     elif batch.ndim > x.ndim and len(y) != 1:  # one example with several labels
@@ -224,6 +240,7 @@ def _join_head_labels(x: Array, labels: Any, predictor: Predictor) -> Array:
     """Return the labels of one example or of several in one row each, also if they are given by head."""
     heads = predictor.interface.heads or ()
     is_single = x.shape == predictor.interface.shape
+    # `convert_given_labels` expects each head's labels for a batch, so a single example's are wrapped in lists.
     if is_single and isinstance(labels, Mapping):
         labels = {name: [label] for name, label in labels.items()}
     elif is_single and len(labels) == len(heads):
@@ -250,6 +267,7 @@ def _collect_table(rows: Any) -> Table:
 
 
 def _write_table(table: Table, labels: Any, predictor: Predictor | None, settings: SiteData) -> ExampleFiles:
+    """Return a table as one CSV file. `labels`, if there are any, become a further column."""
     columns = [(name, cells.tolist()) for name, cells in zip(table.names, table.columns, strict=True)]
     if labels is not None:
         label_column = settings.label_column or _name_label_column(predictor)
@@ -257,6 +275,8 @@ def _write_table(table: Table, labels: Any, predictor: Predictor | None, setting
             raise InputInvalid(f"the rows have their labels in the column {label_column}: leave out the argument")
         columns.append((label_column, _list_labels(labels, len(table))))
     names = [name for name, _ in columns]
+    # Columns that are called 1, 2 and so on are those of a table without a header. They are written in that order, and
+    # without their names.
     is_numbered = {*names} == {*number_columns(len(names))} and not settings.header
     if is_numbered:
         columns.sort(key=lambda column: int(column[0]))
@@ -264,6 +284,8 @@ def _write_table(table: Table, labels: Any, predictor: Predictor | None, setting
     header = format_header(None if is_numbered else names, mark)
     body = header + format_rows(zip(*(cells for _, cells in columns), strict=True), mark)
     files = {name_typed_csv(header, hash_for_name(body)): body}
+    # A log's rows are one recording. They get no `header`, so that they are never appended to another recording, and no
+    # `count`, because its examples are windows and not rows.
     may_be_log = len(table) > 1 if predictor is None else predictor.interface.takes == "logs"
     return ExampleFiles("csv", files) if may_be_log else ExampleFiles("csv", files, len(table), header)
 
@@ -274,6 +296,7 @@ def _name_label_column(predictor: Predictor | None) -> str:
             "no version has arrived yet, so the name of the label column is unknown: put the labels into the rows, "
             "under that name"
         )
+    # `learned` has the names of the columns with the labels.
     learned = (predictor.label_column,) if predictor.form is None else predictor.form.learned
     if len(learned) > 1:
         raise InputInvalid(f"the task predicts {listed(learned)}: put the labels into the rows, under these names")

@@ -100,6 +100,7 @@ class Device:
         self._task = task
         self._home = choose_folder(folder)
         self._updates = updates
+        # This only checks the enrolment, the task's name and the URL, before anything is created.
         load_enrolment(self._home, task, api)
         self._own = self._home / "tasks" / task
         self._say = choose_reporter(progress).note
@@ -108,6 +109,7 @@ class Device:
         self._is_closed = False
         self._examples = ExampleFolder()
         data, terms = _choose_terms(task, train, policy, share_counts=share_counts)
+        # The folder to which `add` writes, and the settings with which its files are read.
         self._trained_on = None if data is None else (data.resolve(), terms.rules.read)
         self._personal = PersonalStore(self._own, Disk(), self._say)
         for_personal = None
@@ -120,6 +122,8 @@ class Device:
             given = None if examples is None else from_home(examples)
             for_personal = choose_personal_options(self._home, task, training, given, every=every)
             self._trained_on = for_personal.data.resolve(), for_personal.settings
+        # `start` is called whenever this object tries to take the task over. `send="none"` keeps all images on the
+        # device.
         sharing = Sharing(terms) if share_counts else None
         start = partial(
             open_device,
@@ -133,6 +137,7 @@ class Device:
             is_personal=personal,
         )
         self._versions = Versions(self._own, start, Pauses.choose(every), self._say)
+        # If a part fails to start, the earlier ones are closed. Otherwise `pop_all` leaves them open until `close`.
         with ExitStack() as opened:
             opened.callback(self._versions.close)
             if updates:
@@ -177,6 +182,8 @@ class Device:
             if device is None:  # the other process decides whether the device has personal models
                 personal = answer_personally(self._personal, running, rows) if self._personal.is_in_use else None
                 return answer_rows(running, rows) if personal is None else personal
+            # The shared model always answers first, because the counts and the health are about it. If the version has
+            # changed since that answer, no personal model is asked.
             shared = answer_or_fall_back(device, running, rows, self._say)
             running = device.models.running
             if device.personal is None or running is None or running.version != shared.version:
@@ -218,6 +225,7 @@ class Device:
         with self._lock:
             self._check_open()
             running = self._versions.find_running()
+        # If this object does not train, the folder is the one that the last training has noted on the device.
         claimed = self._trained_on or read_claimed_data(self._home / "training" / self._task)
         if claimed is None:
             raise UsageError(f'this device has no folder for examples of task {self._task}: expected train="FOLDER"')
@@ -240,6 +248,7 @@ class Device:
     def _check_open(self) -> None:
         if self._is_closed:
             raise UsageError("this device is closed: open it again with edgetrain.Device")
+        # This raises if a background thread has died.
         self._threads.check()
 
     def _start_updates(self, *, share_counts: bool, personal: bool) -> None:
@@ -276,6 +285,7 @@ class Device:
             raise DeviceBusy(
                 f"{error}: leave out train and policy. `add` then uses the folder of that training"
             ) from error
+        # The seconds after which a failed training is started again, as when its folder is still empty.
         pause = min(every or math.inf, limits.DEVICE_POLL_SECONDS)
         opened.enter_context(Background(take_part, self._say, pause, threads=self._threads))
 

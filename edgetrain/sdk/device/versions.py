@@ -49,6 +49,7 @@ class Versions:
         self._speaking = threading.Lock()
         self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
+        # Whether the task's lock was free at the last call of `_is_abandoned`.
         self._was_free = False
         #: The version that was read from the other process's files.
         self._read: Running | None = None
@@ -60,6 +61,7 @@ class Versions:
                 self.device = self._opened.enter_context(self._open_device())
             except DeviceBusy:
                 return False
+            # It gets no source of input and reports no answers, because it is used only for polling.
             self._runner = Runner(self.device, None, pauses=self._pauses, tell=lambda _: None, say=self._say)
             self._read = None
         return True
@@ -68,6 +70,8 @@ class Versions:
         """Return the version that answers now."""
         if self.device is not None:
             return self.device.models.running
+        # The other process may install a version at any moment. So the name of the running release, which is that of
+        # its folder, is read again after a failure, and the load is repeated if it has changed.
         while True:
             release = read_running_release(self._own)
             try:
@@ -76,12 +80,13 @@ class Versions:
                 if release == read_running_release(self._own):
                     raise
             else:
-                # Otherwise the other process has replaced the files while they were read.
+                # None counts only if the release is unchanged. Otherwise its files were replaced while they were read.
                 if running is not None or release == read_running_release(self._own):
                     self._read = running
                     return running
 
     def _load_installed(self, release: str | None) -> Running | None:
+        """Return the version that the other process has installed, or None. It is loaded only if it has changed."""
         read = self._read
         if read is not None and read.release == release:
             return read
@@ -90,6 +95,7 @@ class Versions:
         folder, manifest = installed
         if read is not None and read.release == folder.name:
             return read
+        # LiteRT prints a line when it loads its first model. This keeps it out of the program's output.
         skip_greeting()
         return Running(manifest.version, folder.name, load_tested(folder, manifest.golden), Doubts.read(manifest))
 
@@ -118,6 +124,7 @@ class Versions:
         """
         was_free = self._was_free
         try:
+            # The lock is taken only to see whether it is free, and is released at once.
             with alone(self._own / "lock", "the task runs"):
                 self._was_free = True
         except DeviceBusy:
@@ -134,6 +141,7 @@ class Versions:
     def _release(self) -> None:
         with self._speaking, self._opened:
             if self.device is not None:
+                # This stores the summary of the refused input for the next start.
                 self.device.sum_up_refusals()
 
     def close(self) -> None:

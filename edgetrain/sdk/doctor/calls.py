@@ -85,10 +85,13 @@ class Caller:
             reply = self.send(method, url, headers, None if body is None else json.dumps(body).encode())
             ended = time.monotonic()
             code, message = read_problem(reply.body)
+            # Only the API's own errors have a code. Without one, the reply is a success or comes from API Gateway.
             is_temporary = code in STARTING if code else reply.status in (UNKNOWN_CLIENT, *THROTTLED)
             if not (is_temporary and self.pause()):
                 break
+        # The reply's date less the duration of the last attempt is about the time at which that was sent.
         answer = Answer(name, reply, _read_date(reply) - (ended - started), ended, attempts)
+        # `replies` has the statuses with which the route succeeds.
         if (declared := ROUTES[name].replies.get(reply.status)) is None:
             if code in expected or reply.status in expected:
                 return answer

@@ -27,6 +27,7 @@ from edgetrain.server.api.routes.base import CHANGES_NOTHING, ApiRoute
 
 #: Routes that change nothing, but need more than a path. A browser's poll has the same function as the device's.
 CHECKED_SEPARATELY: Final = ("MakePredictions", "DetectObjects", "GetNextTask")
+# Route -> the body of its request, for the reading routes that need one.
 BODIES: Final = {"PlanRun": {"task": SAMPLE_TASK, "rounds": 1}}
 
 
@@ -70,6 +71,7 @@ class ConsoleChecks:
         If there is no item for its path, the route has to look for one and answer that it is missing.
         """
         route = ROUTES[name]
+        # A placeholder for which no real item was listed gets the check's name, which no item has.
         path = defaultdict[str, object](lambda: self.name, version=1)
         if runs := self.list_items("ListRuns", "runs"):
             path["run"] = runs[0].run_id
@@ -78,6 +80,7 @@ class ConsoleChecks:
         elif (models := self.list_items("ListModels", "models")) and route.key.startswith("GET /models/"):
             path.update(task=models[0].task, version=models[0].newest)
         expected = ["file_not_found"] if name == "GetLabels" else []  # not every model has labels
+        # The path names an item that does not exist, so the right answer is one of the route's errors for that.
         if self.name in route.key.format_map(path):
             expected = [code for code in route.errors if status_of(code) == NOT_FOUND]
         answer = self.caller.call(name, path, body=BODIES.get(name), expected=expected)
@@ -87,6 +90,7 @@ class ConsoleChecks:
         return self._download(answer) if name == "DownloadModel" else "answers"
 
     def _download(self, answer: Answer) -> str:
+        # The smallest file is enough to show that a download's URL works.
         file = min(answer.body.files, key=lambda file: file.size)
         reply = self.caller.send("GET", file.url, {}, None)
         if reply.status != 200:
@@ -104,7 +108,11 @@ class ConsoleChecks:
             instance = make_sample(served, max_numbers=math.inf)
         expected = ["task_not_found"] if served is None else []
         self.caller.call(
-            "MakePredictions", query={"task": task, "count": "no"}, body={"instances": [instance]}, expected=expected
+            # `count=no` keeps the made-up input out of the monitoring for drift.
+            "MakePredictions",
+            query={"task": task, "count": "no"},
+            body={"instances": [instance]},
+            expected=expected,
         )
         return (
             "answers, and has no live version yet" if served is None else f"{task}, version {served.version}, answers"
@@ -112,6 +120,8 @@ class ConsoleChecks:
 
     def detect(self, task: str) -> str:
         """Send the image to a live detector."""
+        # The API may store the image. Its key is known only after a single attempt with a reply. Otherwise `images`
+        # stays None, and the clean-up searches for it.
         self.images = None
         body = {"name": self.name, "file": base64.b64encode(self.image).decode()}
         answer = self.caller.call("DetectObjects", query={"task": task, "count": "no"}, body=body)
@@ -139,6 +149,7 @@ class DeviceChecks:
 
     def _enrol(self) -> str:
         code = self._operator.call("InviteDevice", body={"name": self._name}).body.code
+        # Only the code's secret part is sent. Its other part is a fingerprint for the device.
         request = {"code": secret_of(code), "public_key": public_pem(self._key.public_key())}
         self._enrolment = self._anonymous.call("EnrolDevice", body=request)
         return "it gets a code and enrols"
@@ -151,6 +162,7 @@ class DeviceChecks:
 
     def _revoke(self) -> str:
         self._operator.call("RevokeDevice", {"device": self._enrolment.body.device}, body={"confirm": self._name})
+        # `not_rolled_out` is let through only to report it clearly: it means that the token was accepted.
         answer = self._sign_in().call("GetDeviceModel", {"task": self._name}, expected=[403, "not_rolled_out"])
         if answer.reply.status != 403:
             raise CallFailed(answer, "the API still accepts the revoked device")
@@ -159,5 +171,6 @@ class DeviceChecks:
     def _sign_in(self) -> Caller:
         """Return the device with a new token, for which API Gateway has cached no decision."""
         enrolled = self._enrolment.body
+        # The token is dated by the API's clock, because this machine's may be wrong.
         token = new_token(self._key, enrolled.device, enrolled.audience, self._enrolment.sent_at, "read")
         return replace(self._anonymous, token=token)

@@ -74,12 +74,15 @@ class Diagnosis:
         function = route.function.name or error.answer.route
         if error.answer.reply.status >= 500:
             try:
+                # A device's request passes the authoriser first, so the error may be in that function's log.
                 logged = self._await_error(error.answer, [function, AUTHORISER] if route.for_devices else [function])
                 function, cause = logged or (function, "no error in its log")
             except FAILURES as unread:
                 remedy = "use credentials that may read CloudWatch Logs, and try again"
                 return fail(what, f"{found}; the log of {function} cannot be read: {unread}", remedy)
             found += f"; {function}: {cause}"
+        # The message of a `CallFailed` usually begins with the status. The last pattern is empty, so one always
+        # matches.
         remedy = next(remedy for pattern, remedy in REMEDIES.items() if re.search(pattern, found))
         return fail(what, found, remedy.format(function=function, deploy=self.deploy))
 
@@ -93,6 +96,7 @@ class Diagnosis:
         while True:
             for function in (name for name in functions if name in self._groups):
                 # A new reader each time, because lines arrive out of order.
+                # `sent_at` comes from a header with whole seconds, so the search begins a second earlier.
                 lines = LogReader(client, {function: self._groups[function]}, since=answer.sent_at - 1).read()
                 if cause := find_error((line.message for line in lines), ROUTES[answer.route].key):
                     return function, cause
@@ -117,6 +121,7 @@ def find_error(messages: Iterable[str], route: str = "") -> str | None:
             causes.setdefault(request, cause[1])
         elif entry.get("route") == route and request in causes:
             return causes[request]
+        # Lambda reports a crash as JSON with this field, or as plain text.
         elif "errorType" in entry:
             crash = crash or f"{entry['errorType']}: {entry.get('errorMessage', '')}"
         elif not entry and (found := CRASH.search(message)):

@@ -63,6 +63,7 @@ def examine(
     `on_finding` gets each at once, and `say` the reasons for long waits.
     """
     findings = []
+    # These are kept only for their `release`, which a `DoctorFinding` does not have.
     raw_findings = []
 
     def report(raw: Finding) -> None:
@@ -97,6 +98,7 @@ class _Examination:
         self._image = make_image()
         self._console: ConsoleChecks | None = None
         self._ended = threading.Event()
+        # The `time.monotonic` after which nothing is retried. `_sign_in` sets it.
         self._deadline = 0.0
 
     def run(self) -> None:
@@ -106,6 +108,7 @@ class _Examination:
             outputs = Outputs.parse(flat, self._connection)
             deploy = self._diagnosis.deploy
             if unwell := [f"{name} is {status}" for name, status in stacks.items() if status not in HEALTHY_STACK]:
+                # With an API, the following checks show whether the deployment works nevertheless.
                 level = fail if outputs.api_url is None else warn
                 self._report(
                     level("stacks", ", ".join(unwell), f"read their events in CloudFormation, then `{deploy}`")
@@ -173,11 +176,14 @@ class _Examination:
         """
         console = self._console = ConsoleChecks(caller, self._name, self._image)
         routes = {ROUTES[name].key: name for name in list_reading_routes()}
+        # A key is a method and a path, such as `GET /runs`. A path with a `{placeholder}` needs an item from these
+        # lists.
         lists = {key: pool.submit(console.read, name) for key, name in routes.items() if "{" not in key}
         wait(lists.values())
         live = console.list_items("ListServedTasks", "tasks")
         tasks = {f"prediction, endpoint of {task}": task for task in outputs.endpoints}
         if outputs.shared_endpoint is not None:
+            # Without a live task there, the check's name is used: the container then has to answer that it is unknown.
             shared = (one.task for one in live if one.task not in outputs.endpoints)
             tasks["prediction, shared endpoint"] = next(shared, self._name)
         slow = {what: pool.submit(console.predict, task) for what, task in tasks.items()}
@@ -206,6 +212,7 @@ class _Examination:
         """
         rows = TableRows(self._connection.client("dynamodb"), federation.outputs.ledger_table)
         delete = partial(delete_leftovers, self._connection, federation)
+        # The API derives a device's id from its key in the same way, so the lease can name it before it enrols.
         device = fingerprint(self._key.public_key()).hex()[:ID_DIGITS]
         lease = Lease(name=self._name, device=device, image_bytes=len(self._image))
         acquire(rows, lease, delete, self._say)
@@ -222,6 +229,8 @@ class _Examination:
                 pool.shutdown(cancel_futures=True)
                 with self._report_errors(f"clean-up of {self._name}"):
                     delete(lease, () if self._console is None else self._console.images)
+                    # The renewal ends first, because it would write the row again. If deleting has failed, the row
+                    # stays, and the next check cleans up.
                     renewal.close()
                     release(rows, lease)
                     self._report(ok("clean-up", f"{self._name} remains only in logs and in the record of changes"))

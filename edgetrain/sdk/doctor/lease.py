@@ -29,12 +29,15 @@ class Lease(Contract):
 
     name: str = Field(pattern="^doctor-[a-z]{12}$")
     device: Identifier
+    # The size of its image, by which a stored copy is searched for.
     image_bytes: int
+    # Counts the renewals, so that each of them changes the row.
     beats: int = 0
 
 
 def acquire(rows: TableRows, mine: Lease, clean_up: Callable[[Lease], None], say: Callable[[str], None]) -> None:
     """Take the lease. If another check has it, wait until that ends, or `clean_up` after it if it is dead."""
+    # `seen` is the other check's row as it was last read, and `since` is when it was last found changed.
     seen = None
     since = time.monotonic()
     while not rows.claim(*row_keys.DYNAMO_DOCTOR, mine):
@@ -73,6 +76,7 @@ def keep_renewing(rows: TableRows, mine: Lease) -> Iterator[None]:
             yield
         finally:
             ended.set()
+    # This raises the error of the thread, if it had one.
     beating.result()
 
 

@@ -24,7 +24,7 @@ def delete_leftovers(
 ) -> None:
     """Delete a check's user, device, images and round, each even if another fails.
 
-    Without their keys, `images` are searched for.
+    `images` are the keys of its stored images. With None they are unknown, and are searched for.
     """
     outputs = federation.outputs
     rows = TableRows(connection.client("dynamodb"), outputs.ledger_table)
@@ -51,6 +51,7 @@ def _delete_device(rows: TableRows, lease: Lease) -> None:
             rows.delete(row_keys.DYNAMO_ENROLMENTS, digest)
     rows.delete(row_keys.DYNAMO_NEWEST_CODES, row_keys.dynamo_newest_code(name, is_site=False))
     for sort, poller in rows.by_key(row_keys.DYNAMO_POLLERS, Poller):
+        # A poll for a model is counted under the device's id, followed by a slash and possibly a task.
         if poller.client.startswith(device):
             rows.delete(row_keys.DYNAMO_POLLERS, sort)
 
@@ -60,6 +61,7 @@ def _delete_images(data: S3ObjectStore, lease: Lease, images: Sequence[str] | No
         images = [
             image.key
             for image in data.listing(keys.INCOMING_PREFIX)
+            # The size is in the listing, so only the few images that may be the check's cost a request.
             if image.size == lease.image_bytes
             and data.client.head_object(Bucket=data.bucket, Key=image.key)["Metadata"].get("name") == lease.name
         ]

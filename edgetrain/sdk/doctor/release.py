@@ -15,6 +15,7 @@ HOW_TO_UPGRADE: Final = (
 
 def judge_release(release: DeployedRelease) -> Finding:
     """Warn unless the deployment has the installed release. After an upgrade, name its steps without a warning."""
+    # `oldest` is the deployment's release. If only a range is known, it is the lower end, and `newest` the upper one.
     found = describe_release(release)
     if release.oldest == release.installed and release.is_upgrade_unfinished:
         found += f", but the upgrade from {release.upgraded_from} has not finished"

@@ -29,6 +29,8 @@ def explain_failure(cloudformation: Any, stack: str) -> tuple[str, str] | None:
         if event["LogicalResourceId"] == stack and status in BEGINNINGS:
             break
         reason = event.get("ResourceStatusReason", "")
+        # A cancelled resource has only been stopped because another one failed. Each match replaces a later event, so
+        # the earliest failure remains.
         if status.endswith("_FAILED") and not reason.endswith("cancelled"):
             first = f"{event['ResourceType']}: {reason}"
     if first is None:

@@ -38,6 +38,7 @@ def check_tick(connection: Connection, rule: dict[str, Any], function: DeployedF
     calls = _read_counts(connection, function, "Invocations", since, now)
     errors = _read_counts(connection, function, "Errors", since, now)
     if errors:
+        # The keys are minutes, so this is one minute before the last one with an error.
         last_failure = max(errors) - timedelta(minutes=1)
         lines = LogReader(
             connection.client("logs"), {function.name: function.log_group}, since=last_failure.timestamp()
@@ -45,6 +46,7 @@ def check_tick(connection: Connection, rule: dict[str, Any], function: DeployedF
         cause = find_error(line.message for line in lines) or "no error in its log, which its role may not allow"
         count = f"{sum(errors.values())} of {sum(calls.values())} calls {period} have failed"
         remedy = f"read `edgetrain logs {function.name}` (docs/runbook.md#a-function-fails)"
+        # There was a call in a later minute than the last error.
         if max(calls, default=since) > max(errors):
             return warn(what, f"it works again, but {count}: {cause}", remedy)
         return fail(what, f"{count}: {cause}", remedy)

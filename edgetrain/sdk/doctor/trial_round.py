@@ -77,7 +77,9 @@ def _import_digits(federation: Federation, name: str) -> None:
     spec = built.spec.model_copy(update={"task": name})
     files = {**built.files, keys.SPEC_FILE: spec.model_dump_json().encode()}
     upload_program(federation.models, name, program_id_of(files), files)
+    # A task's name is an attribute of its class, so another name needs a subclass.
     renamed = type("RenamedDigits", (Digits,), {"name": name})
+    # A large `alpha` gives both clients nearly the same mix of digits.
     import_data(federation, renamed(), Split(clients=CLIENTS, alpha=100, seed=0))
 
 
@@ -101,6 +103,7 @@ def delete_round(federation: Federation, rows: TableRows, name: str) -> None:
         federation.executions.stop(execution.arn, "the check has ended")
     StoredRunIndex(rows, federation.state_table.runs).remove_only_run(name)
     rows.delete(row_keys.DYNAMO_RUNS, name)
+    # The state table has a partition for each client, one for the only round, and one for the task's versions.
     clients = [row_keys.dynamo_client(name, format_client_id(number)) for number in range(CLIENTS)]
     for partition in (*clients, row_keys.dynamo_round(name, 1), row_keys.dynamo_model(name)):
         for item in rows.items(partition):

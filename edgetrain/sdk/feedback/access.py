@@ -51,6 +51,7 @@ def parse_boxes(boxes: Any, labels: Sequence[str]) -> tuple[ObjectRow, ...]:
         ObjectsInvalid: a row is invalid.
     """
     rows = _plain(boxes)
+    # Whatever is not a list of rows is passed on as it is, so that `checked_objects` refuses it with its own message.
     return checked_objects(
         [_with_index(row, Classes(labels)) for row in rows] if isinstance(rows, list) else rows, labels
     )

@@ -30,17 +30,20 @@ def list_devices(devices: DeviceStore, now: datetime | None = None) -> DevicesDo
     """List all devices by name, with their last reports and their health."""
     rollouts = {one.ordered.task: one for one in devices.rollouts()}
     timestamp = (now or datetime.now(UTC)).timestamp()
+    # A device has one report for each task. `reports` has them by device, and `reporters` the devices' ids by task.
     reports: dict[str, list[ReportRow]] = {}
     reporters: dict[str, list[str]] = {}
     for report in devices.reports():
         reporters.setdefault(report.report.task, []).append(report.device)
         reports.setdefault(report.device, []).append(report)
     sources = {(row.source, row.task, row.version): row for row in devices.monitoring.list_sources()}
+    # A check-in is a device's last request for training work, which also shows when it was last seen.
     check_ins = {(one.client, task): one for task, ids in reporters.items() for one in devices.check_ins(task, ids)}
 
     def describe(device: DeviceRow, row: ReportRow) -> DeviceTask:
         task = row.report.task
         member = TaskDevice(device, row, check_ins.get((row.device, task)))
+        # A device without a version looks up version 0, which has no counts.
         described = _task(row, rollouts.get(task), timestamp, sources.get((row.device, task, row.report.version or 0)))
         seen = {"seen_at": format_time(member.seen_at), "is_absent": member.is_absent}
         return described.model_copy(update=seen).of_device(device)
@@ -72,6 +75,7 @@ def revoke(devices: DeviceStore, named: str, now: datetime) -> RevokedDocument:
     """
     timestamp = now.timestamp()
     is_enrolled = any(row.revoked_at is None for row in find_devices(devices, named))
+    # Nothing has enrolled under this name, so only its code can be cancelled. It may be a fleet's code.
     if not is_enrolled and is_id(named) and devices.codes.has_unused(named, timestamp, is_site=False):
         devices.codes.cancel(named, timestamp, is_site=False)
         return RevokedDocument(devices=(), fleet=named if is_fleet(devices, named) else None)
@@ -125,6 +129,7 @@ def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
         monitoring.forget(source, task)
     for row in rows:
         if row.source in sources:
+            # Columns that had values outside the training data are not reported for that again.
             monitoring.accept_outside(row)
     for entry in entries:
         monitoring.clear_attention(task, entry.kind, entry.version)
@@ -132,6 +137,7 @@ def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
 
 def find_devices(devices: DeviceStore, named: str) -> list[DeviceRow]:
     """Return the devices with this id or name, also revoked ones."""
+    # Such a text cannot be part of a row's key, so no device has it.
     if not is_id(named):
         return []
     by_id = devices.device(named)
@@ -144,6 +150,7 @@ def find_devices(devices: DeviceStore, named: str) -> list[DeviceRow]:
 def _require_enrolled(devices: DeviceStore, named: str) -> list[DeviceRow]:
     found = [row for row in find_devices(devices, named) if row.revoked_at is None]
     if not found:
+        # This raises a more helpful error if the name is a fleet's.
         refuse_fleet(devices, named)
         raise DeviceNotFound(f"no enrolled device is named {named!r}: `edgetrain devices list` lists all devices")
     return found

@@ -28,6 +28,8 @@ class DeviceTask(DeviceHealth, Document):
     failure: VersionFailure | None = Field(
         description="A version that failed on the device, according to its last report."
     )
+    # The numbers of answered images, rows or arrays; of inputs on which the model failed; and of images that are
+    # waiting to be sent.
     pictures: int
     errors: int
     queued: int

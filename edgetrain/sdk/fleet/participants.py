@@ -55,8 +55,11 @@ def restore(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str], na
     if not clients and has_asked_for_work:  # a browser, which is not enrolled
         clients = [named]
     if not clients:
+        # This raises a more helpful error if the name is a fleet's.
         refuse_fleet(devices, named)
         raise DeviceNotFound(f"no client is named {named!r}: `edgetrain devices clients` lists all clients")
+    # There are two kinds of suspension. An operator's is in the device's row, and suspending with None lifts it. One
+    # for refused updates belongs to a task, and `restore_client` returns the tasks in which it has lifted one.
     by_operator = [devices.suspend(row.device, None).device for row in enrolled if row.suspended_at is not None]
     lifted = {client: restore_client(tickets, tasks, client) for client in clients}
     if by_operator:

@@ -48,9 +48,11 @@ class Devices:
         from edgetrain.server.state.fleet.enrolling import enrol
 
         if task is not None:
+            # This only checks that the task exists.
             self._session.resolve_task_name(task)
         publisher, fleet = connect_publisher(self._session.connection)
         api = read_outputs(self._session.connection).get("ApiUrl")
+        # The publisher has the key that signs versions. `fleet` is the store of all devices, not one named fleet.
         return enrol(fleet, publisher, name, api, datetime.now(UTC), count)
 
     def list(self) -> "DevicesDocument":
@@ -63,6 +65,7 @@ class Devices:
 
         fleet = self._fleet()
         listed = devices.list_devices(fleet)
+        # A halted roll-out gets a warning if its version is still served.
         rollouts = tuple(add_still_served(self._session.federation.models, fleet, one) for one in listed.rollouts)
         return listed.model_copy(update={"rollouts": rollouts})
 

@@ -51,6 +51,7 @@ def follow_stages(
     last_progress = None
     while True:
         row = devices.rollout(begun.task)
+        # A document's `sequence` is the `number` of its roll-out.
         if row is None or row.stages is None or row.number != begun.sequence:
             raise RolloutChanged(
                 f"another roll-out or a rollback has ended the stages of version {begun.version}: "
@@ -58,11 +59,14 @@ def follow_stages(
             )
         latest = RolloutDocument.of(row)
         if not row.is_staged:
+            # The stages have ended. These three fields come from the call that began the roll-out.
             return latest.model_copy(
                 update={"notice": begun.notice, "warning": begun.warning, "comparison": begun.comparison}
             )
         if (progress := describe_progress(latest)) and progress != last_progress:
             note(last_progress := progress)
+        # After its first wait, a stage is judged `STAGE_CHECKS` times in each further one. This looks as often, but at
+        # most every 2 seconds, and at least once in each of WatchFleet's own intervals.
         time.sleep(min(max(row.stages.plan.wait_seconds / limits.STAGE_CHECKS, 2), limits.TICK_SECONDS))
         # WatchFleet runs once a minute by itself. Invoking it here lets shorter stages end on time.
         if is_check_due(row.stages, datetime.now(UTC)):

@@ -40,6 +40,7 @@ def restore_fleet(tickets: TicketStore, devices: DeviceStore, tasks: Sequence[st
 def is_fleet(devices: DeviceStore, name: str) -> bool:
     """Return whether a device that is not revoked has enrolled with a code of this fleet."""
     after = None
+    # The condition never changes: it only skips the search for a name that cannot be part of a key.
     while is_id(name):
         rows, after = devices.names.page_of_fleet(name, limit=limits.FLEET_CHANGED_DEVICES, after=after)
         if any(row.revoked_at is None for row in rows):
@@ -68,6 +69,7 @@ def _change_all(devices: DeviceStore, fleet: str, change: Callable[[str | None],
 
 def _walk(change: Callable[[str | None], ChangedPage]) -> tuple[str, ...]:
     """Change all pages, and return the ids of their devices."""
+    # `change` gets the `next` of the previous page, or None for the first one.
     pages = [change(None)]
     while pages[-1].next is not None:
         pages.append(change(pages[-1].next))
