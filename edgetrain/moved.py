@@ -250,6 +250,8 @@ class _MovedModules(MetaPathFinder, Loader):
     def find_spec(
         self, fullname: str, path: Sequence[str] | None = None, _target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
+        # Three cases: a module that still exists gets the fallback for its earlier names, a dissolved package is
+        # created empty, and any other earlier name becomes an alias in `exec_module`.
         if fullname in SPLIT or fullname in RENAMED:
             spec = PathFinder.find_spec(fullname, path)
             if spec is not None and isinstance(spec.loader, SourceFileLoader):

@@ -47,7 +47,7 @@ def connect(
             f'cloud is {name!r}: expected edgetrain.connect() for the embedded cloud, or edgetrain.connect(cloud="aws")'
         )
     connection = find_connection(name, choose_data_dir(data_dir), stack or os.environ.get(STACK_VARIABLE) or None)
-    connect_federation(connection)
+    connect_federation(connection)  # only to raise now if nothing is deployed
     return Deployment(lambda: connection, choose_reporter(progress))
 
 
@@ -83,6 +83,7 @@ def up(
     already_running = process.status(folder)
     running = already_running or start_on_port(partial(process.start, folder), folder, port, reporter.note)
     connection = Connection.embedded(running.endpoint)
+    # A data directory that was restored from a copy has outdated state, so its first start pauses the schedules.
     try:
         if (
             already_running is None
@@ -90,6 +91,7 @@ def up(
         ):
             reporter.note(warning)
         only = [stacks] if isinstance(stacks, str) else stacks
+        # None keeps the mask keeper in the account that was chosen last, if any.
         context = keeper_context(folder, None, reporter.note)
         deploy_embedded(running.endpoint, reporter.note, only, context=context)
         if stacks is None:

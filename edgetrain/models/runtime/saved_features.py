@@ -89,7 +89,7 @@ class SavedFeatures:
         """
         files = []
         for file in self._folder.parent.glob("*/*"):
-            # Such a file is the temporary one of a write.
+            # A scratch folder belongs to an unfinished write.
             if is_scratch(file.name):
                 continue
             with suppress(FileNotFoundError):  # another process has deleted or renamed it

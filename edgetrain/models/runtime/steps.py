@@ -116,7 +116,6 @@ class Rule:
         if self.proximal_mu:
             arrays |= {(i, "anchor"): self.anchor[i] for i in self.learned}
         for name in ("first", "second"):
-            # x
             if moments := getattr(self.optimizer, name, ()):
                 arrays |= {(i, name): moment for i, moment in zip(self.learned, moments, strict=True)}
         return arrays

@@ -43,6 +43,7 @@ def _divide(given: Given) -> Mapping[str, Any]:
         }
         parts = partition(x, y, **arguments)
         weighted = [partition(one, y, **arguments) for one in weights]  # the same labels and seed give the same rows
+        # The sample weights were divided in the place of `x`, so they are the first item of each client's pair.
         return {name: (*part, *(one[name][0] for one in weighted)) for name, part in parts.items()}
     refuse(given, ("clients", "alpha"), "data that are divided among clients already")
     if owner is not None:
@@ -110,6 +111,7 @@ def is_pair(value: Any) -> bool:
     # Two clients also make a list of two. Their DataFrames have the same columns, which those of x and y have not.
     if is_frame(first) and is_frame(second) and list(first.columns) == list(second.columns):
         return False
+    # If the first item is itself a tuple, it is one client's (x, y), and the value lists clients.
     is_one_clients_data = isinstance(first, tuple) or _is_tf_data(first)
     return not is_one_clients_data
 

@@ -73,6 +73,7 @@ def gather_arguments(**arguments: Any) -> Given:
         for name in ("public_test", "test_clients"):
             if name in options.given():
                 raise UsageError(f"--test cannot be combined with {flag(name)}: expected one of them")
+        # With a `test_share`, the clients still hold out their own test sets, to which `test_last` can apply.
         if options.test_last and not options.test_share:
             raise UsageError("--test cannot be combined with --test-last: expected one of them")
     if not isinstance(options.public_test, str | os.PathLike | None):  # a DataFrame, which is what `test` takes

@@ -57,6 +57,8 @@ def open_simulation_inputs(
     A simulation also takes a trainer that reads its data itself. The data are then only the folder of each client.
     """
     given, options = replace(given, note=reporter.note), given.options
+    # Two kinds of trainer come first: one whose `read` gets folders, and a Flower app, which gets only a number of
+    # clients. Only the task shows whether it is one of them, so it is loaded if the arguments could be for one.
     parts = given.data.values() if isinstance(given.data, Mapping) else [options.files]
     has_paths = any(isinstance(part, str | os.PathLike) for part in parts)
     if has_paths and not is_model(given.task) and not is_new_task(given.task):
@@ -100,6 +102,7 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
         if given.kind in LEARNED and given.model == Trees.name and list_frames(given) is not None:
             defined.remove("kind")  # for trees on DataFrames, it stands for the option `learn`
         refuse(given, defined, "a task, which defines it: it is for a Keras model")
+    # Whether (x, y) are raw rows depends on the task, which `list_frames` would otherwise load by itself.
     if isinstance(given.task, str | os.PathLike) and has_pairs(given.data) and not is_new_task(given.task):
         given = replace(given, task=resolve_task(given, None))  # so that its file is executed only once
     if isinstance(given.data, Split | ClientSource):
@@ -138,6 +141,7 @@ def _open_files(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Split 
             raise UsageError(f"a Keras model needs data: expected {RIGHT_DATA}, or a folder")
         data = add_test_set(task, options.data(task, given.seed, reporter), given)
         yield task, data
+    # Only after the caller has read the data do their notes show whether they have new classes or columns.
     if isinstance(data, ClientSource):
         TaskData(task, options).note_growth(data.notes, reporter.note)
 
@@ -166,12 +170,17 @@ def _open_arrays(given: Given) -> Iterator[tuple[Task, Split | ClientSource]]:
     refuse_own_data(task)
     inputs = Inputs(task, given.earlier_columns(task.name) if given.earlier_columns else ())
     hold_out = choose_hold_out(options, given.seed, task)
-    if not hold_out.share:  # the ids of earlier data sets have this number
+    # Without a share, `together` selects nothing. It is part of a data set's id, so it keeps the value that the ids of
+    # earlier data sets have.
+    if not hold_out.share:
         hold_out = replace(hold_out, together=TESTED)
     source = MemorySource(inputs, clients, hold_out, are_owners=not is_pooled(given))
     if is_pooled(given):
+        # The source also keeps all examples in their original order. They are converted a second time for that, with
+        # separate remarks, so that none is reported twice.
         whole = convert_to_pair("data", given.data, given)
         source.undivided = replace(inputs, remarks=Remarks()).example("data", *whole)
+    # If the data are refused, this adds to the error what is new in them, such as further classes.
     with TaskData(task, labels=source.list_labels()).explain_refusals():
         yield task, add_test_set(task, with_test_clients(source, options.test_clients, given.seed), given, inputs)
 

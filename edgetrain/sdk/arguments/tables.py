@@ -29,6 +29,7 @@ def convert_series(given: Given) -> Given:
     parts = {"data": given.data} if is_series(given.data) else name_parts(given.data)
     if not parts or not all(map(is_series, parts.values())) or not _is_one_series(given):
         return given
+    # The name comes from the option; for a new task or a model from the Series, if all agree; or else from the task.
     if given.options.label_column is not None:
         name = given.options.label_column
     elif is_new_task(given.task) or is_model(given.task):
@@ -94,9 +95,11 @@ def resolve_frame_options(given: Given) -> DataOptions:
         refuse(given, ("learn",), "kind=, which says the same: expected one of them")
         options = replace(options, learn=LEARNED[given.kind])
     if given.test is not None and options.test_share is None:
+        # The call has a test set, so none is held out.
         options = replace(options, test_share=0)
     if options.clients is not None:
         return options
+    # A single table without owners is divided among the default number of made-up clients.
     if is_one_table(given.data) and options.client_column is None and not _is_one_series(given):
         return replace(options, clients=CLIENTS)
     refuse(given, ("alpha",), "data that are divided among clients already")

@@ -99,6 +99,8 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
             task_origin=origin,
         )
         task = make_task()
+        # Only the task shows how the model was understood. If it was taken for a classifier, but its labels are
+        # probabilities, it is made again as a regression.
         if ys and given.kind is None and given.learner is None and _has_soft_labels(task, ys):
             return make_task(kind="regression", loss=_choose_loss_for_soft_labels(task, given))
         return task
@@ -136,7 +138,7 @@ def _has_text(ys: Sequence[Any]) -> bool:
 
 
 def _has_soft_labels(task: Task, ys: Sequence[Any]) -> bool:
-    """Return whether a classifier with one output gets labels from 0 to 1, some of which lie between the two."""
+    """Return whether a classifier without several heads gets labels from 0 to 1, some of which lie between the two."""
     if task.kind == "regression" or not isinstance(task, ShortTask) or task.shapes.outputs:
         return False
     if not all(y.dtype.kind in "fiub" and ((y >= 0) & (y <= 1)).all() for y in ys):
@@ -195,6 +197,7 @@ def _collect_classes(ys: Sequence[Any]) -> list[str]:
     texts: list[str] = np.unique(np.concatenate([y.astype(str).ravel() for y in ys])).tolist()
     names = {*one_spelling(texts).values()}
     has_several_spellings = len(names) < len(texts)
+    # The spellings are merged only if every class is such an answer.
     if has_several_spellings and len(answers_among(names)) == len(names):
         return in_order(names)
     return texts

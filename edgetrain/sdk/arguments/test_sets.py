@@ -38,6 +38,7 @@ def add_test_set(
         return data
     if isinstance(data, Split | PublicSource) or task.kind == "detection":
         raise UsageError(f"test= cannot be combined with these data of task {task.name}, which have their own test set")
+    # Encoding the test set fixes the order of the columns, so that of the task's previous data has to be known now.
     if isinstance(data, TableSource) and given.earlier_columns:
         data.earlier_columns = given.earlier_columns(task.name)
     if is_frame(given.test) and isinstance(data, TableSource):

@@ -18,7 +18,7 @@ from localcloud.place import FIRST
 if TYPE_CHECKING:
     from edgetrain.deployment.process import RunningCloud
 
-#: Number of cached assemblies of additional accounts. Each site has its own.
+#: Number of cached assemblies (the CDK's synthesised applications) of additional accounts. Each site has its own.
 KEPT_ASSEMBLIES: Final = 12
 
 

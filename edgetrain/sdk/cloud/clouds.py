@@ -24,6 +24,7 @@ ASSEMBLIES = Path("build", "assembly")
 ENDPOINT = "AWS_ENDPOINT_URL"
 CLOUD_VARIABLE = "EDGETRAIN_CLOUD"
 DATA_DIR_VARIABLE = "EDGETRAIN_DATA_DIR"
+# Seconds between two polls.
 LOCAL_PAUSE = 0.5
 AWS_PAUSE = 3.0
 
@@ -67,6 +68,8 @@ def deploy_embedded(
     application = application_dir()
     assembly = embedded.assembly(application / ASSEMBLIES, progress, application, context=context)
     stacks = embedded.deploy(endpoint, assembly, progress, only)
+    # Bring the model versions of earlier releases up to date. The upgrade is finished only by a deployment of all
+    # stacks.
     upgrade_versions(connection, progress)
     if only is None:
         finish_upgrade(connection)

@@ -51,6 +51,8 @@ class Connection:
         """Return a boto3 client that retries throttled requests and broken connections."""
         from edgetrain.sdk.cloud.credentials import load_credentials  # commands import botocore only when they run
 
+        # Load the credentials now, so that a failure becomes one of botocore's errors, which can be explained to the
+        # user.
         load_credentials(self._session)
         options = ClientOptions(attempts=3 if self.is_local else 5, proxies=self._proxies())
         client = create_client(self._session, service, options, endpoint=self.endpoint)

@@ -40,6 +40,7 @@ def open_settings() -> Any:
 
     botocore by itself would prefer `AWS_DEFAULT_PROFILE` to `AWS_PROFILE`.
     """
+    # The tuple is botocore's: the name in the config file, the environment variables in order, a default, a converter.
     return Session(session_vars={"profile": (None, ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"], None, None)})
 
 

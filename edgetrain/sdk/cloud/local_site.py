@@ -37,9 +37,10 @@ DROPPED_HEADERS: Final = frozenset(
 
 
 def serve_site(connection: Connection, on_ready: Callable[[str], None]) -> None:
-    """See `Web.serve`."""
+    """Serve the web app on this machine until interrupted. `on_ready` gets the URL as soon as the port is open."""
     outputs = Outputs.parse(read_outputs(connection), connection)
     url = outputs.require("web_url")
+    # Without CloudFront, the deployment's web URL is a local one with the port to which the sign-in returns.
     port = urlsplit(url).port
     if outputs.distribution_id is not None or port is None:
         raise UsageError(f"this deployment serves the web app itself: open {url}/")

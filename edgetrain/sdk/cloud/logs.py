@@ -62,7 +62,8 @@ def find_function(functions: Any, stack: str, name_or_arn: str) -> DeployedFunct
     named = DESCRIPTION.match(settings.get("Description", ""))
     if named is None:
         return None
-    prefix = "Central" if named["state"] in TICKS and stack.endswith("Central") else ""  # Edge has it, too
+    # `TICKS` run each minute. The stack Edge has a function of the same name, so that of Central gets a prefix.
+    prefix = "Central" if named["state"] in TICKS and stack.endswith("Central") else ""
     return DeployedFunction(
         name=prefix + named["state"],
         physical_name=settings["FunctionName"],

@@ -33,6 +33,7 @@ class CloudMethods:
 
         flat = read_outputs(self._session.connection)
         if check:
+            # Called only to raise if a required output is missing.
             Outputs.parse(flat, self._session.connection)
         return flat
 

@@ -116,6 +116,7 @@ class Outputs:
 
 def parse_endpoints(flat: Mapping[str, str]) -> dict[str, str]:
     """Return task -> name of its own endpoint."""
+    # The output `<Id>Endpoint` names an endpoint. Its task is the id in lower case, unless `<Id>Task` names another.
     by_id = {name.removesuffix(ENDPOINT): value for name, value in flat.items() if name.endswith(ENDPOINT)}
     return {flat.get(f"{name}Task", name.lower()): value for name, value in by_id.items() if name != SHARED_ENDPOINT}
 
@@ -208,6 +209,7 @@ def read_stacks(connection: "Connection") -> tuple[dict[str, str], dict[str, str
         for output in stack.get("Outputs", [])
         if not output["OutputKey"].startswith(BETWEEN_STACKS)
     }
+    # The user's stack may have other outputs, so the construct gives its own a prefix.
     if own_stack is not None:
         outputs = {
             name.removeprefix(OUTPUT_PREFIX): outputs[name] for name in outputs if name.startswith(OUTPUT_PREFIX)

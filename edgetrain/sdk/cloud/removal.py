@@ -87,6 +87,8 @@ def remove(connection: Connection, prefix: str, say: Say, of: Sequence[str] = AP
     for name, stack_id in _fetch_stack_ids(formation, prefix, of).items():
         say(f"deleting stack {name}")
         _wait_for_stack(formation, name)
+        # List the resources while the stack exists, clear what would block its deletion, delete it, and then remove
+        # what it has retained.
         resources = list(_resources(formation, stack_id))
         for resource in resources:
             if not resource.is_deleted:
@@ -176,11 +178,13 @@ def _describe_stack(formation: Any, stack: str) -> Any:
 
 def _wait_for_stack(formation: Any, name: str) -> str | None:
     """Wait until no operation is in progress, and return the stack's status, or None if it is deleted."""
+    # An embedded cloud is polled more often.
     pause = 0.1 if formation.meta.endpoint_url.startswith("http://127.0.0.1") else PAUSE_SECONDS
     end = time.monotonic() + PATIENCE_SECONDS
     while time.monotonic() < end:
         described = _describe_stack(formation, name)
         status: str | None = None if described is None else described["StackStatus"]
+        # A stack in review only has a change set that was never executed, so waiting would not end.
         if status is None or status == "REVIEW_IN_PROGRESS" or not status.endswith("_IN_PROGRESS"):
             return status
         time.sleep(pause)

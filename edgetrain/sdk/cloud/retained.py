@@ -30,6 +30,7 @@ def empty_bucket(connection: Connection, name: str) -> None:
 
 
 def _has_bucket(connection: Connection, name: str) -> bool:
+    # This raises `NoSuchBucket` if it is gone, which the caller takes for "no".
     connection.client("s3").list_objects_v2(Bucket=name, MaxKeys=1)
     return True
 
@@ -82,6 +83,7 @@ def _has_pool(connection: Connection, pool: str) -> bool:
 
 def _remove_pool(connection: Connection, pool: str) -> None:
     people = connection.client("cognito-idp")
+    # A pool with deletion protection cannot be deleted.
     people.update_user_pool(UserPoolId=pool, DeletionProtection="INACTIVE")
     people.delete_user_pool(UserPoolId=pool)
 

@@ -65,6 +65,7 @@ def set_up(connection: Connection, say: Say, operator: str | None = None, *, coc
     outcome = serve_coco(connection, federation, say, is_wanted=coco)
     if outcome.state == "failed":
         say(outcome.describe())
+    # The first result of `read_stacks` has the names of the deployed stacks.
     not_deployed = list_later_commands(read_stacks(connection)[0])
     has_sample = find_index(federation.data, SAMPLE_TASK) is not None
     if invitation is not None:

@@ -89,6 +89,8 @@ class _Import:
         """Store a part, unless it exists, and record it. Thread-safe. Returns the part unless it is for training."""
         if self.images is not None:
             self.images.put(part)
+        # Validation examples, and a test set that belongs to no client, get no object of their own. The caller samples
+        # them.
         if part.validation or part.client == NO_CLIENT:
             return part
         key_of = keys.client_test_data if part.held_out else keys.client_data
@@ -183,6 +185,8 @@ def store_clients(
     )
     if current is not None and is_same_import(current, first_id):
         return current
+    # There are two ways to store the data: with the sides of earlier imports imposed, under an id that covers these
+    # sides; or else by the source's own rule, under `first_id`. `mark_overlap` then adds any caveats.
     history = update_history(federation, task.name)
     store = partial(_store_dataset, federation, task, source, progress=progress, check=check)
     kept = NOTHING_KNOWN
@@ -198,6 +202,7 @@ def store_clients(
         )
         # If clients are divided apart, equal rows keep their sides only at the same client.
         is_apart = settings["hold_out"].get("is_apart", False)
+        # Whether the kept sides guarantee that no test example was trained on.
         is_excluded = kept.excludes_overlap(by_owner=is_apart) and (source.has_owners or not is_apart)
         with suppress(_SideEmpty):  # all were trained on: the rule alone chooses, and the overlap is counted
             return history.mark_overlap(
@@ -225,6 +230,7 @@ def _draws(task: Task, settings: Mapping[str, Any]) -> bool:
     hold_out = settings.get("hold_out")
     if hold_out is None or is_forecast(task):
         return False
+    # "by" marks a hold-out that draws by the examples' content. With "last", the latest rows are taken instead.
     return task.kind == "detection" or ("by" in hold_out and hold_out["share"] > 0 and not hold_out["last"])
 
 
@@ -261,6 +267,7 @@ def _store_dataset(
     tests = HeldOutSample(test_examples, seed, are_forecasts=is_forecast(task))
     validations = HeldOutSample(test_examples, seed)
     for number, held_out in enumerate(_store_parts(state, source, check)):
+        # If the source has a separate common test set, the clients' own test examples stay out of the sample.
         if held_out is not None and (held_out.client == NO_CLIENT or not source.has_common_test):
             (validations if held_out.validation else tests).add(held_out.client, held_out.x, held_out.y)
         if progress is not None:
@@ -310,6 +317,7 @@ def _store_dataset(
         columns=source.columns,
     )
     all_notes = [*source.notes, *notes]
+    # This key is there only if earlier sides were imposed.
     if FIRST_ID in settings:
         all_notes.append(KEPT)
         if 0 < compute_test_share(index) < settings["hold_out"]["share"] / 2:
@@ -342,7 +350,9 @@ def _store_parts(state: _Import, source: ClientSource, check: Check | None) -> I
         for part in source.read_parts():
             if check is not None:
                 check(f"client {part.client}" if part.client else "the test set", part.x)
-            if is_small(part.x) and not (waiting or state.data.ahead):  # sooner than a thread could take it over
+            # A store without a network (`ahead` is 0) takes a small part sooner than a thread could. No part may be
+            # waiting, because the results have to keep their order.
+            if is_small(part.x) and not (waiting or state.data.ahead):
                 yield state.put(part)
                 continue
             waiting.append(pool.submit(state.put, part))

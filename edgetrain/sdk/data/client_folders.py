@@ -139,6 +139,7 @@ def store_folders(
     digests = [compute_sha256(part.encoded()) for part in (*training.values(), *testing.values())]
     dataset_id = compute_dataset_id(task, source, digests)
 
+    # A trainer that counts its own examples has a placeholder of length 1 for each client, which `is_counted` marks.
     def store_parts(key_of: Callable[[str, str, str], str], parts: Mapping[str, OwnData]) -> tuple[ClientData, ...]:
         return tuple(
             store_part(data, key_of(task, dataset_id, client), client, part.encoded(), len(part)).model_copy(
@@ -191,6 +192,7 @@ def _read_clients(
         reader = Reader(client, number, total)
         examples = read_own(program, folder, reader, folders.hold_out, has_share=has_share, may_be_empty=True)
         for note in examples.notes:
+            # Without its folder, a note is the same for all clients, and becomes one remark that lists them.
             remarks.add(note.replace(str(folder), "CLIENT").removesuffix(".") + ". Clients", client)
         if len(examples.x):
             by_client[client] = examples
@@ -217,6 +219,7 @@ def _read_test(
         )
     tested = folder.resolve()
     for client, one in examples.items():
+        # A `read` that takes `split` divides a folder itself, so sharing the folder is no sign of an overlap.
         if isinstance(one.x, OwnData) and not program.reads_splits:
             trained = one.x.reading.folder.resolve()
             if trained.is_relative_to(tested) or tested.is_relative_to(trained):

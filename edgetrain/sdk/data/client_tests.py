@@ -67,9 +67,11 @@ def hold_out(
     index = read_index(federation.data, task)
     if index.client_tests:
         remedy = "runs use them with --evaluation-clients. For another share, import the data again"
+        # "held_out" marks a data set that this function has made. Otherwise the test sets come from the import.
         remedy += " first" if "held_out" in index.source else " with --test-share"
         raise UsageError(f"{len(index.client_tests)} clients of task {task!r} already have a test set: {remedy}")
     parts = []
+    # First divide each client's examples in memory, because the new id is a hash of the parts. Then store them.
     known = update_history(federation, task).known
     examples = count_examples(index)
     for number, member in enumerate(index.clients):
@@ -117,6 +119,8 @@ def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]
             return None
         hold_out(federation, wanted.task, OWN_MODELS_SHARE, wanted.seed)
         return "each client holds out a tenth of its examples, on which it chooses its personal model"
+    # Other runs have personal models only through their strategy or their local layers. This test rules most runs out
+    # before the strategy's code is read. `test_row_clients` means that whole clients are held out.
     if (
         (index.client_tests and not index.test_row_clients)
         or wanted.privacy is not None

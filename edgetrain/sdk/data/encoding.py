@@ -22,6 +22,7 @@ Counts = npt.NDArray[np.int64]
 
 def derive_encoding(task: Task, labels: tuple[str, ...] = ()) -> Encoding:
     """Return the encoding that this version uses for the task. `labels` are those from the data, if any."""
+    # Classification and detection have no `kind` here: `count_labels` tells them apart by the type of their labels.
     kind = task.kind if task.kind in ("multilabel", "regression") else None
     return Encoding(
         version=ENCODING,

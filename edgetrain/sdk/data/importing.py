@@ -74,6 +74,7 @@ def import_task(
     """
     from edgetrain.tasks.compiler.building import load_or_build
 
+    # `model_for` is None unless the task's default model depends on its data, as that of `detection` does.
     if task.model_for(is_generated=False) is None:
         model = model or model_in_use(federation, task)
     elif model is None:
@@ -91,6 +92,8 @@ def import_task(
         elif isinstance(split, ClientFolders):
             index = store_folders(federation.data, built, split, count)
         else:
+            # `cost` is None unless the frozen layers are heavy. Then the test set is cut to what a function can measure
+            # in its time.
             cost = find_frozen_cost(built)
             max_tests = TEST_EXAMPLES if cost is None else min(TEST_EXAMPLES, count_measurable(cost, built.spec))
             index = store_clients(
@@ -102,6 +105,7 @@ def import_task(
                 )
             if split.import_options:  # files that were imported before are not read again
                 split.notes = split.notes or index.read_notes()
+    # Add the names by which clients read tables. They may come from the data, so this has to follow their import.
     built = with_names(federation.models, task, built, index)
     program, uploaded = store_build(federation, task, built, progress)
     progress(f"Program {built.program_id} " + ("is uploaded." if uploaded else "is already uploaded."))
@@ -158,7 +162,7 @@ def fit_task_to_data(
     """
     from edgetrain.tasks.compiler.building import chosen_model
 
-    chosen_model(task, model)
+    chosen_model(task, model)  # only to raise if the task has no such model
     if not isinstance(data, ClientSource):
         return task
     task = data.fit(task, model)

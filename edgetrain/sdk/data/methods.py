@@ -118,6 +118,7 @@ class DataMethods:
         from edgetrain.sdk.tasks.growth_advice import TaskData
         from edgetrain.storage.base import read_record
 
+        # `locals()` has this method's parameters, of which those that describe the task and the data are taken.
         parameters = select_arguments(locals())
         session = self._session
         reporter = self._session.reporter
@@ -270,6 +271,7 @@ class DataMethods:
             session.resolve_task_name(task),
             client,
             confirm,
+            # Only the publisher is needed, which signs a changed version again.
             lambda: connect_publisher(session.connection)[0],
         )
 

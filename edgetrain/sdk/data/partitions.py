@@ -53,6 +53,8 @@ def partition(
         >>> {name: len(set(labels)) for name, (_, labels) in parts.items()}
         {'client-000': 2, 'client-001': 2, 'client-002': 2}
     """
+    # Named inputs and several heads are divided array by array, each in the place of `x`. So `[0]` below is the
+    # client's part of that array.
     if isinstance(x, Mapping) and x:  # the same labels and seed give the same rows
         by_name = {
             name: partition(values, y, clients, method, alpha=alpha, shards_per_client=shards_per_client, seed=seed)
@@ -114,6 +116,7 @@ def _check(method: str, clients: object, alpha: object, shards_per_client: objec
 def _whole(labels: Any) -> Any:
     """Return classes that came as floats, such as one-hot rows, as integers. Many different numbers are not classes."""
     is_whole = labels.dtype.kind == "f" and (labels == labels.round()).all()
+    # They count as classes if their number is at most the square root of the number of examples.
     return labels.astype(int) if is_whole and len(set(labels.ravel().tolist())) ** 2 <= len(labels) else labels
 
 

@@ -44,7 +44,8 @@ class HeldOutSample:
 
     def add(self, client: str, x: Rows, y: Array) -> None:
         """Add one client's examples: `x` [n, ...], `y` [n, ...]. Reads only the selected rows of `x`."""
-        if not self._kept:  # the operating system allocates memory only when it is written
+        # `_kept` is [x, y] with room for the whole sample. The operating system allocates it only when it is written.
+        if not self._kept:
             self._kept = [np.empty((self._most, *array.shape[1:]), array.dtype) for array in (x, y)]
         draws = np.random.default_rng([self._seed, int.from_bytes(client.encode())]).random(len(y))
         if self._are_forecasts and not self._added:
@@ -74,6 +75,7 @@ class HeldOutSample:
 
     def list_clients(self) -> tuple[int, ...]:
         """Return the client of each row of `arrays`, numbered in the order in which they were added."""
+        # The heap has each example's number negated. Its client is the first whose examples end after it.
         return tuple(bisect_right(self._ends, -number) for _, number, _ in self._sort_kept())
 
     def list_owners(self) -> tuple[str, ...]:

@@ -123,6 +123,7 @@ class SideHistory:
 
     def allows(self, data: ObjectStore, index: DataIndex | None) -> bool:
         """Return whether a data set exists, and can be used again because no model has trained on what it holds out."""
+        # Only test examples are checked below, so a data set with validation examples must have been in use already.
         if (
             index is None
             or index.is_retired
@@ -137,6 +138,7 @@ class SideHistory:
 
         `is_excluded`: its import has kept them out of the test set, so nothing is said if they cannot be counted.
         """
+        # Forecasts are tested on the latest period, so their overlap follows from the periods, and not from keys.
         if FORECASTS in index.source:
             return [LONGER_TEST] if self._had_shorter_test(data, index) else []
         caveats: list[str] = []
@@ -144,6 +146,7 @@ class SideHistory:
             caveats.append(UNREADABLE)
         if self._tests_erased_client(data, index):
             caveats.append(RESTORED)
+        # Other input settings do no harm if the import has traced its files to their earlier sides, and kept them.
         if not (is_excluded and TRACED in index.source) and self._had_other_settings(data, index):
             caveats.append(OTHER_SETTINGS)
         return caveats + self._describe_trained(data, index, is_excluded=is_excluded)
@@ -232,6 +235,8 @@ def describe_trained(trained: int, tested: int, what: str) -> list[str]:
 
 def is_same_import(current: DataIndex, first_id: str) -> bool:
     """Return whether a data set is the unchanged result of the import with this id."""
+    # These entries of the source mark a data set that was derived from an import: by `data hold-out`, by an erasure, or
+    # by added feedback.
     is_changed = not {"held_out", "erased", "feedback"}.isdisjoint(current.source)
     return not is_changed and current.source.get(FIRST_ID, current.dataset_id) == first_id
 
@@ -256,6 +261,7 @@ def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> Si
     known = history.known
     datasets = [*history.datasets]
     unreadable = list[str]()
+    # First try the damaged data sets again, and then add the new uses, the oldest first.
     for dataset_id in history.unreadable:
         index = find_dataset(data, task, dataset_id)
         if index is None or (sides := find_sides(data, index, known, is_trained=True)) is None:
@@ -265,12 +271,14 @@ def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> Si
     for use in uses:
         if use.dataset_id is None:
             continue
+        # Consecutive uses of one data set read it only once.
         if [use.dataset_id] != datasets[-1:] and (index := find_dataset(data, task, use.dataset_id)) is not None:
             datasets.append(use.dataset_id)
             if (sides := find_sides(data, index, known, is_trained=True)) is None:
                 unreadable.append(use.dataset_id)
             else:
                 known = known.merge(sides)
+        # Remember how the model encoded its table, so that rows are still recognised after the columns have changed.
         spec = None if use.spec_key is None else find_record(federation.models, use.spec_key, TaskSpec)
         if spec is not None and (columns := spec.preprocessing.get(TABLE_COLUMNS)) and columns not in known.columns:
             known = replace(known, columns=(columns, *known.columns))

@@ -50,6 +50,8 @@ def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_tra
 
     Image files that are `known` are not read again.
     """
+    # Both lists begin with an empty array of the right type, so that they can always be concatenated. `owned` has the
+    # same examples under keys that include their client, for imports in which no client may affect another.
     entries = [KnownSides().entries]
     owned = [KnownSides().owned]
     fingerprints = dict[int, bytes]()
@@ -96,6 +98,7 @@ def count_trained_tests(data: ObjectStore, index: DataIndex, known: KnownSides) 
         image_keys, _, fingerprints = _identify_images(data, index, index.pictures.test, known)
         return int(known.find(image_keys, fingerprints)["trained"].sum()), len(image_keys)
     x = _read_tensors(data, index.test)["x"]
+    # Rows are recognised by their hashes, which prove nothing if different examples often have equal inputs.
     if index.has_recurring_inputs or not len(list_telling_keys(x, count_examples(index))):
         return None
     return int(find_trained(known, x, count_examples(index)).sum()), len(x)
@@ -127,6 +130,7 @@ def _read_parts(data: ObjectStore, index: DataIndex, known: KnownSides) -> Itera
 
 def _read_stored_sides(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
     matches = map(keys.CLIENT_DATA.fullmatch, data.keys(keys.dataset_sides_prefix(index.task, index.dataset_id)))
+    # The empty name stands for the examples without a client. That object is empty if there are none.
     for client in (*(key["client"] for key in matches if key and key["client"] not in index.erased), ""):
         if body := data.get(key := keys.dataset_sides(index.task, index.dataset_id, client)):
             try:
@@ -143,6 +147,7 @@ def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
         for member in members:
             if member.client not in index.erased:
                 files.setdefault(member.client, []).append((member, side))
+    # The common test set is read only if it is not a sample of the clients' own. It gets the empty client name.
     if (has_public_test(index) or not index.client_tests) and not index.erased:
         files[""] = [(index.test, TEST)]
     identifier = RowIdentifier()
@@ -160,6 +165,8 @@ def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
                 [*map(fingerprint_pixels, x)],
             )
         else:
+            # For `owned`, a client's keys must not depend on other clients' examples, so the data set's size is
+            # estimated from its own.
             apart = RowIdentifier(client).identify(x, y, len(x) * len(index.clients)).keys
             yield client, identifier.identify(x, y, examples).keys, bind_keys(apart, [client]), sides, []
 
@@ -185,6 +192,7 @@ def _identify_images(
     """Return the keys, clients and fingerprints of a COCO file's images, which are named by their SHA-256."""
     images = json.loads(read_verified(data, coco.key, coco.sha256))["images"]
     names, owners = ([str(image[field]) for image in images] for field in ("file_name", "camera"))
+    # An image's key is the first 64 bits of the hash in its name.
     image_keys = [int(name.rpartition("/")[2][:16], 16) for name in names]
 
     def fingerprint(key: int, name: str) -> bytes:

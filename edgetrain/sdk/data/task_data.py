@@ -87,6 +87,7 @@ def store_split(
         check(f"task {task.name}", examples.x)
         check(f"the test set of task {task.name}", examples.test_x)
     history = update_history(federation, task.name)
+    # The test set was drawn from the examples, and not given by the task, so the sides of earlier imports apply.
     if examples.is_drawn:
         examples = _keep_sides(examples, history.known)
     shared = count_shared_rows([hash_rows(examples.x)], examples.test_x)
@@ -133,6 +134,7 @@ def _keep_sides(examples: Examples, known: KnownSides) -> Examples:
     x = np.concatenate([examples.x, examples.test_x])
     y = np.concatenate([examples.y, examples.test_y])
     earlier = known.find(hash_rows(x))["side"]
+    # An unknown example keeps the side that it has now: the test examples are the last rows.
     tested = np.where(earlier == UNKNOWN, np.arange(len(y)) >= len(examples.y), earlier == TEST)
     return Examples(x[~tested], y[~tested], x[tested], y[tested]) if 0 < tested.sum() < len(y) else examples
 
@@ -220,6 +222,7 @@ def store_test(data: ObjectStore, task: str, dataset_id: str, body: bytes) -> Fi
 def store_index(data: ObjectStore, index: DataIndex) -> DataIndex:
     """Store the index, unless it exists, and return the stored one."""
     stored = find_record(data, keys.dataset_index(index.task, index.dataset_id), DataIndex)
+    # `edgetrain prune` has deleted this data set before. It can come back only if all its files exist again.
     if stored and stored.deleted_at and index.file_keys.difference(data.keys(keys.datasets_prefix(index.task))):
         raise DataNotFound(PRUNED_MEANWHILE)
     return write_index(data, index)

@@ -77,6 +77,7 @@ class DetectionApi:
         query = urlencode({name: value for name, value in asked.items() if value is not None})
         reply = self._call("POST", f"/detections?{query}", body, image.media_type)
         try:
+            # The answer is a list with one entry for the image. Its rows are [class, score, xmin, ymin, xmax, ymax].
             found = json.loads(reply.body)[0]
             rows = ROWS.validate_python(found["prediction"])
             notes = NOTES.validate_python(found.get("notes", ()))
@@ -124,6 +125,8 @@ class DetectionApi:
             reply = self.send(method, self.url.rstrip("/") + path, headers, body)
             if reply.status == 200:
                 return reply
+            # A time-out of the gateway counts as a start of the endpoint, too. `pause` waits, or returns False if the
+            # time for retries is over.
             is_starting = reply.status == 504 or read_problem(reply.body)[0] in STARTING
             after = reply.headers.get("retry-after", "")
             if not (is_starting and cold_start.pause(int(after) if after.isdecimal() else SOON)):

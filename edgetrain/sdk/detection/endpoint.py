@@ -27,8 +27,10 @@ def detect_at_endpoint(
         raise UsageError(f"min_score is {min_score!r}: expected a number from 0 to 1, such as min_score=0.35")
     if most is not None and not (isinstance(most, int) and 1 <= most <= limits.MAX_DETECTIONS):
         raise UsageError(f"max_detections is {most!r}: expected 1 to {limits.MAX_DETECTIONS}, such as max_detections=5")
+    # Keep only the file's necessary parts, and turn them into an upright JPEG of the size for detection.
     image = shrink_parts(own_essence(body))
     answer = _detect_when_ready(session, task, image.body, min_score, most)
+    # An answer without a version is taken to be from the small detector that `edgetrain setup` serves first.
     spec = read_served_description(session.federation.models, task, int(answer.version or FIRST_VERSION))
     edges = ("xmin", "ymin", "xmax", "ymax")
     detections = tuple(

@@ -54,6 +54,7 @@ class LocalDetector:
             image: A file, its bytes, a Pillow image, or an array uint8 [height, width, 3].
             min_score: The lowest score to report, from 0 to 1. Default: the version's.
         """
+        # None keeps the version's own maximum of detections.
         answers = self._predictor.detect_objects(
             read_rgb(OwnImage(read_image_bytes(image))), min_score, None, count=False
         )

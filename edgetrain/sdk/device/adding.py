@@ -45,7 +45,7 @@ class ExampleFolder:
     def add(
         self, data: Path, settings: SiteData, predictor: Predictor | None, rows: Any, labels: Any
     ) -> tuple[Path, ...]:
-        """Do what `Device.add` says.
+        """Check new examples, store them in the folder `data`, and return the written files. This is `Device.add`.
 
         `predictor` is that of the running version; without one, only the form is checked.
         """
@@ -68,6 +68,7 @@ class ExampleFolder:
     ) -> Mapping[str, bytes]:
         spec = None if predictor is None else predictor.spec
         classes = () if predictor is None else predictor.interface.labels
+        # `present` is the format of the examples that the folder has already, or None if it has none.
         formats = open_undivided(data, settings).formats(None if spec is None else make_reader_task(spec))
         present = formats[0] if formats else None
         is_detector = are_boxes(labels) if predictor is None else predictor.detector is not None
@@ -80,8 +81,10 @@ class ExampleFolder:
         _check_alone(new, settings, spec)
         _require_format(data, present, new)
         place = _choose_place(data, classes)
+        # Only rows of a table have a header. They are appended to an earlier file, if one has room.
         files = new.files if new.header is None else _join_rows(data / place, new, settings, spec)
         files = {f"{place}{name}": body for name, body in files.items()}
+        # This check reads all earlier files, so it runs only once for a folder, its settings and the task.
         if spec is not None and present is not None and self._checked != (data, settings, spec):
             _check_together(data, files, settings, spec)
             self._checked = data, settings, spec
@@ -143,6 +146,7 @@ def _check_alone(new: ExampleFiles, settings: SiteData, spec: TaskSpec | None) -
     with _open_trial(new.files) as trial:
         if spec is None:
             if new.format in ("csv", "npz"):  # images and sounds have been opened
+                # Opening the folder is the check: without a task, only the files' form can be checked.
                 DataFolder(trial, lambda _: None, settings)
             return
         read = read_opened_examples(open_undivided(trial, settings), spec, settings, as_in_a_policy)
@@ -162,6 +166,7 @@ def _check_together(data: Path, files: Mapping[str, bytes], settings: SiteData, 
     with _open_trial(files, data) as trial:
         used = _list_used_files(trial, settings, spec)
         skipped = {trial / name for name in (*map(str, before), *files)} - used
+        # A skipped file is no loss if it is a copy of one that is used.
         lost = [file for file in skipped if not any(filecmp.cmp(file, other, shallow=False) for other in used)]
         if lost and not _joins_files(spec):
             raise DataFileInvalid(
@@ -185,6 +190,7 @@ def _join_rows(folder: Path, new: ExampleFiles, settings: SiteData, spec: TaskSp
     """Return the latest file with the same columns, extended by the new rows; or the next file, if that one is full."""
     (body,) = new.files.values()
     header = new.header or b""
+    # The files are numbered with six digits, so the last name is the latest file.
     latest = max(folder.glob(name_typed_csv(header, "[0-9]" * 6)), default=None)
     if latest is not None and latest.stat().st_size < MAX_JOINED_BYTES:
         earlier = latest.read_bytes()

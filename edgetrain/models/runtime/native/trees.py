@@ -26,7 +26,7 @@ class NativeKernels(Kernels):
         self._nodes = np.stack([forest.feature, forest.threshold.view(np.int32), forest.left, rules], 1, dtype=np.int32)
 
     def walk(self, starts: Array, values: Float32, scores: Float64) -> Array:
-        """Return the leaf [trees, examples] that each example reaches from `starts`, and add its value to `scores`."""
+        """Return the leaves [trees, examples] reached from the nodes `starts`, and add their values to `scores`."""
         if self._library is None:
             return super().walk(starts, values, scores)
         reached = spread_starts(starts, len(values))

@@ -143,7 +143,6 @@ class Code:
             ProgramInvalid: a delivered file has other content than the hash covers.
             OSError: it cannot be written.
         """
-        # x
         self._own.fill({*self.files, *self.named}, self._content)
         return self._own.path
 

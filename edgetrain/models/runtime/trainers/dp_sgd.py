@@ -97,7 +97,6 @@ def _steps_of(triple: Any) -> tuple[ExamplePrivacy, int]:
             # overstate the cost. The clip norm has no effect on epsilon, so any will do.
             if float(noise) >= MIN_EXAMPLE_NOISE and 0 < float(rate) <= 1 and 1 <= int(steps) < 2**53:
                 # Not validated, because a large site's rate may be below that of any run.
-                # x
                 counted = min(float(noise), MAX_EXAMPLE_NOISE)
                 kind = ExamplePrivacy.model_construct(clip_norm=1, noise_multiplier=counted, sampling_rate=float(rate))
                 return kind, int(steps)

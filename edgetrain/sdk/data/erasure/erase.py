@@ -57,6 +57,7 @@ def erase_client(
     objects = delete_examples(federation.data, task, client)
     runs = _list_runs(federation, task)
     objects += sum(delete_updates(federation.runs, row.run_id, client, time.time()) for row in runs)
+    # A client's states are what strategies keep for it between rounds.
     states = [version for row in runs for version in federation.data.versions(keys.client_states(client, row.run_id))]
     federation.data.delete(states)
     objects += len({version.key for version in states})
@@ -110,6 +111,7 @@ def _check_known(federation: Federation, task: str, client: str) -> None:
 
 
 def _has_counts(federation: Federation, task: str, client: str) -> bool:
+    """Return whether the fleet's monitoring has counts from this client, even if they are not processed yet."""
     if federation.devices is None:
         return False
     store = federation.devices.monitoring
@@ -123,6 +125,7 @@ def _check_idle(federation: Federation, task: str) -> None:
         return execution is not None and execution.status == "RUNNING"
 
     for row in _list_runs(federation, task):
+        # The row alone may be out of date, so the execution is asked, too.
         if row.status == "RUNNING" and is_running(row.execution_arn):
             raise UsageError(
                 f"run {row.run_id!r} of task {task!r} is in progress: "
@@ -157,6 +160,8 @@ def _erase_results(
         The number of deleted objects, and the numbers of the changed versions.
     """
     indexes = read_indexes(federation.data, task)
+    # `spared` are the data sets whose results cannot quote an erased client: those without an erasure, and the stand-in
+    # id of runs whose data are at sites.
     spared = {AT_SITES, *(index.dataset_id for index in indexes if not index.erased)}
     for row in runs:
         run = find_record(federation.runs, keys.run_record(row.run_id), RunRecord)
@@ -164,5 +169,6 @@ def _erase_results(
             erase_run_results(federation.runs, row.run_id)
     trainings = (one.training_id for one in _list_trainings(federation, task) if one.dataset_id not in spared)
     objects = sum(erase_training_results(federation, training_id) for training_id in trainings)
+    # A version keeps its examples if they are from a test set that belongs to no client.
     spared |= {index.dataset_id for index in indexes if has_public_test(index)}
     return objects, erase_in_versions(federation.models, task, spared, get_publisher)

@@ -47,6 +47,7 @@ def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client
                 continue
             successor = None if index.is_retired else store_successor(federation, index, client)
             if current is not None and current.dataset_id == index.dataset_id:
+                # No client or no test example is left, so the task has no current data any longer.
                 if successor is None:
                     data.delete(list(data.versions(keys.dataset_pointer(index.task))))
                 else:
@@ -63,6 +64,7 @@ def delete_notes(data: ObjectStore, task: str, client: str) -> None:
     The bucket's earlier versions of all indexes are deleted, too.
     """
     for index in read_indexes(data, task):
+        # The clients that were erased from it, or from its predecessors, and every word of its notes.
         named = {*index.erased, *index.source.get("erased", ()), *re.findall(r"[\w-]+", " ".join(index.notes))}
         has_unmarked_gaps = any(has_code(note, "unmarked_gaps") for note in index.read_notes())
         kept = (describe_unmarked_gaps("Some gaps"),) if has_unmarked_gaps else ()  # comparisons need it
@@ -84,6 +86,7 @@ def delete_examples(data: ObjectStore, task: str, client: str) -> int:
     if images:
         images -= list_images(data, task, used)
     client_keys = {version.key for version in stored if _parse_owner(version.key) == client}
+    # The summary of sides has the client's examples, too. The next import makes it again from what is left.
     for doomed in (
         images,
         unused,

@@ -64,6 +64,7 @@ def _rewrite_record(runs: ObjectStore, key: str, kind: type[Record], clean: Call
         if cleaned == stored:
             return
         write_record(runs, copy, cleaned)
+    # `versions` lists by prefix, so other keys may be among them.
     runs.delete([version for version in runs.versions(key) if version.key == key])
     write_record(runs, key, cleaned)
     delete_prefix(runs, copy)

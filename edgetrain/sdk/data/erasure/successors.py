@@ -34,6 +34,7 @@ def has_client(data: ObjectStore, index: DataIndex, client: str) -> bool:
     """Return whether a data set has examples of the client, who may have only validation images."""
     if any(member.client == client for member in (*index.clients, *index.client_tests)):
         return True
+    # A deleted data set has left only an object with each client's sides.
     if index.deleted_at is not None:
         return data.find(keys.dataset_sides(index.task, index.dataset_id, client)) is not None
     return not index.erased and client in _owners(_coco(data, index, VALIDATION))

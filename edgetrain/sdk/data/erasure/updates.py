@@ -25,6 +25,7 @@ def _find_updates(runs: ObjectStore, run_id: str, client: str) -> dict[int, Roun
 
 def _find_parts(runs: ObjectStore, run_id: str, client: str) -> list[StoredVersion]:
     """Return the parts of uploads that the client has not finished."""
+    # The folder of a part is named after its client.
     return [part for part in runs.versions(keys.run_uploads(run_id)) if part.key.split("/")[-2] == client]
 
 

@@ -49,6 +49,7 @@ def erase_in_versions(
                 continue
             if had_extremes or had_examples:
                 changed.append(version)
+            # The bucket keeps earlier versions of the rewritten files, which still have the examples.
             models.delete([stored for stored in models.versions(key("")) if not stored.is_latest])
     if damaged:
         raise DataInvalid(
@@ -65,7 +66,9 @@ def _remove_examples(models: ObjectStore, task: str, version: int, get_publisher
     """
     key = partial(keys.model_file, task, version)
     manifest = read_record(models, key(keys.MANIFEST_FILE), Manifest)
-    if models.find(key(keys.DELETED_FILE)) and not models.find(key(keys.ARCHIVE_FILE)):  # no signature is used again
+    # The "golden" file is the test image. A deleted version has no archive, and its signature is never used again, so
+    # its manifest is simply rewritten.
+    if models.find(key(keys.DELETED_FILE)) and not models.find(key(keys.ARCHIVE_FILE)):
         delete_prefix(models, key(keys.GOLDEN_FILE))
         body = manifest.model_copy(update={"golden": None}).model_dump_json().encode()
         if manifest.golden is not None:
