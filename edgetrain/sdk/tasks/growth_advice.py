@@ -65,6 +65,8 @@ class TaskData:
         try:
             yield
         except UsageError as error:
+            # An option such as `--classes` may contradict the existing task. The note's subject is then the refusal
+            # without its usual advice, which the advice below replaces.
             contradiction = find_note(error.args[0], "option_of_new_task")
             is_contradiction = contradiction is not None
             reason = str(error) if contradiction is None else contradiction.subject
@@ -72,6 +74,7 @@ class TaskData:
             if is_contradiction or isinstance(error, DataFileInvalid):
                 with suppress(UsageError):  # the first refusal is raised below
                     growth = self.find_growth()
+            # New columns and categories alone do not make an import fail, so they explain only a contradiction.
             if growth.classes or growth.gone or growth.incomplete or (is_contradiction and describe_growth(growth)):
                 error.args = (f"{reason}. {self.advise(growth)}",)
             raise
@@ -87,6 +90,7 @@ class TaskData:
         They are read again only if their reader's `notes` show that something may be.
         """
         known = (*self._list_known_columns(), *list_texts(self.options.ignore_column)) if notes else ()
+        # The columns that the reader has skipped, although neither the task nor the user leaves them out on purpose.
         skipped = {*map(_find_skipped_column, notes)} - {None, *known}
         unknown = any(has_code(one, "unknown_categories", "other_classes") for one in notes)
         if unknown or (skipped and columns_of(self.task)):
@@ -103,6 +107,7 @@ class TaskData:
         return f"For task {self.task.name}, the data have {describe_growth(growth)}. {self._describe_remedy(growth)}"
 
     def _describe_remedy(self, growth: Growth) -> str:
+        """Return the advice for this kind of task: without a file, hand-written, from public values, or generated."""
         if (file := self.file) is None:
             if self.task.name in task_names():
                 return "An installed task cannot change: choose a new name, or write one with `edgetrain tasks new`"
@@ -126,6 +131,7 @@ class TaskData:
         return f"To {remedy}"
 
     def _format_command(self, file: Path, growth: Growth) -> str:
+        """Return the command that updates the task from the same data; for DataFrames, the call in Python."""
         name = file.stem if find_file_in_current_folder(file.stem) == file else str(file)
         if self.frames:
             names = (*MEASURING, "text_column", "keep_column", "classes", "bounds", "categories")
@@ -133,6 +139,7 @@ class TaskData:
             given["ignore_column"] = [*list_texts(self.options.ignore_column), *growth.incomplete]
             keywords = "".join(f", {key}={value!r}" for key, value in given.items() if value)
             return f"edgetrain.update_task({name!r}, data=data{keywords})"
+        # A command cannot be given arrays that are in memory, so it names their new classes instead.
         named = [*growth.classes] if self.labels and not has_public_values(self.task) else None
         further = DataOptions(classes=named, ignore_column=[*growth.incomplete])
         words = [*format_options(self.options, with_paths=True), *format_options(further)]
@@ -147,6 +154,7 @@ class TaskData:
         return [name for name in TaskFile(file.read_bytes()).list_names(WIDE_COLUMNS) if name not in columns.names]
 
     def _list_known_columns(self) -> list[str]:
+        """Return the columns that the task's file lists as known. Any that it does not use are left out on purpose."""
         file = self.file if columns_of(self.task) else None
         return TaskFile(file.read_bytes()).list_known_columns() if file and file.is_file() else []
 
@@ -179,15 +187,19 @@ def describe_edits(task: Task, file: Path, growth: Growth) -> str:
     source = TaskFile(file.read_bytes())
     steps = list[str]()
     before = source.lines
+    # `steps` gets exact edits by line, and `rest` what can only be described in words.
     rest = [f"add {name} to `columns`" for name in growth.unclear]
     rest += [f"remove {name} from `columns`, unless all tables get it" for name in growth.incomplete]
     if has_public_values(task):
         return f"In {file}, add those that are public at the end of `labels` and `columns`"
+    # The edit is made only in memory. Its difference from the file gives the lines to change.
     try:
         source.grow(task, growth)
     except (TaskInvalid, SyntaxError) as error:
         rest.append(str(error) if isinstance(error, TaskInvalid) else "check the brackets")
     for kind, first, last, begin, end in SequenceMatcher(None, before, source.lines, autojunk=False).get_opcodes():
+        # The old lines `first:last`, counted from 0, become the new lines `begin:end`. For an insertion that range is
+        # empty, and `last` is the number of the line before it.
         lines = f"line {last}" if last - first <= 1 else f"lines {first + 1} to {last}"
         text = " and ".join(f"`{line.strip()}`" for line in source.lines[begin:end])
         wording = {

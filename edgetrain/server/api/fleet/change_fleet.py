@@ -33,6 +33,8 @@ def resume_device(fleet: Fleet, tickets: TicketStore, request: Request) -> Respo
     """Lift a device's suspensions, also those after refused updates."""
     row = _device(fleet, request)
     _check_not_revoked(row.name, row.revoked_at)
+    # There are two kinds of suspension. This lifts those that refused updates have caused in single tasks; the next
+    # line lifts the operator's, by setting its time to None.
     suspensions.restore_client(tickets, trained_tasks(fleet.models), row.device)
     return fresh(*fleet.device_entries([fleet.devices.suspend(row.device, None)]))
 
@@ -49,6 +51,7 @@ def rename_device(fleet: Fleet, request: Request) -> Response:
     row = _device(fleet, request)
     name = read_body(request, NewName).name
     _check_not_revoked(row.name, row.revoked_at)
+    # Without the index of names, checking that the new name is free would read all devices of a large fleet.
     refuse_without_index(fleet.devices.names)
     with refuse_usage_errors():
         renamed = renaming.rename_device(fleet.devices, row, name, fleet.now())

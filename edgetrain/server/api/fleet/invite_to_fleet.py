@@ -20,6 +20,7 @@ def invite_device(invitations: Invitations, now: Callable[[], datetime], request
     check_operator(request, "fleet")
     parameters(request)
     new = read_body(request, NewDevice)
+    # Without the index of names, checking that the name is free would read all devices of a large fleet.
     refuse_without_index(invitations.devices.names)
     with refuse_usage_errors():
         return fresh(enrol(invitations.devices, invitations.publisher, new.name, invitations.api, now(), new.count))

@@ -66,6 +66,7 @@ class Catalogue:
         by_task: dict[str, list[int]] = {}
         for key in select_manifests(self._store.keys(keys.models_prefix(task))):
             parts = key.removeprefix(keys.models_prefix()).split("/")
+            # A manifest's key has the parts task, number and file name.
             if len(parts) == 3 and WHOLE.fullmatch(parts[1]):
                 by_task.setdefault(parts[0], []).append(int(parts[1]))
         return {name: sorted(numbers, reverse=True) for name, numbers in by_task.items()}
@@ -82,6 +83,8 @@ class Catalogue:
         folders = self._store.list_folders(keys.models_prefix(task))
         numbers = sorted((int(name) for name in folders if WHOLE.fullmatch(name)), reverse=True)
         for position, version in enumerate(numbers):
+            # The empty file name gives the version's folder. A deleted or unfinished version has no manifest that
+            # counts.
             if select_manifests(self._store.keys(keys.model_file(task, version, ""))):
                 return numbers[position:]
         return []
@@ -121,7 +124,7 @@ class Catalogue:
     def read_onnx_caveats(self, manifest: Manifest) -> tuple[str, ...]:
         """Return the caveats of a result of `with_attached`.
 
-        They are not remembered, because a later measurement changes them.
+        They are not cached, because a later measurement changes them.
         """
         return read_onnx_caveats(manifest, self._store.get)
 
@@ -171,7 +174,10 @@ class Catalogue:
         return self.versions(task)[0] if live is None and task not in first_versions else live
 
     def live(self, task: str, first_versions: Mapping[str, int | None]) -> int | None:
-        """Return the version that answers for a task, if there is one. `first_versions`: see `labelled`."""
+        """Return the version that answers for a task, if there is one.
+
+        Before any promotion, that is the task's entry in `first_versions`: the version that its endpoint came with.
+        """
         pointer = self.served_pointer(task)
         if pointer is None:
             return first_versions.get(task)

@@ -57,6 +57,7 @@ def judge_update(
 
     Nothing is written. If the caller has the update's bytes, passing them as `body` saves reading them from S3.
     """
+    # `exchanged` adds the tensors that travel with the weights in this run, such as those of a strategy.
     spec = rounds.spec(opened.spec).exchanged(opened.settings)
     source = (
         rounds.runs.open(stored.key, version_id=stored.version_id, size=stored.size)
@@ -103,6 +104,7 @@ def used() -> RequestRefused:
 def _check_offer(opened: OpenRound, offer: UpdateOffer) -> None:
     """Refuse an offer that does not fit its round, before anything is uploaded."""
     asked = opened.measuring
+    # `can_measure` says that the client has test examples whose tally it shares. Only a ticket can ask for that.
     if offer.can_measure and asked is None:
         raise RequestRefused(
             "can_measure is true: expected none, because the ticket has no measuring", code="body_invalid"

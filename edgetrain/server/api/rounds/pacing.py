@@ -77,11 +77,14 @@ class Pace:
             every: The seconds after which it would ask again in a small fleet.
             sleep: Its pause as an idle device, if that is longer than the usual one. New rounds wait for it.
         """
+        # The latest time at which it will ask again, because devices vary their pauses at random.
         due = now + pause * (1 + limits.DEVICE_JITTER)
         self._store(self._current(now).row_for(group, client, every, due, sleep))
 
     def count_unpaced(self, caller: str, now: float) -> None:
         """Count a request whose caller follows no `Retry-After`."""
+        # It is unknown when such a caller returns, so single requests are sampled instead of clients. `draw_of` hashes
+        # its arguments to a number from 0 to 1.
         request = f"{caller}@{now}"
         if draw_of(UNPACED, request) < UNPACED_SAMPLING:
             self._store(self._current(now).unpaced_row(request, now))
