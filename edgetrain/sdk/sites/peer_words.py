@@ -1,4 +1,8 @@
-"""What `edgetrain site check` says about a site's peers."""
+"""What `edgetrain site check` says about a site's peers.
+
+*Peers* are the partner sites whose keys the owner has pinned. They add masks to their updates that cancel out in the
+sum of all of them, so the operator can read only that sum.
+"""
 
 from collections.abc import Iterator
 
@@ -16,11 +20,13 @@ def peer_warnings(policy: SitePolicy, rules: TaskPolicy) -> Iterator[str]:
     """Yield what the policy's peers do not hide."""
     if not policy.peers:
         return
+    # In a sum of two, each site can subtract its own update and get the other's.
     if len(policy.peers) == 1:
         yield (
             f"With only one peer, {next(iter(policy.peers))} can compute this site's update from each model: "
             "pin at least two"
         )
+    # A site with peers works only together with exactly those, so no run can have more sites.
     if rules.min_sites > len(policy.peers) + 1:
         yield (
             f"All work will be refused: min_sites is {rules.min_sites}, "

@@ -38,12 +38,17 @@ def notes_on_people(
 ) -> Iterator[str]:
     """Yield sentences about rules that count rows and not people, and about settings that expose rows.
 
+    `folder` has the task's data, and `rules` are the policy's rules for that task. Without a `spec` or `examples`, the
+    sentences that need them are left out. There are up to four topics: a column of ids, what the budget covers, how
+    test examples are chosen, and what batches reveal.
+
     Raises:
         DataFileInvalid: the tables cannot be read.
     """
     read = rules.read
     epsilon = policy.max_example_epsilon
     noun = name_example(spec)
+    # A trainer with its own `read` returns items that Edgetrain cannot look into, so no column is searched.
     reads_own_data = spec is not None and spec.reads_own_data
     likely_ids = None if read.person_column is not None or reads_own_data else _likely_ids(folder, rules, spec)
     if likely_ids is not None:
@@ -53,6 +58,7 @@ def notes_on_people(
             f"the rules now count {noun or 'row'}s, not people"
         )
     if epsilon is not None and read.person_column is None:
+        # Without a column of ids, the sentence uses a person with two rows as its example.
         of_rows = _for_rows(epsilon, policy.delta, 2 if likely_ids is None else likely_ids[1])
         yield _describe_protection(spec) or of_rows
     if reads_own_data:
@@ -82,6 +88,7 @@ def _describe_protection(spec: TaskSpec | None) -> str | None:
 
 def _for_rows(epsilon: float, delta: float, rows: int) -> str:
     """Return what a budget for rows means for a person: Dwork and Roth's group privacy (2014, after theorem 2.2)."""
+    # For k rows, delta becomes k * exp((k - 1) * epsilon) * delta. Its logarithm is used because that can overflow.
     logarithm = math.log(rows * delta) + (rows - 1) * epsilon
     rest = f"at delta {math.exp(logarithm):.2g}" if logarithm < 0 else "at delta 1, which promises nothing"
     return (
@@ -103,6 +110,7 @@ def _about_own_items(examples: ClientExamples | None, epsilon: float | None) -> 
 def _about_equal_inputs(examples: ClientExamples) -> Iterator[str]:
     count = len(examples.x) + len(examples.test_x)
     different = len({hash(one) for x in (examples.x, examples.test_x) for one in identify_examples(as_array(x))})
+    # Examples are held out by their inputs. The note appears if an input occurs at least twice on average.
     if 2 * different <= count and len(examples.test_x):
         yield (
             f"The {count:,} examples have only {different:,} different inputs, "
@@ -116,16 +124,20 @@ def _likely_ids(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tuple
 
     That is the one with the most values among the columns that look like ids and have repeated values.
     """
+    # Errors in this block name the policy's settings in place of a command's options.
     with for_the_owner(format_as_setting):
         opened = open_owner_folder(folder, rules.read, "site")
         task = None if spec is None else make_reader_task(spec)
         if task is not None and opened.format(task) != "csv":
             return None
         source = None if task is None else opened.source(task)
+        # This applies if no task says how the tables are read. `USUAL` has the common names of a label column.
         usual = replace(opened.options.tables.reading, names=() if rules.read.label_column else USUAL)
         reading = source.reading if isinstance(source, TableSource) else usual
         tables = [table for _, table in opened.tables.read(reading, Remarks())]
+        # Only a column that every table has exactly once can identify people in all of them.
         names = [name for name in tables[0].names if name and all(one.names.count(name) == 1 for one in tables)]
+        # For each column that looks like ids: an array with the number of rows of each id. Empty cells are left out.
         rows = {
             name: np.bincount(number_persons([with_persons(table, name) for table in tables], name))
             for name in names
@@ -140,8 +152,10 @@ def _likely_ids(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tuple
 
 
 def _looks_like_ids(table: Table, name: str, min_group: int) -> bool:
+    """Return whether a column seems to hold ids: by its name, by the form of its texts, or by its numbers."""
     place = table.names.index(name)
     numbers = table.numbers(place)
+    # The column's different values, without gaps. `distinct` also returns each cell's position among them.
     texts = [read_cell_text(cell) for cell in distinct(table.columns[place][~numbers.gaps])[0]]
     if identifiers.by_name(name, texts):
         return True

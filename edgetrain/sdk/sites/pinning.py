@@ -76,8 +76,10 @@ def _rewrite_policy(
     """
     original = decode(file.read_bytes(), str(file))
     text = original.replace("\r\n", "\n").replace("\r", "\n")
+    # A missing `peers` counts as an empty one on both sides of the comparison, so that the last peer can be removed.
     wanted = {"peers": {}, **tomllib.loads(text)}
     change(wanted)
+    # This only validates: it raises `SiteInvalid` if the changed settings are not a valid policy.
     policy_of(wanted, f"{file} is unchanged")
     edited = edit(text)
     if _parse_settings(edited) != wanted:
@@ -93,7 +95,7 @@ def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) ->
     While the file is invalid, they stay as they are. Shares follow only if no other setting has changed, because the
     owner may have agreed to them only together with that setting.
     """
-    fault = ""
+    fault = ""  # the last error that was reported, so that it is not repeated at each call
 
     def current() -> SitePolicy:
         nonlocal policy, fault
@@ -134,6 +136,8 @@ def _edit_peer(text: str, name: str, key: str | None) -> str:
         peers[name] = key
     else:
         first_peer = tomlkit.parse(f"{HEADING}\n").add(tomlkit.key(["peers", name]), key)
+        # In TOML, a line below a table's header would belong to that table. `document.body` has pairs of key and value,
+        # in which comments and blank lines have no key.
         settings = [at for at, (setting, value) in enumerate(document.body) if setting and not isinstance(value, Table)]
         end = settings[-1] + 1
         document.body[end:end] = first_peer.body

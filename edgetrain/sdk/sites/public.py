@@ -121,6 +121,8 @@ class Sites:
         try:
             found = self._find(name)
         except SiteInvalid:
+            # No site of this name has joined, but it may have an invitation. Invitations are kept with the codes of the
+            # device store, which is the second value that `connect_publisher` returns.
             codes = connect_publisher(self._session.connection)[1].codes
             if not is_id(name) or not codes.has_unused(name, time.time(), is_site=True):
                 raise
@@ -155,9 +157,11 @@ class Sites:
         """
         from edgetrain.server.state.fleet.suspensions import suspend_site
 
+        # The last argument is the time of the suspension, and None lifts it.
         suspend_site(*self._find(name), None)
 
     def _find(self, name: str) -> "tuple[SiteStore, DeviceStore, WaitingTasks, SiteRow]":
+        """Return the first arguments of `suspend_site` and `revoke_site` for a site, or raise `SiteInvalid`."""
         from edgetrain.sdk.fleet.publisher import connect_publisher
         from edgetrain.sdk.sites.inviting import site_store
         from edgetrain.server.state.waiting import StepFunctionsTasks
@@ -198,6 +202,8 @@ class Sites:
         chosen = choose_sites(
             store, name, [site.strip() for site in sites.split(",")] if isinstance(sites, str) else sites
         )
+        # A site in an AWS account has a function that wakes it for a question, and `row.wake` is its ARN. Invoking that
+        # takes a Lambda client for its region. A site on a server has no such function.
         regions = {region_of(row.wake) for row in store.sites() if row.wake}
         wake = waking({region: connection.in_region(region).client("lambda") for region in regions}.__getitem__)
         questions = Questions(
@@ -210,6 +216,7 @@ class Sites:
             pause=partial(time.sleep, session.poll_interval),
         )
         session.reporter.note(f"Asking {', '.join(chosen)}, {questions.visibility} ...")
+        # `describe` asks the sites through these two methods, and each call waits for their answers.
         description = describe(questions.columns, questions.tally, chosen)
         for note in description.notes:
             session.reporter.note(f"{note}.")

@@ -32,12 +32,25 @@ def serve(
     tell: Callable[[LogEntry], None],
     say: Callable[[str], None],
 ) -> None:
-    """See `edgetrain.Site.serve`."""
+    """Fetch and do the site's work, for `edgetrain.Site.serve`.
+
+    Args:
+        home: The site's folder on this server, with its store and its data.
+        policy: The owner's rules at the start.
+        file: The policy's file. Changes of its peers and shares apply without a restart.
+        once: Look for work only once, and return.
+        cores: The limit on the processor cores that the work uses, if any.
+        tell: Gets each new entry of the site's log.
+        say: Gets all other messages.
+    """
     store = home.store
     log = AuditLog(home.store)
     courier = Courier(store, UrllibHttp(), say=say)
+    # This only checks: it raises `SiteInvalid` unless the site has joined under the policy's name.
     membership.identity_of(store, policy)
+    # The number of the log's newest record. Only later ones are shown.
     told = next(log.records()).number
+    # `alone` takes a file lock, so a second process cannot serve the same site.
     with home.data() as open_data, alone(home.folder / "lock", f"site {policy.name} runs"):
         say(f"Site {policy.name} works on {cores_in_words(cores, policy.cores)}.")
         worker = Worker(
@@ -56,6 +69,7 @@ def serve(
 
         if once:
             work()
+            # Delete the temporary files of earlier work.
             sweep(store, time.time())
         else:
             keep_working(work, store, say)

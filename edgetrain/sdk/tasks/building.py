@@ -49,6 +49,7 @@ def build_task(
     Raises:
         UsageError: `classes` or `max_objects` are invalid, or the task or its imported data define them.
     """
+    # `task` is now completed with the labels and shapes of its imported data. `declared` stays as the file has it.
     declared = task
     if federation is not None:
         task = task_in_use(federation, task)
@@ -61,8 +62,10 @@ def build_task(
         if classes is not None and task.labels == declared.labels:  # they are named for the first time
             if model is None and (model := declared.model_for(is_generated=False)) == PRETRAINED:
                 note(WITHOUT_IMAGES)
+            # No import shows how many objects an image has, so the detector gets a default amount of room.
             task = declared.with_objects(OBJECTS_WITHOUT_DATA)
         task = _configure_detector(declared, task, parse_classes(DataOptions(classes=classes)), max_objects)
+    # The cached program is used only if nothing can have changed. `keep_program` caches a new one.
     built = building.recalled_program(task, model, progress=note) or building.build_program(task, model, progress=note)
     building.keep_program(built, progress=note)
     bucket: str | None = None
@@ -107,6 +110,7 @@ def _configure_detector(declared: Task, task: Task, classes: tuple[str, ...], ma
         )
     if max_objects is not None and not 1 <= max_objects <= limits.PICTURE_OBJECTS:
         raise UsageError(f"--max-objects is {max_objects}: expected 1 to {limits.PICTURE_OBJECTS}")
+    # `with_objects` returns the task itself if the number of objects cannot be set.
     if max_objects is not None and declared.with_objects(max_objects) is declared:
         raise UsageError(
             f"--max-objects: task {declared.name} is not a detector, or its file defines y: expected no --max-objects"

@@ -43,11 +43,14 @@ def update_program(
     index = read_data(federation.data, task, name)
     task = task_of_data(index, task)
     current = _find_program(federation, index)
+    # This raises `TaskChanged` before the slow build if the data no longer fit the task.
     check_belong(_with_encoding(index, current), task, name, name)
     program = None if current is None else current[0]
     try:
         built = load_or_build(task, model_in_use(federation, task), progress=progress)
     except ExtraMissing as error:
+        # Nothing can be built here. The stored program will do if it was built from the same sources, and if a central
+        # training finds their archive.
         if (
             program is None
             or not is_built_from(federation.models, program, task_sha256(task), file_of_task(task))
@@ -71,6 +74,7 @@ def is_outdated(models: ObjectStore, task: str, file: Path) -> bool:
     if program is None:
         return False
     trainer = read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec).trainer
+    # A trainer's program records the checksum of its code. For other tasks, the checksum of the sources is compared.
     if trainer is None:
         return not is_built_from(models, program, digest_of(read_sources(file)), file)
     try:
@@ -141,6 +145,7 @@ def read_data(data: ObjectStore, task: Task, name: str) -> DataIndex:
 
 
 def _find_program(federation: Federation, index: DataIndex) -> tuple[ProgramPointer, TaskSpec] | None:
+    """Return the stored program for these data with its `task.json`, or None if there is none that fits them."""
     try:
         return read_program(federation.models, index)
     except (TaskNotBuilt, TaskChanged):

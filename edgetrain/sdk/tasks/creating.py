@@ -65,6 +65,7 @@ def new_task(
     file = choose_file(name, None if out is None else from_home(Path(out)))
     data_options = DataOptions(**options)
     request = TaskRequest(
+        # The proposal gets the task's name as its file's name, even if `out` names another file.
         file=file.with_stem(name),
         folder=None,
         options=data_options,
@@ -76,6 +77,7 @@ def new_task(
         kind = _choose_kind_without_sample(input, data_options, public=public)
     else:
         kind, format_name = _choose_kind_of_sample(sample, input, data_options)
+        # The task records where its classes and scales come from. Private runs refuse those that come from clients.
         origin = TaskOrigin(kind="public" if public else "clients")
         request = replace(request, folder=open_sample(sample, format_name, data_options), sample=origin)
     proposal = load_propose_module(kind).propose_task(request)
@@ -121,6 +123,7 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
     """Return a sample's kind of input and its format, or raise `UsageError` if the options do not fit them."""
     if not is_frame(sample) and not isinstance(sample, str | os.PathLike):
         raise UsageError(f"the sample is of type {type(sample).__name__}: expected a file, a folder or a DataFrame")
+    # The formats in which the sample might be read. A DataFrame is read like a CSV file.
     formats = ["csv"]
     if is_frame(sample):
         check_frame_options(options)
@@ -136,6 +139,7 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
                 formats.append(named.formats[0].name)
     contents = list_formats()[formats[0]].contents
     kind = choose_kind(formats[0], options.given()) if name is None else _get_named_kind(name)
+    # A format that divides its examples among clients cannot be the data of one device or site.
     usable = [one.name for one in kind.formats if not one.names_clients]
     if (format_name := next((one for one in formats if one in usable), None)) is None:
         expected = "files as a device or a site has them" if name is None else f"{kind.noun}, or another --input"

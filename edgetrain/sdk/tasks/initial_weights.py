@@ -37,6 +37,8 @@ def store_seeded_weights(federation: Federation, name: str, task: Callable[[], T
     key = keys.seeded_weights(name, program.program_id, seed)
     if federation.models.find(key) is not None:
         return
+    # `task()` may return a stand-in from a cache, which has the task's attributes without its code. `real_task`
+    # executes the file.
     fitted = task_in_use(federation, real_task(task())).with_model(spec.model)
     drawn = (
         _initialise_trainer(fitted, seed)
@@ -46,6 +48,7 @@ def store_seeded_weights(federation: Federation, name: str, task: Callable[[], T
     if tuple(TensorSpec(name=weight, shape=array.shape) for weight, array in drawn.items()) != spec.weights:
         raise TaskChanged(f"the model of task {name!r} has changed since its program was built: import the task again")
     body = weights.encode(drawn)
+    # The program's own weights were drawn with `INITIAL_SEED`. If another seed gives the same bytes, it has no effect.
     if seed != INITIAL_SEED and body == federation.models.get(file_of(program, keys.WEIGHTS_FILE).key):
         if fitted.is_trainer:
             raise UsageError(

@@ -63,6 +63,7 @@ def with_names(models: ObjectStore, task: Task, built: BuiltProgram, index: Data
     built = built.for_data(index)
     current = current_program(models, task.name)
     named = built.for_task(task, index)
+    # `for_task` returns the same object if it has no names to add. Otherwise its result has another id.
     if named is built or current is None or current.program_id != built.program_id:
         return named
     return built if is_built_from(models, current, task_sha256(task), file_of_task(task)) else named
@@ -85,6 +86,7 @@ def store_build(
     """
     models = federation.models
     sha256 = task_sha256(task)
+    # The origin says where the task's classes and scales come from. A task that declares none counts as public.
     origin = task.task_origin or TaskOrigin(kind="public")
 
     def charge(budget: PrivacyBudget) -> PrivacyBudget:
@@ -113,10 +115,12 @@ def use_program(models: ObjectStore, program: ProgramPointer, in_use: ProgramPoi
     belong to the new build keep it.
     """
     current = current_program(models, program.task)
+    # The build is current already. Writing the pointer again could lose its `previous`.
     if current is not None and current.model_copy(update={"previous": None}) == program:
         return
     previous = None
     if in_use is not None and in_use.program_id != program.program_id:
+        # Only one earlier program is kept, and not a chain of them.
         previous = in_use.model_copy(update={"previous": None})
     body = program.model_copy(update={"previous": previous}).model_dump_json().encode()
     models.put(keys.program_pointer(program.task), body, content_type=JSON)
@@ -133,6 +137,7 @@ def _entry(task: str, program_id: str, name: str, body: bytes) -> FileEntry:
 
 
 def _store(models: ObjectStore, entry: FileEntry, body: bytes) -> bool:
+    """Store a file, and return whether it is new. Raises `DataInvalid` if its key has other content."""
     written = models.put_once(entry.key, body)
     if not written.created and models.get(entry.key) != body:
         raise DataInvalid(f"{entry.key} has unexpected content: a stored training program was modified")

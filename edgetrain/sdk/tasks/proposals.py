@@ -59,6 +59,8 @@ def open_or_generate_task(
     from edgetrain.tasks.files.new_task import note_hidden_module
     from edgetrain.tasks.registry import choose_new_task_file, get_task_lazily
 
+    # First find out what could generate a task: a public `dataset`, or a `kind` of input. The function given here
+    # returns the existing task, if there is one.
     options = detect_format(
         options, lambda: None if choose_new_task_file(name) else get_task_lazily(name, reporter.note)
     )
@@ -68,6 +70,7 @@ def open_or_generate_task(
     if model == Trees.name and source != "csv" and choose_new_task_file(name) is not None:
         other = "" if source is None else f" in place of {flag(source)}"
         raise UsageError(f"--model trees generates a task from tables: expected --csv{other}, or no --model")
+    # None if the task exists, or if these data cannot generate one. It is then looked up by its name.
     file = choose_new_task_file(name) if dataset or kind else None
     if file is None:
         with open_existing_task(get_task_lazily(name, reporter.note), options, reporter, frames) as task:
@@ -92,6 +95,7 @@ def open_or_generate_task(
         )
         proposal = load_propose_module(kind).propose_task(request)
         place = str(folder.path)
+    # Some settings depend on the examples as the task encodes them, so they need a draft of the task first.
     if proposal.refine is not None:
         proposal = _refine_draft(proposal.source, proposal.refine, file, reporter)
     with _write_provisionally(file, proposal.source):
@@ -101,6 +105,7 @@ def open_or_generate_task(
             reporter.note(reason)
         reporter.note(Detail(f"\n{proposal.source}"))
         note_hidden_module(file, reporter.note)
+        # A proposal has a `basis` if it was made from something other than the data.
         if proposal.basis is None:
             yield _load_generated_task(path, reporter)
         else:  # the data and the options may contradict it, as they may an existing task
@@ -159,6 +164,7 @@ def _refine_draft(draft: str, refine: Callable[["Task"], Proposal], file: Path, 
             scratch = stack.enter_context(open_scratch(file.resolve().parent))
             write_files(scratch, {file.name: draft.encode()})
         proposal = refine(_load_generated_task(str(scratch / file.name), reporter))
+    # Forget what was recorded for the cache while the draft was executed: the final file differs from it.
     stop_recording()
     return proposal
 
@@ -190,6 +196,7 @@ def _check_public_values(task: "Task", public: "PublicValues | None") -> None:
 
     if public is None or not (public.bounds or public.categories):
         return
+    # `given` is the checksum of the public values, which was written into the task's file.
     if task.task_origin is None or task.task_origin.given != public.checksum:
         raise refuse_option_of_new_task(
             task, f"--bounds and --categories are for a new task, and task {task.name} was not generated from these"

@@ -28,6 +28,7 @@ def list_settings(task: Task) -> tuple[TaskSetting, ...]:
         "metrics": task.metrics,
         "class_weight": weights,
     }
+    # The settings that the task sets itself. `model_fields_set` has the fields that were not left at their defaults.
     stated = {name for name in ("kind", "loss", "metrics") if is_stated(type(task), name)} | client.model_fields_set
     if weights is not None:
         stated.add("class_weight")
@@ -37,17 +38,20 @@ def list_settings(task: Task) -> tuple[TaskSetting, ...]:
     for name in ClientSettings.model_fields:
         if name not in OptimizerSettings.model_fields:
             values[name] = getattr(client, name)
+        # The chosen optimiser's own settings, with their defaults, are listed directly after the learning rate.
         if name == "learning_rate":
             values |= client.of_optimizer
     if isinstance(task, TrainerTask):
         shown = {"metrics", "class_thresholds", *settings_read(task.takes), *(["kind"] if task.labels else [])}
         values = {name: value for name, value in values.items() if name in shown} | dict(client.tunable or {})
         stated |= {*task.tunable}
+    # A learner, such as boosted trees, has settings of its own in place of the clients' training settings.
     if task.learner is not None:
         values = {name: value for name, value in values.items() if name not in ClientSettings.model_fields}
         values |= {"learner": task.learner.name, **task.learner.model_dump(exclude_none=True)}
         stated |= {"learner", *task.learner.model_fields_set}
     origins = {name: task.origins.get(name) or (OF_THE_TASK if name in stated else DEFAULT) for name in values}
+    # An optimiser from `compile` brings its settings with it, so they are not shown as Edgetrain's defaults.
     if origins.get("optimizer") == COMPILE:
         origins |= {name: COMPILE for name in client.of_optimizer if origins[name] == DEFAULT}
     return tuple(

@@ -59,6 +59,7 @@ def is_built_from(models: ObjectStore, program: ProgramPointer, sha256: str | No
     if file is None or (key := find_job_archive(models, program)) is None:
         return False
     files = files_of(file)
+    # `files_of` has only the sources inside the task's folder, and `read_sources` also has those outside it.
     if len(files) < len(read_sources(file)):
         return False
     archive = _StoredArchive(models, key)
@@ -93,6 +94,7 @@ def remove_stray_files(models: ObjectStore, task: str, paths: Collection[str] | 
             removed += [StrayFile(path, len(archive.sources[path]), version.stored_at) for path in going]
             for path in going:
                 del archive.members[f"{SOURCES}/{path}"]
+            # A noncurrent version is only deleted. The current one is first written again without the stray files.
             # In a bucket without versioning the new object replaces the old one, and has its id.
             if not version.is_latest or models.put(key, pack(archive.members)).version_id != version.version_id:
                 obsolete.append(version)

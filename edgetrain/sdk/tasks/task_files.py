@@ -37,11 +37,14 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     if run_id is not None and federation.runs.find(keys.run_record(run_id)) is not None:
         session.check_task(typed)
         return
+    # None unless the task is given as a file or comes from an installed package. Only those are built again.
     task = find_external_task(typed, note)
+    # Devices, sites and trainers bring their own data, so the task may never have had an import.
     needs_no_data = wanted.parsed.devices > 0 or (task is not None and task.is_trainer)
     if needs_no_data:
         build_without_import(session, typed, task, needs_labels=not wanted.parsed.sites)
     session.check_task(typed)
+    # The cloud never runs a trainer's code, so such a run has metrics only if its clients report them.
     is_reported = wanted.parsed.sites_report or wanted.parsed.asks_devices(cloud_measures=False)
     if not is_reported and has_trainer(federation.models, run_input["task"]):
         note(
@@ -79,6 +82,7 @@ def build_without_import(
 
     federation = session.federation
     note = session.reporter.note
+    # A built-in task, or a file in the current folder that is given by its name, is built only if it has no program.
     task = task or find_external_task(typed, note)
     if (
         task is None
@@ -123,6 +127,7 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[
         refuse_central_training(task.name, task.learner)
         update_program(connect(), task, typed, note, for_job=True)
         return task.name
+    # The job knows the installed tasks. For any other name it needs the sources that were uploaded with the program.
     if typed not in task_names():
         federation = connect()
         if has_trainer(federation.models, typed):

@@ -112,6 +112,7 @@ def update_task(
 
 
 def _update_file(data: TaskData, note: Callable[[str], None], *, dry_run: bool) -> TaskUpdateDocument:
+    """Edit the task's text in memory, check the result, and save it unless this is a dry run."""
     task = data.task
     file = data.file
     options = data.options
@@ -154,6 +155,7 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
     """
     task = data.task
     options = data.options
+    # First check that the options give something to add, and that the columns they name exist.
     has_data = bool(data.frames) or (find_format(options) is not None and options.leaf is None)
     named_only = {"classes", "bounds", "categories", "text_column", "ignore_column", "label_column", "missing"}
     if not has_data and not (options.given() and named_only.issuperset(options.given())):
@@ -170,15 +172,21 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
     texts = list_text_columns(options) if has_data else ()
     if unknown := _list_new((*ignored, *texts, *list_texts(options.keep_column)), (*header, *inputs)):
         raise UsageError(f"there is no column {listed(unknown)}: expected one of {listed(header or inputs)}")
+    # Then combine what the data have (`in_data`) with what the options name.
     growth = _add_named_values(task, options, Growth() if has_public_values(task) else in_data, note)
+    # An input is removed if no table has it, or if the user now ignores it.
     gone = tuple(name for name in inputs if name in in_data.gone or not _list_new([name], ignored))
     categories = {name: values for name, values in growth.categories.items() if values and name not in gone}
     growth = replace(growth, gone=gone, categories=categories, incomplete=())
+    # These are new columns whose cells do not show their type. Each comes with the text of its refusal.
     if growth.unclear:
         raise DataFileInvalid(". ".join(growth.unclear.values()))
     for name, values in (("the label", [*growth.classes]), *categories.items()):
+        # This is the number of different words that the survey for a new task remembers of a column.
         if len(values) > REMEMBERED:
             raise DataFileInvalid(f"{name} has {len(values):,} new values: expected at most {REMEMBERED:,}")
+    # The data have something new, but a task from public values gets nothing of it. That is an error if they have new
+    # classes, or if the user has named no values at all. All that follows are notes.
     if has_public_values(task) and describe_growth(in_data) and not (describe_growth(growth) or ignored):
         if in_data.classes or (options.classes, options.bounds, options.categories) == (None, None, None):
             raise UsageError(data.advise(in_data))
@@ -194,6 +202,7 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
         note("The network keeps its layers and settings. A new task gets ones that suit text, and may learn more.")
     for name in _list_new(in_data.incomplete, gone):
         note(f"Some tables lack the column {name}: add it to them, even if empty, or remove it with --ignore-column.")
+    # Test rows are chosen by the task's original columns. Columns that an update has `added` have no part in that.
     if task_columns and (original := _list_new(gone, task_columns.added)):
         note(
             f"Without {listed(original)}, test rows are drawn anew, except in imports of tables that still have all "
@@ -217,11 +226,14 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
         raise UsageError(
             f"task {task.name} has no `columns`: expected neither --bounds nor --categories nor --text-column"
         )
+    # Names are compared in their `plain` form, which ignores letter case and extra spaces.
     inputs = {plain(column.name): column for column in task_columns.columns} if task_columns else {}
+    # In a regression, `labels` has the name of the column to predict.
     label = options.label_column or (task.label_column if task.kind == "classification" else task.labels[0])
     categories = {**growth.categories}
     columns = dict[str, Column]()
     scaled = list[str]()
+    # A named column is the label, a new input, or an existing input. An existing one can only get more categories.
     for column in described:
         old = inputs.get(plain(column.name))
         if plain(column.name) == plain(label):
@@ -229,6 +241,7 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
                 raise UsageError(f"--text-column {shlex.quote(label)} names the label: expected another column")
             classes = tuple(column.values) if isinstance(column, Category) else classes
         elif old is None:
+            # If the data have shown the same new column, theirs is kept in place of a bare `--text-column`.
             if not isinstance(column, Text) or _list_new([column.name], [one.name for one in growth.columns]):
                 columns[plain(column.name)] = column
         elif type(old) is not type(column):
@@ -252,6 +265,7 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
 
 
 def _list_new(names: Sequence[str], known: Sequence[str]) -> list[str]:
+    """Return the names that are not among the `known` ones, ignoring letter case and extra spaces."""
     compared = {*map(plain, known)}
     return [name for name in names if plain(name) not in compared]
 
@@ -264,10 +278,12 @@ def _edit_source(source: TaskFile, data: TaskData, growth: Growth) -> None:
         return
     source.extend_columns("missing", _list_new(list_texts(options.missing), task_columns.missing))
     if describe_growth(growth) or ignored:
+        # Later imports and updates then do not report the columns that are left out as new.
         source.add_known_columns(
             [*task_columns.names, *(one.name for one in growth.columns), *growth.left_out, *ignored]
         )
     if describe_growth(growth) and (public := parse_public_values(options)) is not None:
+        # An import that repeats these `--bounds` and `--categories` is accepted by their checksum.
         source.set_public_checksum(public.checksum)
 
 

@@ -96,6 +96,7 @@ def invite(
             raise UserExists(f"another user has the address {email} (`edgetrain users list`)") from error
         raise _make_name_taken_error(name) from error
     chosen = new_password() if password is None else password
+    # An account without its password or its groups would only block the name, so any failure deletes it again.
     try:
         sign_in.idp.admin_set_user_password(UserPoolId=sign_in.pool_id, Username=name, Password=chosen, Permanent=True)
         for group in groups:
@@ -185,6 +186,7 @@ def operators_without_second_factor(sign_in: SignIn) -> list[str]:
 
     This takes one request for each operator, because Cognito lists factors only for one user at a time.
     """
+    # `ON` means that the pool requires a second factor of everyone.
     if sign_in.idp.get_user_pool_mfa_config(UserPoolId=sign_in.pool_id).get("MfaConfiguration") == "ON":
         return []
     people = (
@@ -282,6 +284,7 @@ def _make_name_taken_error(name: str) -> UserExists:
 
 
 def _members(sign_in: SignIn, group: str) -> set[str]:
+    """Return the names of the people in a group; none if the deployment is too old to have the group."""
     pages = sign_in.idp.get_paginator("list_users_in_group").paginate(UserPoolId=sign_in.pool_id, GroupName=group)
     try:
         return {user["Username"] for page in pages for user in page["Users"]}

@@ -39,7 +39,11 @@ class Machine:
 
 @dataclass(frozen=True, kw_only=True)
 class SignIn:
-    """User pool, API and authoriser of a deployment."""
+    """User pool, API and authoriser of a deployment.
+
+    `url` is where tokens are issued, and `web_url` is the web app's. `idp` is the client for Cognito, and `gateway` the
+    one for API Gateway.
+    """
 
     pool_id: str
     url: str
@@ -51,7 +55,7 @@ class SignIn:
     pause: Callable[[float], None] = time.sleep
 
     def machines(self) -> Iterator[Machine]:
-        """Return all machine users by name."""
+        """Return all machine users, sorted by name."""
         return self._describe_machines(self._list_app_clients())
 
     def find_machine(self, name: str) -> Machine | None:
@@ -59,7 +63,7 @@ class SignIn:
         return next(self._describe_machines(named for named in self._list_app_clients() if named[0] == name), None)
 
     def _list_app_clients(self) -> list[tuple[str, str]]:
-        """Return names and ids of all app clients by name. Not all of them are machine users."""
+        """Return the name and id of each app client, sorted by name. Not all of them are machine users."""
         pages = self.idp.get_paginator("list_user_pool_clients").paginate(UserPoolId=self.pool_id)
         return sorted(
             (client["ClientName"], client["ClientId"]) for page in pages for client in page["UserPoolClients"]
@@ -106,6 +110,7 @@ class SignIn:
         Keeps the authoriser's other settings.
         """
         for attempt in range(ATTEMPTS):
+            # Each pass reads the audience anew, and so checks the write of the pass before it.
             issuer, before = self._jwt()
             after = wanted(before)
             if after == before:

@@ -34,7 +34,10 @@ Public = TypeVar("Public", bound=Callable[..., Any])
 
 
 def word_for_python(role: Role = "operator") -> Callable[[Public], Public]:
-    """Return a decorator for a public function, or for a class with all its public methods."""
+    """Return a decorator for a public function, or for a class with all its public methods.
+
+    `role` says whose program calls it. Only that role's commands are turned into calls.
+    """
 
     def decorate(public: Public) -> Public:
         if not inspect.isclass(public):
@@ -73,6 +76,8 @@ class _Call:
     @contextmanager
     def enter(self) -> Iterator[None]:
         """Reword the notes and the error of the block."""
+        # This context variable makes the rewording available to the code that shows notes, and tells nested calls that
+        # they need not reword.
         token = REWORDING.set(self.reword_text)
         try:
             yield
@@ -90,6 +95,7 @@ class _Call:
         if not _may_advise(text) or text.startswith("\n"):
             return text
         words = choose_vocabulary(self.role, inspect.signature(self.function).parameters)
+        # The text may be of a subclass of `str`, such as `Detail`, and stays one.
         return type(text)(reword(text, words, {*_find_own_texts(self.arguments)}))
 
     def reword_result(self, result: Any) -> Any:
@@ -98,6 +104,7 @@ class _Call:
             return self._reword_items(result)
         if isinstance(result, EdgetrainError):
             self._reword_error(result)
+        # An object of one of the API's own classes is changed in place. Dataclasses and documents are copied.
         elif hasattr(type(result), MARK):
             vars(result).update(self._reword_fields(result))
         elif is_dataclass(result) and not isinstance(result, type):
@@ -159,5 +166,6 @@ def _find_own_texts(value: object) -> Iterator[str]:
     elif isinstance(value, list | tuple):
         for item in value:
             yield from _find_own_texts(item)
+    # This recognises a DataFrame without importing pandas.
     elif hasattr(value, "iloc") and hasattr(value, "columns"):
         yield from _find_own_texts([*value.columns])

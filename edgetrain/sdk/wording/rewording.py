@@ -21,6 +21,9 @@ PROSE: Final = (
 )
 #: A value in a shell's quotes, or a word without the punctuation after it.
 VALUE: Final = r"""(?:'[^']*'|"'")+|(?!--)[^\s`()]*(?:\.\.\.|[^\s`().,;:])"""
+# An option at the start of the text, or after a space or an opening bracket. Its groups are the `value` that follows
+# it, unless that is a word of `PROSE`; `other`, a second value after "or"; and `more`, which is set if another option
+# follows, so that the keywords need a comma between them.
 OPTION: Final = (
     rf"(?<![^\s(])(?P<option>--[a-z][a-z-]*)(?![\w/=-]|\.\w)"
     rf"(?: (?!(?:{PROSE})(?:[.,;:]?\s|[.,;:]?$))(?P<value>{VALUE})(?: or (?P<other>[a-z][a-z-]*))?)?"
@@ -49,8 +52,10 @@ def reword(text: str, words: Vocabulary, own_texts: Collection[str] = ()) -> str
             return f"`{_reword_code(found['code'], words) or found['code']}`"
         return _reword_option(found, words) if found["option"] else found[0]
 
+    # The longest text comes first, so that a shorter one cannot match only its beginning.
     own = [rf"{re.escape(one)}(?![\w-])" for one in sorted(own_texts, key=len, reverse=True)]
     reworded = re.sub("|".join([*own, QUOTED, CODE, OPTION]), replace, text)
+    # "rounds (--rounds)" has become "rounds (rounds=)", of which the name is enough.
     return NAMED_TWICE.sub(r"\1", reworded)
 
 
@@ -106,6 +111,7 @@ def _format_arguments(typed: Sequence[str], keywords: Mapping[str, Keyword], *, 
     """Return the arguments of a call; None if an option has no keyword."""
     unnamed: list[str] = []
     named: dict[Keyword, list[str]] = {}
+    # The list that gets the next plain word: the values of an option that still waits for one, or else `unnamed`.
     receiver = unnamed
     for word in typed:
         if not re.match(r"--?[a-z]", word):
@@ -119,6 +125,7 @@ def _format_arguments(typed: Sequence[str], keywords: Mapping[str, Keyword], *, 
         if value:
             values.append(value)
         receiver = unnamed if value or keyword.constant else values
+    # The first argument is taken for a name, so it is quoted even if it has only digits.
     arguments = [_format_value(word, is_text=place == 0) for place, word in enumerate(unnamed)]
     arguments += [_format_keyword(keyword, values, blank=blank) for keyword, values in named.items()]
     return ", ".join(arguments)
@@ -134,4 +141,5 @@ def _format_keyword(keyword: Keyword, values: Sequence[str], *, blank: str) -> s
 
 def _format_value(word: str, *, is_text: bool) -> str:
     is_number = not is_text and NUMBER.fullmatch(word) is not None
+    # JSON's notation of a text is also a string literal in Python.
     return word if is_number or word in PLACEHOLDERS else json.dumps(word, ensure_ascii=False)

@@ -1,4 +1,7 @@
-"""What Python calls the commands and options that messages advise."""
+"""The Python names of the commands and options that messages advise, for `rewording.py`.
+
+For example, the option `--min-score` is the keyword `min_score`, and `edgetrain runs list` is `deployment.runs()`.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -22,6 +25,7 @@ class Keyword:
     name: str
     constant: str | None = None
     is_text: bool = False
+    # The allowed values. In "--option a or b", the second word is quoted only if it is one of them.
     choices: tuple[str, ...] = ()
 
 
@@ -107,6 +111,8 @@ OF_COMMANDS: Final = {
 
 def choose_vocabulary(role: Role, parameters: Mapping[str, Parameter]) -> Vocabulary:
     """Return the words for the messages of a call with these parameters."""
+    # Later entries replace earlier ones. Each parameter stands for the option of its name, and one with a boolean
+    # default is a switch.
     own = {"--verbose": Keyword("progress", "YOUR_REPORTER")}
     own |= {option: keyword for option, keyword in RENAMED.items() if keyword.name in parameters}
     for name, parameter in parameters.items():
@@ -118,6 +124,7 @@ def choose_vocabulary(role: Role, parameters: Mapping[str, Parameter]) -> Vocabu
 
 @cache
 def _list_operators_keywords() -> dict[str, Keyword]:
+    """Return the keywords for the options of runs and of data, and those in `SHARED`, by option."""
     table = {**RunOptions.__annotations__, **DATA_ANNOTATIONS}
     return dict(pair for name, annotation in table.items() for pair in _list_spellings(name, annotation)) | SHARED
 
@@ -130,6 +137,7 @@ def _list_spellings(name: str, annotation: Any) -> Iterator[tuple[str, Keyword]]
     choices = list_choices(annotation)
     for spelling in option.flags or (flag(name),):
         if bool in types:
+            # A switch is declared as `--name/--no-name`, or with only the first half.
             yield from zip(spelling.split("/"), (Keyword(name, "True"), Keyword(name, "False")), strict=False)
         else:
             yield spelling, Keyword(name, is_text=int not in types and float not in types, choices=choices)

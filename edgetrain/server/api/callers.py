@@ -109,10 +109,12 @@ def changing(devices: DeviceStore, request: Request) -> str:
         RequestRefused: the token is for reading, or was used before.
     """
     caller = request.caller
+    # `caller["token"]` is the token's id, which begins with `read-` if the device uses it for many reading requests.
     if purpose_of(caller["token"]) == "read":
         raise RequestRefused(
             "the token is only valid for reading: expected a new token for each change", code="token_for_reading"
         )
+    # The used id is remembered until the time `until`, after which the authoriser refuses the token anyway.
     if not devices.spend(caller["device"], caller["token"], float(caller["until"])):
         raise RequestRefused("the token was already used: expected a new token for each change", code="token_used")
     return caller["device"]

@@ -49,7 +49,8 @@ class Request:
     """A request.
 
     Header names are lower-case; `query` is percent-encoded, as sent.
-    `claims` come from a person's verified token, `caller` from the authoriser of devices.
+    `claims` come from the verified token of a person or a machine user. `caller` comes from the authoriser of devices
+    and sites, and is empty for all others (`devices/authorise_device.py`). `path` has the path parameters by name.
     """
 
     headers: Mapping[str, str] = field(default_factory=dict)

@@ -46,6 +46,7 @@ TAGS: Final = {
 PATH_PARAMETERS: Final[dict[str, Json]] = {
     "task": {"schema": TASK, "example": "objects"},
     "version": {"schema": VERSION, "example": 1},
+    # `TASK` is the schema of any name or id.
     "run": {"schema": TASK, "example": samples.RUN["run_id"]},
     "device": {"schema": TASK, "description": "The device's id", "example": "0" * 32},
     "fleet": {"schema": TASK, "description": "The fleet's name", "example": "pumps"},
@@ -91,6 +92,8 @@ def document(sign_in_url: str = SIGN_IN_URL) -> Json:
     types: list[Any] = [ErrorReply, GatewayReply]
     types += [route.body for route in ROUTES.values() if route.body]
     types += [reply.body for route in ROUTES.values() for reply in route.replies.values() if reply.body]
+    # Pydantic describes all types at once, so that they share their definitions. `references` has each type's schema
+    # under the key (type, mode).
     references, definitions = TypeAdapter.json_schemas(
         [(kind, "validation", TypeAdapter(kind)) for kind in types], ref_template="#/components/schemas/{model}"
     )
@@ -121,6 +124,7 @@ def document(sign_in_url: str = SIGN_IN_URL) -> Json:
         "paths": paths,
         "components": {
             "schemas": dict(sorted(definitions["$defs"].items())),
+            # The shared responses for a status that only API Gateway sends, and no error code of a route.
             "responses": {f"Gateway{status}": refusal(status, [], True) for status in GATEWAY},
             "securitySchemes": {"signIn": _sign_in(sign_in_url), "device": DEVICE_TOKEN},
         },
@@ -169,10 +173,12 @@ def _operation(name: str, route: ApiRoute, schemas: dict[Any, Json]) -> Json:
 
 
 def _security(route: ApiRoute) -> list[Json]:
+    """Return the alternative ways to be authorised: a device's token, or any one scope. None: the route is public."""
     return [{"device": []}] if route.for_devices else [{"signIn": [scopes.written(scope)]} for scope in route.scopes]
 
 
 def _parameters(route: ApiRoute) -> list[Json]:
+    """Describe a route's parameters: those of its path, of its query, and its headers."""
     entries = [
         {
             "name": name,

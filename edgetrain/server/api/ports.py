@@ -66,7 +66,10 @@ class Endpoints(Protocol):
         max_detections: int | None,
         count: bool = True,
     ) -> Found:
-        """Detect the objects in a JPEG or PNG image; None selects the detector's default."""
+        """Detect the objects in a JPEG or PNG image; None selects the detector's default.
+
+        Without `count`, the request is left out of the monitoring.
+        """
         ...
 
     def predict(
@@ -79,7 +82,10 @@ class Endpoints(Protocol):
         max_detections: int | None,
         notation: Mapping[str, str],
     ) -> Predicted:
-        """Return the live version's answers to JSON, a CSV file or an image. `notation` says how rows are written."""
+        """Return the live version's answers to JSON, a CSV file or an image.
+
+        `notation` has options for the endpoint, such as how the cells of rows are written.
+        """
         ...
 
 

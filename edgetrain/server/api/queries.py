@@ -146,6 +146,7 @@ class FleetQuery(Contract):
     limit: int = Field(
         default=limits.DEFAULT_FLEET_PAGE, ge=1, le=limits.FLEET_PAGE, description="Maximum number on a page"
     )
+    # For devices this is a name and an id of up to 64 characters each, with `~` between them.
     next: str | None = Field(default=None, pattern="^[A-Za-z0-9_~-]{1,129}$", description=NEXT)
 
 

@@ -59,10 +59,12 @@ class Recorder:
             kind=kind,
             who=who,
             action=name,
+            # All path parameters are kept, but only the declared fields of the body.
             details=_values(request.path, request.path) | _values(_object(request.body), declared.records.body),
             result="unknown",
             error=None,
         )
+        # This is the route without a token: an enrolment. The caller's name is known only from the reply.
         if change.kind == "invited":
             response = route(request)
             done = _done(change, declared, response)
@@ -133,5 +135,6 @@ def _part_text(part: object) -> str:
     if isinstance(part, str):
         return part
     if isinstance(part, list | dict):
+        # Nested values are not recorded.
         return "..."
     return json.dumps(part)

@@ -38,6 +38,7 @@ def add_device_feedback(
     if "file" not in body:
         raise RequestRefused(f'the body has no "file": expected {EXPECTED}', code="file_missing")
     correction = correction_of(body, EXPECTED)
+    # This uses up the request's token, which is valid for one change, and returns the device's id.
     device = changing(devices, request)
     added = add_feedback(store, catalogue, correction, source=f"device:{device}", now=now())
     reply = FeedbackReceipt(id=added.id, task=added.task, status=added.status)

@@ -32,12 +32,14 @@ def add_device_report(
     """
     parameters(request)
     report = read_body(request, DeviceReport, limits.MESSAGE_BYTES + limits.MAX_COUNTS_BYTES)
+    # The counts go to the monitoring, and the report is stored without them.
     part = report.counts
     report = report.model_copy(update={"counts": None})
     if part and part.counts and (size := len(part.counts.model_dump_json().encode())) > limits.MAX_COUNTS_BYTES:
         raise RequestRefused(
             f"the counts have {size} bytes: expected at most {limits.MAX_COUNTS_BYTES}", code="body_invalid"
         )
+    # This uses up the request's token, which is valid for one change, and returns the device's id.
     device = changing(devices, request)
     moment = now()
     reported_at = moment.isoformat(timespec="seconds")
@@ -45,6 +47,7 @@ def add_device_report(
     # Counts of other versions come from a device that was away, and concern nothing that should still run.
     if part and rollout and part.version in (rollout.ordered.version, rollout.ordered.previous):
         devices.monitoring.receive(ReceivedCounts(task=report.task, source=device, received_at=reported_at, part=part))
+    # The headers say what the device can run. `lack` names what it is missing for the version that it is assigned.
     lack = None if rollout is None else find_lack(rollout, device, request.headers)
     upgrade_for = version_for(rollout, device) if rollout and lack else None
     row = ReportRow(device=device, report=report, reported_at=reported_at, upgrade_for=upgrade_for, lacks=lack)
@@ -52,6 +55,7 @@ def add_device_report(
     if upgrade_for is not None:
         raise RequestRefused(upgrade_advice(report.task, upgrade_for, lack), code="upgrade_needed")
     if rollout is not None:
+        # Each report adds 0 or 100, so the metric's average is the percentage of reports that show a stalled roll-out.
         measures.add("AddDeviceReportStalled", 100 * stands_still(rollout, device, report, moment))
         if report.failure is not None and _is_of(rollout, report.failure):
             _count_failure(devices, measures, rollout, device, report.failure, moment)
@@ -66,10 +70,13 @@ def _count_failure(
     The threshold follows the task's devices as they are now: some may have joined or left since the roll-out began.
     """
     task = current.ordered.task
+    # A roll-out's order gets a new sequence number whenever it is renewed. Failures are counted under the first one, so
+    # that the count lasts through the whole roll-out.
     first = current.first_order.sequence
     is_new_failure, failed = devices.fail(task, device, failure.model_copy(update={"sequence": first}))
     if is_new_failure:
         measures.add("AddDeviceReportFailed")
+    # A repeated failure matters only if the threshold is reached but the halt has not been stored yet.
     if current.state == "HALTED" or (not is_new_failure and failed < current.halts_at):
         return
     candidates = devices.task_devices.sample(task, moment.timestamp()).candidates

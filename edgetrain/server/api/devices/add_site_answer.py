@@ -37,6 +37,7 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
     site = site_of(request)
     answer = read_body(request, SiteAnswer, limits.SITE_ANSWER_BYTES)
     body = _decode_inline_update(answer)
+    # This uses up the request's token, which is valid for one change.
     changing(devices, request)
     job = _check_ticket(answer, sites.job(site, answer.run_id))
     reply = UpdateReply(counted=False)
@@ -47,6 +48,7 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
         except RequestRefused:
             _end_job(rounds, sites, job, answer)
             raise
+    # With an upload URL the job stays open, because the site answers again after its upload.
     if reply.upload is None:
         _end_job(rounds, sites, job, answer)
     return Response(200, reply, {"Cache-Control": NO_STORE})
@@ -92,6 +94,7 @@ def _count(
         if isinstance(verdict, Refusal)
         else {"state": "COUNTED", "receipt": verdict}
     )
+    # This returns the row that was stored first, so a repeated answer gets the same verdict.
     row = rounds.tickets.add_ticket(
         opened.run_id, opened.round, row_keys.site_ticket(site), row.model_copy(update=fields)
     )

@@ -45,6 +45,7 @@ def enrol_device(
     except KeyInvalid as error:
         raise RequestRefused(str(error), code="body_invalid") from error
     device = fingerprint(key).hex()[:ID_DIGITS]
+    # Codes are stored only by their hash. `use` gives `_check_wake` the code's row before the code is used up.
     digest = hashlib.sha256(enrolment.code.encode()).hexdigest()
     try:
         code = devices.codes.use(digest, device, now().timestamp(), partial(_check_wake, wake, enrolment.wake))
@@ -64,6 +65,7 @@ def enrol_device(
         sites.change_site(code.name, partial(_joined, joined))
     if not devices.add_device(row):  # this key has enrolled before
         row = devices.device(device) or row
+    # A code with a `count` is that of a whole fleet of devices.
     elif code.count is not None and devices.codes.is_cancelled(digest, code):
         # Its fleet may have been suspended or revoked since it used the code, without finding its row.
         devices.revoke(device, row.enrolled_at)
@@ -80,6 +82,7 @@ def _check_wake(wake: Wake, function: str | None, code: EnrolmentRow) -> None:
     `function` is the function's ARN, or None for a device and for a site on a server.
     """
     invited = None if code.site is None else code.site.account
+    # The account is the fifth part of an ARN: `arn:aws:lambda:REGION:ACCOUNT:function:NAME`.
     account = None if function is None else function.split(":")[4]
     if invited != account:
         if code.site is None:
@@ -91,6 +94,7 @@ def _check_wake(wake: Wake, function: str | None, code: EnrolmentRow) -> None:
         raise RequestRefused(
             f"the code is for {meant}: use it there, or ask for another invitation", code="enrolment_refused"
         )
+    # Without a message, `wake` makes a dry run, which only tests whether the function may be invoked.
     if function is not None and (obstacle := wake(function, None)) is not None:
         cause = NOT_ADMITTED if obstacle == "gone" else OBSTACLES[obstacle].format(region=region_of(function))
         raise RequestRefused(

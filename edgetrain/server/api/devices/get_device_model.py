@@ -60,6 +60,7 @@ def get_device_model(
     headers = {"ETag": f'"{digest}"', "Cache-Control": NO_STORE, **reporting}
     if pause is not None:
         headers["Retry-After"] = str(pause)
+    # `names` tells whether the header lists this ETag.
     if names(request.headers.get("if-none-match", ""), headers["ETag"]):
         return Response(304, None, headers)
     catalogue = Catalogue(store)  # not cached, because a version's number may be used again after a restore
@@ -88,6 +89,8 @@ def _choose_pace(
     task = request.path["task"]
     poll_seconds = read_poll_seconds(request)
     reporting = {}
+    # A roll-out in stages advances by what devices report, so these headers ask for reports and counts in time for each
+    # stage. With `X-Compared-Version`, the device also counts the previous version's answers to the same inputs.
     if rollout is not None and rollout.stages is not None and rollout.is_staged:
         seconds = compute_stage_report_seconds(rollout.stages.plan.wait_seconds, pace.count_clients(now))
         reporting = {"X-Staged": "yes", "X-Report-Seconds": str(seconds)}
@@ -98,9 +101,12 @@ def _choose_pace(
             reporting["X-Compared-Version"] = str(order.previous)
     # Without a roll-out the task is left out, so that a device cannot count more than once by inventing names.
     client = f"{request.caller['device']}/{'' if rollout is None else task}"
+    # A device that names no interval does not follow `Retry-After`. It still adds to the fleet's load.
     if poll_seconds is None:
         pace.count_unpaced(client, now)
         return None, reporting
+    # The pause is the longer of two: `least`, which lets a device sleep while no roll-out is recent, and the one that
+    # keeps the whole fleet below its rate of requests.
     least = poll_seconds
     if request.headers.get("x-may-sleep") == "yes" and (rollout is None or not is_rollout_recent(rollout, now)):
         least = pace.choose_idle_pause(task, poll_seconds, now)
@@ -124,6 +130,7 @@ def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, versi
     try:
         signature = store.get(keys.model_file(task, version, choose_signature_file(stored, public)))
     except ObjectNotFound as error:
+        # Both forms are the same, so the missing signature is not the result of an upgrade.
         if public == stored:
             raise
         raise RequestRefused(

@@ -46,18 +46,21 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
     for job in sorted(jobs, key=lambda job: job.opened_at):
         if job.outcome.result is None and _is_awaited(rounds, job, now):
             visit = SiteVisit(at=now, software=software_of(request.headers))
+            # A site that ignores the model's class thresholds would count other answers, so it is asked for no metrics.
             lacks_thresholds = job.training is not None and would_count_otherwise(job.training, features)
             sites.change_job(site, job.terms.run_id, partial(_asked, job, visit, lacks_thresholds), job)
             training = None
             if job.training is not None:
                 training = ticket_of(rounds, job.training, site, now, features, job.last_update, names_features=True)
             terms = job.terms.model_copy(update={"wants_metrics": False}) if lacks_thresholds else job.terms
+            # `alone` asks the site also to train a model on its own data, for comparison.
             if terms.alone is not None and PERSONAL not in features:  # it would refuse the whole work
                 terms = terms.model_copy(update={"alone": terms.alone.drop_local_step()})
             ticket = SiteTicket(
                 terms=terms,
                 ticket=job.ticket,
                 seconds=job.deadline - now,
+                # A site answers with its job's ticket, so that replaces the id that `ticket_of` has derived.
                 training=None if training is None else training.model_copy(update={"ticket": job.ticket}),
                 first=None if job.first is None else file_of(rounds.runs, job.first),
             )
@@ -71,7 +74,7 @@ def get_site_program(models: ObjectStore, request: Request) -> Response:
     Raises:
         RequestRefused: the caller is not a site, or a parameter is wrong.
     """
-    site_of(request)
+    site_of(request)  # raises if the caller is a device
     query = read_query(request, SiteProgramQuery)
     spec = find_spec_by_hash(models, query.task, query.program)
     return Response(204 if spec is None else 200, spec, {"Cache-Control": NO_STORE})

@@ -1,4 +1,8 @@
-"""Routes that devices and sites call with their own keys."""
+"""Routes that devices and sites call with their own keys.
+
+This is only the table of declarations; `ApiRoute` explains their fields. The arguments without a name are the method
+and path, the group and the title in the OpenAPI document, the replies, the error codes, and a longer description.
+"""
 
 from dataclasses import replace
 from typing import Any, Final
@@ -59,6 +63,7 @@ ANY_MODEL: Final = {
     ),
     "X-Runtimes": "`onnx` if the device has ONNX Runtime; without it, it gets no trainer's model",
 }
+# The files from which a version's classes are read, against which feedback is checked.
 LABELS: Final = (patterns.MANIFESTS, patterns.DETECTORS, patterns.VERSION_SPECS)
 
 

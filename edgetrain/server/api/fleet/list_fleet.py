@@ -58,7 +58,7 @@ def _search(fleet: Fleet, query: DevicesQuery) -> tuple[list[DeviceRow], str | N
     if query.health is not None:
         return fleet.find_unhealthy(query.limit, query.next, with_missing=query.health == "troubled")
     if query.fleet is not None:
-        fleet.devices.names.catch_up()
+        fleet.devices.names.catch_up()  # adds some of the devices that an earlier version has not indexed
         return fleet.devices.names.page_of_fleet(query.fleet, limit=query.limit, after=query.next)
     if query.task is not None:
         members, last = fleet.devices.task_devices.page(query.task, fleet.now(), limit=query.limit, after=query.next)

@@ -113,6 +113,8 @@ class Fleet:
             after: The id after which to search; None begins with the first.
             with_missing: Whether to add devices that have fallen silent, or for which a round has waited in vain.
         """
+        # The reports come sorted by device. One device more than the limit is read, so that the loop below can tell
+        # whether any remain.
         by_device = groupby(self.devices.reports_after(after), lambda row: row.device)
         page = {device: list(reports) for device, reports in islice(by_device, limits.FLEET_SEARCHED_DEVICES + 1)}
         assess = self._make_assessor(chain.from_iterable(page.values()))
@@ -123,6 +125,7 @@ class Fleet:
             health = assess(row).health
             return health == "unhealthy" or (with_missing and health == "silent" and row.reported_at > since)
 
+        # Absent devices are known from their check-ins, and may have no report.
         absent = {device for device in self._find_absent() if device > (after or "")} if with_missing else set()
         for searched, device in enumerate(sorted({*page, *absent})):
             if len(unhealthy) == limit or searched == limits.FLEET_SEARCHED_DEVICES:
@@ -156,6 +159,7 @@ class Fleet:
 
 
 def _describe_report(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None) -> DeviceModelEntry:
+    # The failure is added separately, with the number by which operators know its roll-out.
     reported = row.report.model_dump(include=set(DeviceModelEntry.model_fields) - {"failure"})
     return DeviceModelEntry(
         **reported | assess_health(row, rollout, now, source).model_dump(),
@@ -173,6 +177,7 @@ def _training(device: DeviceRow, task: str, row: CheckIn) -> DeviceTraining:
         refused=row.refused,
         reason=row.reason,
         suspended_at=row.set_aside_at,
+        # The device's report (None here) has no part in this.
         is_absent=TaskDevice(device, None, row).is_absent,
     )
 
@@ -216,6 +221,8 @@ def _visit(job: SiteJob) -> SiteVisit | None:
 def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
     # Earlier work is that of a site that had the name before.
     jobs = sorted((job for job in jobs if utc(job.opened_at) >= row.joined_at), key=lambda job: -job.opened_at)
+    # `failure` is the name of an error and a sentence. It is also set while a site has simply not answered yet, so only
+    # work that is over counts.
     refusals = [
         SiteRefusal(run_id=job.terms.run_id, round=job.terms.round, at=utc(job.opened_at, "seconds"), reason=failure[1])
         for job in jobs

@@ -1,4 +1,8 @@
-"""Routes with which operators manage devices and sites."""
+"""Routes with which operators manage devices and sites.
+
+This is only the table of declarations; `ApiRoute` and `Function` explain their fields. Three functions serve all these
+routes, so that listing, inviting and changing each have only the grants that they need.
+"""
 
 from typing import Any, Final
 
@@ -38,6 +42,8 @@ def declare_fleet_route(key: str, summary: str, reply: Reply, *errors: str, **fi
     return ApiRoute(key, "fleet", summary, {200: reply}, errors, FOR_OPERATORS, OPERATORS, **fields)
 
 
+# The partitions of two indexes of devices, by name and by fleet, and of the row that records how far they cover the
+# devices of earlier versions.
 NAMES: Final = row_keys.DYNAMO_DEVICE_NAMES
 MEMBERS: Final = row_keys.DYNAMO_FLEET_MEMBERS
 NAMES_PROGRESS: Final = row_keys.DYNAMO_NAMES_PROGRESS[0]

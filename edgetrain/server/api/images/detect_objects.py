@@ -45,10 +45,12 @@ def detect_objects(images: ImageStore | None, endpoints: Endpoints, measures: Me
         JPEG,
         min_score=query.min_score,
         max_detections=query.max_detections,
+        # The parameter's only value is `no`, which keeps a test request out of the monitoring.
         count=query.count is None,
     )
     if images is not None and task not in endpoints.tasks:
         headers[IMAGE_ID] = _keep(images, sent.body, sent.name)
+    # A row is [class, score, xmin, ymin, xmax, ymax]. The metric is the best score in per cent.
     measures.add("DetectObjectsBestScore", 100 * max((float(row[1]) for row in answer.rows), default=0.0), task=task)
     if answer.version is not None:
         headers[MODEL_VERSION] = answer.version

@@ -118,6 +118,8 @@ def decode_base64(text: str) -> bytes:
     """
     if not text.isascii():
         raise _no_base64("has invalid characters")
+    # The second argument of `translate` has the bytes to delete. Below, anything that remains after deleting all digits
+    # is invalid.
     digits = text.encode("ascii").translate(URL_SAFE, SPACES)
     plain = digits.rstrip(b"=")
     padding = len(digits) - len(plain)

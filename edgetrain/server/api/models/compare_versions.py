@@ -42,6 +42,7 @@ def compare_versions(
     new = catalogue.manifest(task, wanted.version)
     old = catalogue.manifest(task, wanted.beside)
     by_published_metrics = catalogue.compare(new, old)
+    # Both were measured on the same examples, or an earlier comparison has been stored. Nothing needs to run.
     if by_published_metrics.is_same_data:
         return fresh(ComparisonStep(comparison=by_published_metrics))
     # Each step returns a text in place of its result if the versions cannot be measured; it says why.
@@ -58,6 +59,7 @@ def compare_versions(
         )
     # Nothing goes live here. The results are stored if they say enough; otherwise the decision says why they do not.
     decision = judge_pair(stores, pair, results, track_record=None, is_change_accepted=None)
+    # The same call as above now finds the results, if `judge_pair` has stored them.
     measured = catalogue.compare(new, old)
     return fresh(ComparisonStep(comparison=measured, obstacle=None if measured.is_same_data else decision.why))
 

@@ -38,6 +38,7 @@ def get_labels(
         reply = first
     else:
         reply = Labels.of(task, version, catalogue.description(task, version))
+        # A trainer's version has no detector.json, but its attached `model.onnx` may be a detector with a threshold.
         if reply.min_score is None:
             reply = reply.model_copy(update={"min_score": catalogue.attached_min_score(task, version)})
     return Response(200, reply, {"Cache-Control": REVALIDATE})

@@ -66,6 +66,10 @@ def _version(catalogue: Catalogue, manifest: Manifest, beside: Manifest | None, 
 
 
 def _epsilon(lineage: Mapping[str, Any], *, is_declared: bool) -> Epsilon | None:
+    """Return the privacy loss that a version's lineage records, for examples or else for clients; None without one.
+
+    `is_declared` means that a trainer's own code has added the noise, which Edgetrain cannot check.
+    """
     if "example_epsilon" in lineage:
         return Epsilon(
             unit="example", epsilon=lineage["example_epsilon"], delta=lineage["example_delta"], is_declared=is_declared

@@ -33,10 +33,13 @@ def list_models(
     Raises:
         RequestRefused: a parameter is wrong.
     """
+    # `first_versions` has the version that a task's own endpoint serves before any promotion. `can_roll_out` and
+    # `has_endpoints` describe the deployment, and are only passed on to the caller.
     query = read_query(request, ModelsQuery)
     is_overview = query.view is not None
 
     def describe(task: str) -> ModelEntry | None:
+        # Both lists begin with the newest version. The overview's is quicker to make, but may have deleted ones.
         versions = catalogue.list_up_to_newest(task) if is_overview else catalogue.published(task).get(task)
         if not versions:
             return None

@@ -28,6 +28,8 @@ from edgetrain.server.api.runs.routes import PLAN_RUN, WATCHERS
 #: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
 RELEASERS: Final = ("detect", "release", "admin")
 FOR_RELEASERS: Final = "For people of the group `operators`, and machine users with the scope `release` or `admin`."
+# The error codes of the routes that release a version, of any kind of model. `not_a_detector` is also the code for a
+# version without a model that could run there.
 OF_DETECTOR: Final = ("not_an_operator", "version_not_found", "not_a_detector", *OF_TASK)
 
 

@@ -44,12 +44,15 @@ def start_promotion(
     if (endpoint := endpoints.get(task, shared)) is None:
         raise no_endpoint(task)
     manifest = catalogue.usable(task, wanted.version)
+    # A person's choice is refused only for a detector that does not beat a constant box. The comparison with the live
+    # version below gives no more than a warning.
     scores = Scores.without_comparison(manifest.metrics)
     decision = decide_going_live(scores, is_chosen_by_person=True, force=wanted.force)
     if not decision.is_good_enough:
         raise RequestRefused(
             f"version {wanted.version} is not deployed without force: {decision.why}", code="worse_than_constant"
         )
+    # Without first versions, only a promoted version counts as live.
     live = catalogue.live(task, {})
     comparison = None
     if live is not None and live != wanted.version:
@@ -95,6 +98,7 @@ def _running(name: str, promotion: VersionPromotion) -> PromotionEntry:
 
 
 def _why(execution: Execution) -> str:
+    # Step Functions gives a function's error as JSON in the execution's `cause`.
     if execution.error == PromotionFailed.__name__:
         return str(json.loads(execution.cause or "")["errorMessage"])
     return (

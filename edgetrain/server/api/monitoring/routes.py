@@ -43,6 +43,10 @@ FOR_SCHEDULERS: Final = (
 
 
 def _declare_schedule_route(key: str, summary: str, reply: Reply, *errors: str, **fields: Any) -> ApiRoute:
+    """Return the declaration of a route that changes a schedule.
+
+    A script needs both the scopes `runs` and `release`, but API Gateway can only require one of a list.
+    """
     errors = ("not_an_operator", "not_an_admin", *errors, *OF_TASK)
     scopes = WATCHERS if fields["function"] is PLAN_RUN else RELEASERS  # the function checks the other one
     return ApiRoute(key, "releases", summary, {200: reply}, errors, FOR_SCHEDULERS, scopes, **fields)

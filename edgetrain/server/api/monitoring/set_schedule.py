@@ -32,6 +32,8 @@ def set_schedule(
         check_trained(checker.stores.models, task)
         terms = schedule_setting.parse_terms(wanted.every, wanted.at, wanted.monthly_dollars, wanted.total_epsilon, now)
         schedule_setting.refuse_own_fields(wanted.input)
+        # `consent` has the field `accept_interface_change`, if it was given. It is kept out of the checks of the runs,
+        # and stored with the input.
         requested_input, consent = schedule_setting.split_consent({**wanted.input, "task": task}, {}, has_stages=False)
         run_input, notes = schedule_setting.check_attempts(
             checker,
@@ -42,6 +44,7 @@ def set_schedule(
     except PermanentError as error:
         # The message may quote the input, whose JSON can have half of a surrogate pair.
         raise RequestRefused(str(error).encode(errors="backslashreplace").decode(), code="schedule_invalid") from error
+    # None stands for no stages. With `keeps_stages`, those of the schedule that is replaced stay.
     schedule = schedule_setting.make_schedule(checker.stores, terms, run_input | consent, None)
     entry = schedule_setting.store_schedule(store, schedule, terms, keeps_stages=True)
     return fresh(StoredSchedule(entry=entry, notes=tuple(notes)))

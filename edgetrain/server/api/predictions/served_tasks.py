@@ -37,6 +37,7 @@ def list_served_tasks(catalogue: Catalogue, first_versions: Mapping[str, int | N
     names = sorted(published)
     with ThreadPoolExecutor(AT_ONCE) as threads:
         versions = threads.map(partial(catalogue.live, first_versions=first_versions), names)
+        # An endpoint's first version may not be registered yet, and then has no description.
         live = {task: one for task, one in zip(names, versions, strict=True) if one and one in published[task]}
         served = threads.map(partial(_described, catalogue), live, live.values())
     tasks = (ServedTaskEntry(**one.model_dump(include=set(ServedTaskEntry.model_fields))) for one in served)
@@ -61,6 +62,7 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
             code="task_not_found",
         )
     served = _described(catalogue, task, version)
+    # Browsers send this value for a request to the page's own origin, which is how the web app calls the API.
     is_web_app = request.headers.get("sec-fetch-site") == "same-origin"
     # A page that was loaded before an upgrade would ignore the thresholds. Newer pages announce that they apply them.
     if served.thresholds is not None and is_web_app and THRESHOLDS not in features:

@@ -24,10 +24,12 @@ def add_evaluation(rounds: Rounds, devices: DeviceStore, request: Request) -> Re
     """
     parameters(request)
     answer = read_body(request, EvaluationAnswer, limits.TALLY_MESSAGE_BYTES)
+    # This uses up the request's token, which is valid for one change.
     changing(devices, request)
     held = held_ticket(rounds, request, answer.ticket)
     if not held.row.is_evaluation:
         raise RequestRefused("the ticket is for training: expected an update, with its tally", code="ticket_unknown")
+    # `GIVEN` is the state of a ticket that has not been answered yet.
     if held.row.state == "GIVEN" and answer.tally is not None:
         _count(rounds, held, answer.ticket, answer.tally)
     elif held.row.state == "GIVEN":

@@ -20,6 +20,7 @@ def add_heartbeat(rounds: Rounds, request: Request) -> Response:
     held = held_ticket(rounds, request, beat.ticket)
     now = rounds.now()
     opened = held.open_round(now).round
+    # `GIVEN` is the state of a ticket that has not been answered yet.
     is_open = held.row.state == "GIVEN"
     seen_at = 0.0 if beat.has_stopped else now  # a ticket that is handed back looks as if it had long been silent
     has_changed = is_open and rounds.tickets.mark_seen(held.run_id, held.round, beat.ticket, seen_at)

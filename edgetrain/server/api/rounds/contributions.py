@@ -28,6 +28,7 @@ from edgetrain.server.state.waiting import WaitingTasks
 BETWEEN: Final = "~"
 #: Digits of a SHA-256: enough to distinguish people and their browsers, and short enough for an id.
 DIGITS: Final = 20
+# The task, the run's id and the round's number, each as a group: `digits~my-run~3`.
 ROUND_ID: Final = re.compile(BETWEEN.join((*[f"({ID_PATTERN.strip('^$')})"] * 2, "([1-9][0-9]{0,4})")), re.ASCII)
 
 
@@ -104,6 +105,7 @@ def sender_of(request: Request) -> Sender:
     check_not_suspended(request)
     if "device" in request.caller:
         return Sender("device", request.caller["device"])
+    # `sub` is the user's permanent id in the token.
     return Sender("browser", _digest(request.claims["sub"]))
 
 

@@ -49,6 +49,7 @@ def find_declines(
         if opened.closed:
             continue
         row = opened.round
+        # The ticket's id follows from round and client, so no row is read. A refusal counts only for the same deadline.
         offered = OfferedTicket(derive_ticket_id(row, client), format_deadline(row))
         if cause := refused.get(offered) or find_lack(row, features):
             declines[row.run_id] = Decline(round=row.round, opened_at=row.opened_at, cause=cause)
@@ -94,6 +95,7 @@ def _have_all_answered(rounds: Rounds, row: OpenRound, tickets: Sequence[TicketR
     clients = [*islice(rounds.tickets.all_checked_in(row.task), limits.MAX_AWAITED_CLIENTS + 1)]
     if len(clients) > limits.MAX_AWAITED_CLIENTS:
         return False
+    # A ticket that is no longer `GIVEN` has been counted or refused. Either is an answer.
     answered = {
         ticket.client for ticket in tickets if ticket.is_evaluation == row.is_evaluation and ticket.state != "GIVEN"
     }
@@ -106,6 +108,8 @@ def _have_all_answered(rounds: Rounds, row: OpenRound, tickets: Sequence[TicketR
         for check_in in clients
         if check_in.set_aside_at is None and check_in.seen_at > now - ABSENT_SECONDS
     ]
+    # The round waits for the devices that it names, or else for all that are present; but not for those for which a
+    # round has already waited in vain. `enough` is set in place of the `goal` if there are such absent devices.
     awaited = {*(row.only_devices or present)} - {check_in.client for check_in in clients if check_in.is_absent}
     return len(answered) >= (row.enough or row.goal) and answered >= awaited
 

@@ -95,6 +95,9 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     openings = rounds.tickets.openings(task)
     reason_to_wait = find_reason_to_wait(availability)
     has_answered = False
+    # The rounds are narrowed in steps. `visible` leaves out evaluations for a client that cannot measure, `able` has
+    # those whose features it has, and `willing` those that it has not declined. There are no `candidates` while it is
+    # not ready to train, for example because it runs on battery.
     visible = [opened for opened in openings if METRICS in features or not opened.round.is_evaluation]
     able = [opened for opened in visible if features.issuperset(list_required_features(opened.round))]
     declines = find_declines(request, client, features, openings) if sender.kind == "device" else {}
@@ -104,6 +107,7 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     candidates = willing if reason_to_wait is None else []
     for opened in sorted(candidates, key=lambda opened: opened.round.opened_at):
         ticket = _ticket(rounds, opened, known, now)
+        # `GIVEN` is the state of a ticket that is still unused. In any other state the client has done its part.
         has_answered = has_answered or (ticket is not None and ticket.state != "GIVEN")
         # An aborted execution leaves its round open, but no longer waits for updates.
         if ticket is not None and ticket.state == "GIVEN" and rounds.waiting.beat(opened.round.task_token):
@@ -116,6 +120,7 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
                 known.last_updates.get(opened.round.run_id),
                 names_features="features" in query,
             )
+            # `_pause` is called only to count the client among those that poll: an answer with work has no pause.
             if known.seen_at == now:  # otherwise an earlier request has counted it
                 _pause(rounds, task, seen, openings, poll_seconds)
             return Response(200, work, {"Cache-Control": NO_STORE})
@@ -234,12 +239,15 @@ def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> Ticke
     """
     row = opened.round
     client = known.client
+    # A private run may limit the number of rounds in which one client takes part.
     if not known.may_join(row.run_id, row.round, row.device_rounds):
         return None
     if row.only_devices is not None and client not in row.only_devices:
         return None
+    # A round that is about to end gives no ticket.
     if not opened.waits(now + limits.MIN_TICKET_SECONDS):
         return None
+    # If more clients are available than the round needs, a random share of them gets a head start.
     if row.share < 1 and not is_invited(row, client, now, rounds.pace.pause(row.task, now)):
         return None
     # The id follows from round and client, so a client that asks again finds its ticket and takes no second seat.
@@ -260,6 +268,7 @@ def _charge(rounds: Rounds, opened: Opened, known: CheckIn) -> None:
     row = opened.round
     tickets = rounds.tickets
     charged = tickets.check_in(row.task, known.client, lambda stored: (stored or known).charged(row.run_id, row.round))
+    # With the run's very first ticket, the index learns that it covers all of this run.
     is_first = row.round == 1 and not row.is_evaluation and not opened.given
     tickets.private_rounds.add(row.task, charged, new_run=row.run_id if is_first else None)
 
@@ -340,6 +349,9 @@ def _pause(
     """
     now = seen.seen_at
     paced = rounds.pace.pause(group, seen.seen_at)
+    # The time since the latest deadline, which is negative during a round. The minimum pause is short while a run is in
+    # progress. Otherwise it is the owner's interval or the usual one, and after a day without runs a device may sleep
+    # longer.
     idle_for = min((now - opened.round.deadline for opened in openings), default=math.inf)
     if idle_for < limits.LIVE_SECONDS:
         least = limits.LIVE_PAUSE_SECONDS

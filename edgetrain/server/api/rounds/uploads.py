@@ -26,6 +26,7 @@ def continue_upload(
     key = keys.update(opened.run_id, opened.round, client)
     prefix = keys.update_parts(opened.run_id, opened.round, client)
     part_bytes = _part_bytes(request)
+    # The offsets of the parts that are still missing; none if the update is uploaded in one piece.
     offsets = range(0)
     now = rounds.now()
     if part_bytes is not None and offer.size > part_bytes:
@@ -42,6 +43,8 @@ def continue_upload(
         url, headers = rounds.runs.presigned_put(part_key(prefix, offset), size=size, sha256=None, seconds=seconds)
         return UploadPart(offset=offset, size=size, url=url, headers=headers)
 
+    # The URL for the whole update is always included. An answer lists only the next few parts, and the client repeats
+    # its offer for the others.
     url, headers = rounds.runs.presigned_put(key, size=offer.size, sha256=offer.sha256, seconds=seconds)
     until = datetime.fromtimestamp(now + seconds, UTC).isoformat(timespec="seconds")
     return Upload(

@@ -73,6 +73,7 @@ class Function:
     memory_mb: int = SMALL_MB
     #: If this is longer than API Gateway waits, the caller has to ask again for the result.
     seconds: int = limits.API_FUNCTION_SECONDS
+    # Set if it may invoke the SageMaker endpoints.
     endpoints: Literal["invokes"] | None = None
     #: Its actions on the executions of a state `machine`.
     executions: tuple[ExecutionAction, ...] = ()
@@ -81,10 +82,12 @@ class Function:
     answers_rounds: bool = False
     #: Its actions with the publisher's key.
     publisher: tuple[Literal["GetPublicKey", "Sign"], ...] = ()
+    # Whether it may call the mask keeper, read the account's quota of concurrent functions, and invoke the functions
+    # that wake sites.
     asks_keeper: bool = False
     reads_quota: bool = False
     wakes_sites: bool = False
-    #: False if idle devices call it.
+    #: Whether X-Ray traces its calls. False if idle devices call it.
     is_traced: bool = True
 
 
@@ -138,6 +141,8 @@ class ApiRoute:
         query: The model of its query parameters.
         body: The type of its JSON body, of which `example` is one.
         files: The media types that it accepts in addition to JSON.
+        records: What the record of changes keeps of its calls.
+        function: The Lambda function that serves it.
     """
 
     key: str

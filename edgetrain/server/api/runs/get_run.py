@@ -22,6 +22,7 @@ def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     after = read_query(request, RunQuery).after or 0
     state = runs.state(request.path["run"])
     row = state.row
+    # A finished round is sent only once, so one whose metrics have yet to arrive does not count as finished.
     done = measured_rounds(state.row)
     admin = is_admin(request)
     finished = rounds.finished(row.run_id, range(after + 1, min(after + limits.ROUNDS_PAGE, done) + 1), admin=admin)

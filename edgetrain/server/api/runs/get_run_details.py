@@ -58,6 +58,7 @@ class RunCosts:
                 for round_ in read:
                     if round_ is None:
                         break
+                    # As in the report, a private run's round is stripped of what its epsilon does not cover.
                     counted.append(redact_round(run, round_))
                 if None in read:  # its records were deleted
                     break
@@ -84,7 +85,9 @@ def get_run_details(
         raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")
     row = find_row(stores.state_table, run_id) or first_row(run)  # StartRun writes the row after the record
     spec = read_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
+    # The record has the number of rounds with which the run began, and the row has the current one.
     run_input = run.input.model_copy(update={"rounds": row.rounds})
+    # Only a run without rounds has an evaluation: its measurement of an existing version.
     evaluation = read_evaluation(stores.runs, run, spec)
     model_bytes = spec.exchanged(run.client).model_bytes
     return fresh(
@@ -130,5 +133,6 @@ def _hide_sites(evaluation: Evaluation, *, is_admin: bool) -> Verdict:
 
 def _link(reports: Uploads, row: RunRow, now: float) -> ReportLink | None:
     """Return the report that the run's latest execution wrote at its end, if it has."""
+    # Each execution of a run writes its own report. The execution's name is the last part of its ARN.
     key = keys.run_report(row.run_id, run_id_from(row.execution_arn.rsplit(":", 1)[-1]))
     return None if reports.find(key) is None else link_to(reports, key, now)

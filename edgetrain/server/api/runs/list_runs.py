@@ -52,6 +52,7 @@ def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     is_nested = query.view == "nested"
     is_in_index = is_nested and query.sort == "newest" and query.search is None and query.ids is None
     page = _read_page(runs, query) if is_in_index else _search_rows(runs, rounds, query)
+    # A run's *place* is its entry in the index: its number, and the ids of the comparisons that it has caused.
     places = runs.index.find_places(row.run_id for row in page.rows)
 
     def describe(row: RunRow) -> RunEntry:
@@ -65,6 +66,7 @@ def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     with ThreadPoolExecutor(AT_ONCE) as pool:
         entries = tuple(pool.map(describe, page.rows))
         comparisons = tuple(pool.map(describe, runs.find_rows(caused)))
+    # A run has a strategy once its record exists, from which the differences are read.
     recorded = [entry.run_id for entry in entries if entry.strategy is not None]
     has_differences = query.ids is not None and query.view not in ("nested", "brief")
     return fresh(
@@ -107,6 +109,7 @@ def _search_rows(runs: Runs, rounds: WatchedRounds, query: RunsQuery) -> _Page:
     rows, is_searched = _filter_by_search(runs, rounds, rows, search)
     results = rounds.results(rows) if query.sort == "result" else {}
     rows.sort(key=_make_sort_key(query.sort, results))
+    # `results` lacks the runs that there was no time to read, and the page is then marked as incomplete.
     page, following = page_after({row.run_id: row for row in rows}, query.next, limits.RUNS_PAGE)
     return _Page(page, following, len(rows), is_searched and (query.sort != "result" or len(results) == len(rows)))
 

@@ -121,10 +121,13 @@ def _describe_task(
 
 def _defaults(spec: TaskSpec) -> TaskDefaults:
     """Return the settings that a run of the task would get. Those that its training does not read are left out."""
+    # The defaults are what an input with nothing but the task is filled with.
     empty_input = RunInput(task=spec.task)
     client = spec.client
     run_defaults = empty_input.defaults_for(spec, DataIndex.without_data(spec.task))
     filled_input = empty_input.fitted_to(None, run_defaults)
+    # With one step on all of a client's examples, epochs and batch size have no meaning. In FedSGD the server takes
+    # that step, so the clients' learning rate has none either.
     is_one_step = client.full_batch or spec.has_fedsgd
     values = {
         "learning_rate": None if spec.has_fedsgd else client.learning_rate,
@@ -165,7 +168,9 @@ def _input_like(stores: RunRecordStores, run_id: str, specs: dict[str, TaskSpec]
             value = getattr(then, name)
             if value is not None and value != getattr(now, name):
                 changed[name] = value
+        # The earlier run trained by epochs, and the task now sets steps. Stating the epochs replaces those steps.
         if then.steps is None and now.steps is not None:
             changed["epochs"] = then.epochs
+        # `fields` has dotted names such as `client.epochs`, which `nested` turns back into an input.
         fields |= flat(ClientOverrides(**changed).model_dump(mode="json", exclude_none=True), "client.")
     return nested(fields)

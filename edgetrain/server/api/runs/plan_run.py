@@ -50,6 +50,7 @@ def plan_run(
         return fresh(RunPlan(refusal=_text(error), is_name_taken=is_taken))
     estimated = no_estimate = None
     try:
+        # `functions` is the number of clients that train in Lambda functions.
         plan = estimate(planned) if planned.run.input.functions and planned.run.input.rounds else None
     except PermanentError as error:
         no_estimate = _text(error)

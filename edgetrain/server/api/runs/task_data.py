@@ -34,6 +34,8 @@ def describe_task_data(stores: RunRecordStores, task: str, after: str | None) ->
     stored = stores.data.find(keys.dataset_index(task, index.dataset_id))
     seconds = None if stored is None else stored.stored_at
     budget = stores.state_table.privacy_budget(task)
+    # The data count as private if they have a limit, or if a private run or noisy statistics were charged to them.
+    # `is_counted` is false if only the task's trainer can count the examples.
     is_private = budget.epsilon is not None or bool(budget.runs or budget.statistics)
     has_counts = index.is_counted and not is_private
     if has_counts and index.examples_per_label and _has_run_with_example_privacy(stores, task):
@@ -64,6 +66,7 @@ def _count(index: DataIndex, after: str | None) -> DataCounts:
     page, following = page_after({name: name for name in largest_first}, after, limits.CLIENTS_PAGE)
     labels = () if index.encoding is None else index.encoding.labels
     totals = index.examples_per_label
+    # The indices of the classes to show. `select` picks the same ones, in this order, from any list of counts.
     most_frequent = sorted(range(min(len(labels), len(totals))), key=lambda label: -totals[label])[
         : limits.MAX_DESCRIBED_CLASSES
     ]

@@ -35,5 +35,6 @@ def _for_sites(run: RunRecord, number: int, sites: SiteStore, now: float) -> Wai
         return Waiting(kind="site", places=places, received=None, until=until)
     ended = {job.outcome.site for job in jobs if job.outcome.has_ended}
     missing = tuple(site for site in run.input.sites if site not in ended)
+    # `failure` is None only for a site that has done its work, and not for one that has yet to answer.
     received = sum(job.outcome.failure is None for job in jobs)
     return Waiting(kind="site", places=places, received=received, until=until, sites=missing) if missing else None
