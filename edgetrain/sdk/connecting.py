@@ -83,8 +83,8 @@ def up(
     already_running = process.status(folder)
     running = already_running or start_on_port(partial(process.start, folder), folder, port, reporter.note)
     connection = Connection.embedded(running.endpoint)
-    # A data directory that was restored from a copy has outdated state, so its first start pauses the schedules.
     try:
+        # A data directory that was restored from a copy has outdated state, so its first start pauses the schedules.
         if (
             already_running is None
             and (warning := warn_if_restored(folder, lambda: pause_schedules(connection))) is not None

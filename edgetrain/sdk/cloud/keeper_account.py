@@ -26,7 +26,7 @@ def deploy_keeper(data_dir: Path, account: str, say: Callable[[str], None]) -> s
         DeploymentFailed: the stack did not deploy.
     """
     stack = prefix_of() + MASK_KEEPER
-    # The setting `mask_keeper` has two forms. Here it is the id of the account that may call the keeper, and in the
+    # The setting `mask_keeper` has several forms. Here it is the id of the account that may call the keeper, and in the
     # operator's deployment it is the keeper's ARN (`keeper_context`).
     keeper = deploy_to_account(data_dir, account, {"mask_keeper": FIRST.account}, [stack], say)
     (described,) = keeper.client("cloudformation").describe_stacks(StackName=stack)["Stacks"]
