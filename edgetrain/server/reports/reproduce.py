@@ -62,7 +62,7 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None, *
     words = ["edgetrain", "federate"]
     rest = {}
     for name, value in typed.items():
-        # True is an option without a value. False has no such spelling, so it goes into the JSON.
+        # True is an option without a value. `OPTIONS` has no negated flags, so False goes into the JSON.
         if name in OPTIONS and value is not False:
             words += [OPTIONS[name]] if value is True else [OPTIONS[name], _word(value)]
         elif name.startswith("client.tunable."):

@@ -116,7 +116,7 @@ def _measure_version(
         quality = find_quality(read_spec(stores, run.task, run.program_id), measured, "cloud")
         if quality is not None and not is_private(_read_manifest(stores, run)):
             write_record(stores.runs, keys.round_quality(run.run_id, EVALUATION_ROUND), RunQuality(quality=quality))
-        # Single examples stay out of `reported.json`, because an erasure could not remove them there.
+        # Single examples stay out of `reported.json`, which an erasure does not replace.
         return drop_examples(measured)
     reported = sum_reports(stores, run, request)
     count = len(reported.sites) + len(reported.devices)

@@ -249,6 +249,7 @@ def _train_one(stores: RoundStores, work: _BatchWork, client: str) -> ClientStep
     seconds = round(work.clock() - started, 6)  # a small client takes less than a millisecond
     yield
     # The receipt is written last: it makes the update count, and a retry skips a client that has one.
+    # The state is stored for this update. It is used in a later round only if the update has counted.
     if run.client.has_state:
         ClientStates(stores.data, client, run.run_id).keep(
             cohort.round, update.file, update.state, cohort.last_updates.get(client)

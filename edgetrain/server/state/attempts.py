@@ -40,7 +40,10 @@ class Totals(Contract):
     charged_before: str = ""
 
     def add(self, attempt: Attempt) -> Self:
-        """Return the totals with an attempt. Adding a recent one again changes nothing."""
+        """Return the totals with an attempt. Adding a recent one again changes nothing.
+
+        Sort keys begin with the time at which an attempt was due, so a larger key is a newer attempt.
+        """
         key = make_key(attempt)
         keys = {
             "newest": tuple(sorted({key, *self.newest}, reverse=True)[:MAX_SHOWN_ATTEMPTS]),
@@ -86,6 +89,8 @@ class AttemptStore:
 
     def add(self, attempt: Attempt, expires_at: float | None) -> None:
         """Store an attempt and charge it. Repeating this, also after a failure halfway, charges it exactly once."""
+        # The attempts of earlier releases are added first. Otherwise this one could be read among them, and be charged
+        # twice.
         while self.add_up_earlier(attempt.task):
             pass
         key = make_key(attempt)
@@ -105,6 +110,7 @@ class AttemptStore:
         def change(stored: Attempt | None) -> Attempt:
             if stored is not None and stored.outcome != before.outcome:
                 return stored
+            # A `yardstick` is needed only until the attempt's version is live, so ended attempts are stored without it.
             return after.replace(yardstick=None, ended_at=(stored or after).ended_at)
 
         self.rows.change(row_keys.dynamo_attempts(after.task), make_key(after), Attempt, change)
@@ -142,7 +148,11 @@ class AttemptStore:
         page, after = self.rows.page(partition, Attempt, limit=PAGE_ATTEMPTS, after=known.unread_after or None)
         added = reduce(TaskTotals.add, page, known).model_copy(update={"unread_after": after})
         self.rows.change(
-            row_keys.DYNAMO_ATTEMPT_TOTALS, task, TaskTotals, lambda row: row if row and row != known else added
+            # If another caller has changed the row since it was read, that row stays.
+            row_keys.DYNAMO_ATTEMPT_TOTALS,
+            task,
+            TaskTotals,
+            lambda row: row if row and row != known else added,
         )
         return len(page)
 

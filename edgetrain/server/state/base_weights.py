@@ -20,6 +20,8 @@ from edgetrain.storage.base import ObjectStore, read_record, read_verified
 def plan_stored_carry(models: ObjectStore, base: Manifest, program_id: str, *, only_old: bool = False) -> Carry:
     """Plan how a program starts from a version, without reading any weights.
 
+    With `only_old`, the weights are for measuring that version, and never predict a class that was added since.
+
     Raises:
         InvalidRunInput: it cannot.
     """
@@ -54,5 +56,6 @@ def make_carried_weights(
     base = read_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
     carry = plan_stored_carry(models, base, program_id, only_old=only_old)
     file = next(file for file in base.files if file.name == keys.WEIGHTS_FILE)
+    # The program's initial weights supply whatever the version has no values for.
     fresh = decode_as_views(models.get(keys.program_file(task, program_id, keys.WEIGHTS_FILE)))
     return encode(carry.apply(decode_as_views(read_verified(models, file.key, file.sha256)), fresh))

@@ -38,7 +38,9 @@ class ChangeStore:
         One call reads a bounded part of the record.
         """
         page = self.page(limits.SEARCHED_CHANGES, after)
+        # A change matches if it shares at least one pair of name and value with `targets`.
         found = [one for one in page.changes if targets.items() & one.details.items()]
+        # If matches are left over, the next call continues after the last one returned, and otherwise after this page.
         following = found[limit - 1].id if len(found) > limit else page.next
         return ChangesDocument(changes=tuple(found[:limit]), next=following)
 

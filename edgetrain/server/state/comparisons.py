@@ -14,6 +14,7 @@ from edgetrain.storage.base import ObjectStore, parse_record
 
 def record_comparison(models: ObjectStore, task: str, pair: MeasuredPair) -> None:
     """Store the results of two versions. The first ones stay."""
+    # `pair.metrics` is keyed by version, so unpacking it gives the two version numbers.
     models.put_once(keys.version_comparison(task, *pair.metrics), pair.model_dump_json().encode())
 
 

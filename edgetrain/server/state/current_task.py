@@ -58,7 +58,7 @@ def find_index(data: ObjectStore, task: str) -> DataIndex | None:
 def write_index(data: ObjectStore, index: DataIndex) -> DataIndex:
     """Store the index unless it exists, and return the stored one.
 
-    A retired one is replaced, because its objects are stored again.
+    A *retired* index, whose objects may be missing after an erasure or a pruning, is replaced: they are stored again.
     """
     stored = write_record(data, keys.dataset_index(index.task, index.dataset_id), index)
     if stored.is_retired:
@@ -116,7 +116,7 @@ def hash_stored_program(program: ProgramPointer, spec: TaskSpec) -> str:
 
 
 def find_spec_by_hash(models: ObjectStore, task: str, sha256: str) -> TaskSpec | None:
-    """Return the description of the task's current program, if owners approve that by this hash."""
+    """Return the description of the task's current program if `sha256` is its `hash_stored_program`, or else None."""
     program = find_record(models, keys.program_pointer(task), ProgramPointer)
     if program is None:
         return None

@@ -27,7 +27,7 @@ def refuse_deleted_version(get: Callable[[str], bytes], task: str, version: int)
 
 
 def select_manifests(listed: Iterable[str], *, with_deleted: bool = False) -> list[str]:
-    """Return the keys of the manifests in a listing of versions."""
+    """Return the keys of the manifests in a listing of versions; of deleted versions only if `with_deleted`."""
     parts = [key.rpartition("/") for key in listed]
     deleted = {folder for folder, _, name in parts if name == keys.DELETED_FILE and not with_deleted}
     return [f"{folder}/{name}" for folder, _, name in parts if name == keys.MANIFEST_FILE and folder not in deleted]

@@ -39,10 +39,12 @@ def plan_evaluation(
     version_spec = read_record(models, keys.model_file(base.task, base.version, keys.SPEC_FILE), TaskSpec)
     plan = _choose_program(models, base, version_spec, program, spec, is_remote=is_remote)
     classes = len(plan.spec.labels)
+    # The version's thresholds, in the order of the chosen program's classes.
     thresholds = move_thresholds(version_spec.thresholds, match_classes(version_spec, plan.spec).places, classes)
     if thresholds == plan.spec.thresholds or (plan.measured_as is not None and plan.measured_as.model == "export"):
         return plan  # an export is measured with its own task.json
     # The program stays the one that sites have approved, so the run's terms carry the thresholds.
+    # If the version has none, equal ones switch off those of the program.
     return replace(plan, spec=plan.spec.with_thresholds(thresholds), thresholds=thresholds or (1 / classes,) * classes)
 
 
@@ -55,7 +57,12 @@ def _choose_program(
     *,
     is_remote: bool,
 ) -> EvaluationPlan:
-    """Return the plan without regard to thresholds. `spec` describes the task's current `program`."""
+    """Return the plan without regard to thresholds. `spec` describes the task's current `program`.
+
+    It first collects what has changed, and then tries the module's four ways in order. An `obstacle` rules out the
+    current program. `doubts` are columns whose inputs are not exactly the old ones. `cuts_otherwise` means that
+    recordings give other examples now, and `decodes_otherwise` that overlapping boxes are treated differently.
+    """
     classes = match_classes(version_spec, spec)
     inputs = match_inputs(version_spec, spec)
     obstacle = _explain_loss(version_spec, spec)
@@ -69,6 +76,7 @@ def _choose_program(
     if decodes_otherwise and program_id and not classes.added:
         obstacle = obstacle or "the task has another average_boxes by now"
     try:
+        # The plan has notes only if the weights need a change to fit.
         is_carried = obstacle is None and bool(plan_stored_carry(models, base, program.program_id).notes)
     except InvalidRunInput:
         is_carried = False
@@ -120,6 +128,7 @@ def _explain_loss(version_spec: TaskSpec, spec: TaskSpec) -> str | None:
         return f"the task takes {find_encoding_settings(spec).describe()} by now"
     if inputs is None:
         return None if version_spec.x == spec.x else "the task has another input size by now"
+    # A difference that affects only rows with unmarked gaps is no loss. It becomes a caveat.
     return next((doubt.reason for doubt in inputs.inexact if not doubt.needs_unmarked_gaps), None)
 
 

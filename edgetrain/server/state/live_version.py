@@ -35,6 +35,7 @@ def find_live_version(models: ObjectStore, devices: DeviceStore | None, task: st
     """Return the released version, or else the pretrained detector, which is live without a promotion."""
     if (version := find_released_version(models, devices, task)) is not None:
         return version
+    # The pretrained detector is always registered as version 1 of its task.
     return 1 if task == PRETRAINED_TASK and models.find(keys.model_file(task, 1, keys.MANIFEST_FILE)) else None
 
 
@@ -85,6 +86,7 @@ def choose_base(
     anew = {name: value for name, value in given.items() if name != "base_version"}
     if live is None:
         return anew, ""
+    # A learner, such as trees, continues the live version only if the input asks for that.
     if named is None and spec is not None and spec.learner is not None:
         return anew, f"The learner {spec.learner.name} has started anew"
     if all(file.name != keys.WEIGHTS_FILE for file in read_manifest(models, given["task"], live).files):

@@ -44,15 +44,15 @@ class DeployedKeeper:
         return self._function.split(":")[4] if self._function.startswith("arn:") else None
 
     def terms(self) -> KeeperTerms:
-        """See `MaskKeeper`."""
+        """Return the keeper's public key, and the fewest clients whose sum it reveals."""
         return KeeperTerms.model_validate(self._ask(KeyQuestion()))
 
     def unreadable(self, question: SeedsQuestion) -> tuple[str, ...]:
-        """See `MaskKeeper`."""
+        """Return the clients whose seeds the keeper cannot decrypt."""
         return tuple(self._ask(question)[UNREADABLE])
 
     def masks(self, question: SumQuestion) -> bytes:
-        """See `MaskKeeper`."""
+        """Return a range of the sum of the clients' masks."""
         return base64.b64decode(self._ask(question)[MASKS])
 
     def _ask(self, question: Contract) -> dict[str, Any]:
@@ -65,6 +65,7 @@ class DeployedKeeper:
         message = answer.get("errorMessage")
         if kind == MasksRefused.__name__:
             raise MasksRefused(message)
+        # Only a refusal is final. Any other failure of the function may pass with a retry.
         raise TransientError(f"the mask keeper failed: {kind}: {message}")
 
 
@@ -102,6 +103,6 @@ class KeptAnswers:
         self._rows = rows
 
     def claim(self, question: MaskedRound, row: AnsweredRound) -> bool:
-        """See `AnsweredRounds`."""
+        """Record the question for which a round is answered. Return False if it was answered for another one."""
         partition, sort = row_keys.keeper_round(question.nonce, question.run_id, question.round)
         return self._rows.claim(partition, sort, row)

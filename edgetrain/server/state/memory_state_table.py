@@ -10,7 +10,11 @@ from edgetrain.server.state.run_index import RunIndex
 
 @dataclass
 class MemoryStateTable:
-    """`StateTable` for a run in a single process, with the rows in dictionaries."""
+    """`StateTable` for a run in a single process, with the rows in dictionaries.
+
+    Receipts, refusals and `blocked` are keyed by (run id, round, client). `blocked` has the receipts that a seal no
+    longer admits. `versions` has, by task, the owner of each version number, from version 1 on.
+    """
 
     run_rows: dict[str, RunRow] = field(default_factory=dict)
     receipt_rows: dict[tuple[str, int, str], Receipt] = field(default_factory=dict)

@@ -17,7 +17,8 @@ Describe = Callable[[str], Execution | None]
 def running_runs(state_table: StateTable, budget: PrivacyBudget, describe: Describe | None) -> set[str]:
     """Return the runs that have reserved rounds and are in progress.
 
-    Only `describe` shows that an execution was stopped.
+    A stopped execution cannot update its run's row. Only `describe`, which looks an execution up by its ARN, shows
+    that. Without it, the row is believed.
     """
 
     def is_running(run_id: str) -> bool:

@@ -25,6 +25,8 @@ def warn_if_still_served(models: ObjectStore, schedules: Iterable[TaskSchedule],
     if pointer is None or pointer.version != rollout.rejected_version:
         return None
     for schedule in schedules:
+        # `release` is the schedule's attempt whose version is in stages or live. A schedule that a restore has paused
+        # takes no step, and so would not withdraw it.
         release = None if schedule.is_restored or schedule.is_removed else schedule.release
         if release is not None and release.has_written(pointer) and release.live_version is not None:
             return (

@@ -43,6 +43,7 @@ def settle_default_masks(checker: RunChecker, run_input: dict[str, Any], say: Ca
     if spec is None or spec.learner is None:
         return run_input
     checked = checker.check(run_input)
+    # There is no note if nothing was left to decide, for example because the input itself asks for masks.
     if checked.masks_note is None:
         return run_input
     if checked.input.secure_aggregation and wanted.devices:

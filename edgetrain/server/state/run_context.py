@@ -118,6 +118,7 @@ class StoredContext:
         Only a run in which functions train needs imported data. Any other run uses their test set, if there are some.
         """
         task = run_input.task
+        # `devices` counts sites too.
         if not run_input.devices and not has_trainer(self.stores.models, task):
             return read_index(self.stores.data, task)
         return find_index(self.stores.data, task) or DataIndex.without_data(task)
@@ -163,6 +164,7 @@ class StoredContext:
         return plan_evaluation(self.stores.models, base, program, spec, is_remote=is_remote)
 
     def initial_weights(self, program: ProgramPointer, seed: int | None) -> FileEntry | None:
+        # If the caller has yet to draw the seed's weights, the program's own stand in for them during the check.
         if seed is None or self.draws_weights:
             return file_of(program, keys.WEIGHTS_FILE)
         key = keys.seeded_weights(program.task, program.program_id, seed)

@@ -89,6 +89,7 @@ class StoredRunIndex(RunIndex):
         places = number_runs(self._list_rows()).values()
         if self._is_complete():  # another caller was quicker, so the rows may include new runs
             return
+        # The places are oldest first, so each task keeps its highest number.
         counts = {place.task: place.number for place in places if place.caused_by is None}
         entries: list[tuple[str, Contract]] = [(key, place) for place in places for key in _list_keys(place)]
         entries += ((row_keys.dynamo_run_count(task), _Count(runs=count)) for task, count in counts.items())
@@ -100,6 +101,7 @@ class StoredRunIndex(RunIndex):
         """See `RunIndex`. The row by id is written last, so that a retry completes an attempt that was interrupted."""
         if self._find_place(row.run_id) is not None:
             return
+        # A run with a cause is a comparison. It gets no number, and is listed in the place of the run that caused it.
         cause = self._find_cause(row)
         if cause is None:
             place = self._claim_number(row)
@@ -140,6 +142,7 @@ class StoredRunIndex(RunIndex):
         return RunPage([place.run_id for place in places], following is not None, sum(count.runs for count in counts))
 
     def _is_complete(self) -> bool:
+        """Return whether `add_earlier` has finished. That cannot be undone, so True is remembered."""
         if not self._was_complete:
             self._was_complete = self._rows.get(INDEX, row_keys.DYNAMO_EARLIER_RUNS, _Count) is not None
         return self._was_complete
@@ -163,6 +166,7 @@ class StoredRunIndex(RunIndex):
             recent, _ = self._rows.page(INDEX, RunPlace, limit=RECENT_NUMBERS, prefix=prefix)
             if (claimed := next((place for place in recent if place.run_id == row.run_id), None)) is not None:
                 return claimed
+            # The index has the highest number first.
             place = place_run(row, recent[0].number + 1 if recent else 1)
             if self._rows.add(INDEX, row_keys.dynamo_run_number(row.task, place.number), place):
                 return place

@@ -14,6 +14,7 @@ from edgetrain.contracts import Contract, Identifier, RunRow
 #: How much of a run's id is repeated in the ids of its comparisons. It leaves room for a hash and a suffix.
 RUN_CHARACTERS: Final = 48
 #: The ids that `measure_pair` gives. The prefix is the id of a schedule's attempt, or a run's id with a hash added.
+#: A final 2 marks the second try of a measurement.
 COMPARISON_ID: Final = re.compile(r"(?P<prefix>(?P<beginning>.+)-[0-9a-f]{8})-(new|live)2?")
 
 
@@ -64,6 +65,7 @@ def number_runs(rows: Iterable[RunRow]) -> dict[str, RunPlace]:
     """Return the places of all runs by id, oldest first. Pruning keeps a run's row, so it changes no number."""
     places: dict[str, RunPlace] = {}
     counts = Counter[str]()
+    # Of runs that started at the same time, those with rounds come first, so that a cause precedes its comparisons.
     for row in sorted(rows, key=lambda row: (row.created_at, not row.rounds, row.run_id)):
         cause = find_cause(row, places)
         if cause is None:

@@ -35,6 +35,8 @@ def update_attention(schedules: ScheduleStore, monitoring: MonitoringStore, chan
 
 
 def _list_findings(schedule: TaskSchedule) -> Iterator[Attention]:
+    """Yield an entry for a pause that no operator has asked for, and one for an attempt that still needs attention."""
+
     def describe(since: str, words: str) -> Attention:
         summary = f"{SUBJECTS[schedule.name]} {words}"
         return Attention(

@@ -12,7 +12,11 @@ from edgetrain.server.state.schedules import ScheduleStore
 
 
 def choose_schedule(store: ScheduleStore, task: str, *, is_evaluation: bool) -> ScheduleName:
-    """Return the name of the schedule that measures, or else of the task's first."""
+    """Return the name of the schedule that a command means.
+
+    With `is_evaluation` that is "evaluate". Otherwise it is the first that the task has of "retrain", "deployed" (the
+    one of `-c retrain`) and "evaluate", or "retrain" if it has none.
+    """
     names: tuple[ScheduleName, ...] = ("evaluate",) if is_evaluation else ("retrain", "deployed", "evaluate")
     stored = {one.name for one in store.schedules(task) if not one.is_removed}
     return next((name for name in names if name in stored), names[0])
@@ -46,6 +50,7 @@ def pause_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: dat
 
 def resume_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: datetime) -> ScheduleEntry:
     """End a schedule's pause, whatever its reason. Its budgets and times stay. Raises as `change_schedule` does."""
+    # The empty change reads the schedule, and raises if there is none. None in place of a time ends the pause.
     resumed = store.set_paused(change_schedule(store, task, name, lambda _: {}), None)
     store.keep_appointment(resumed, now)
     update_attention(store, MonitoringStore(store.rows), resumed)

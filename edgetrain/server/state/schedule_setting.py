@@ -135,12 +135,14 @@ def check_attempts(
     wanted = parse_input(given)
     notes = list[str]()
     stored = {name: value for name, value in given.items() if names_clients or name != "cohort"}
+    # `first` is the input as the first attempt would get it, with today's base version. It is only checked.
     first = {**given}
     if not wanted.is_evaluation:
         live = find_live_version(stores.models, stores.devices, wanted.task)
         first, _ = choose_base(stores.models, given, live, find_current_spec(stores.models, wanted.task))
     first = settle_default_masks(checker, first, notes.append)
     if first.get("secure_aggregation") is False:
+        # If the fleet is too small for masks, later attempts go without them too.
         stored["secure_aggregation"] = False
     checked = checker.check(first)
     _check_epsilon(checked, total_epsilon)
@@ -223,11 +225,16 @@ def make_schedule(
 def store_schedule(
     store: ScheduleStore, schedule: TaskSchedule, terms: ScheduleTerms, *, keeps_stages: bool = False
 ) -> ScheduleEntry:
-    """Store a schedule. With the same interval and no time of day, one that is replaced keeps its times."""
+    """Store a schedule. With the same interval and no time of day, one that is replaced keeps its times.
+
+    With `keeps_stages`, it also keeps its plan for roll-outs.
+    """
 
     def replace(stored: TaskSchedule | None) -> TaskSchedule:
         if stored is None:
             return schedule
+        # These are not settings, but work in progress: the current attempt, the one whose version is being released,
+        # the results that successors have to reach, and the last halt or rollback that has paused the schedule.
         kept = ["current", "release", "yardsticks", "paused_by_rollout"]
         if not terms.is_time_given and stored.every_seconds == terms.every_seconds:
             kept.append("next_at")

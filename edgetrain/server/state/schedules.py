@@ -120,7 +120,7 @@ class ScheduleStore:
         self.rows.put(row_keys.DYNAMO_APPOINTMENTS, key, row, expires_at=ends_at)
 
     def add_attempt(self, schedule: TaskSchedule, attempt: Attempt, now: datetime) -> None:
-        """Record and charge an attempt that has ended, once. One that counts against a budget never expires."""
+        """Record and charge an attempt that has ended, once. One with a charge or a version never expires."""
         expires_at = None
         if not (attempt.dollars or attempt.epsilon or attempt.version):
             expires_at = now.timestamp() + KEPT_INTERVALS * (schedule.every_seconds or 86_400)
@@ -182,12 +182,14 @@ def summarise_schedule(
     """Return what a schedule has spent or reserved. `ended` has the latest attempts of its whole task, newest first."""
     attempts = [one for one in ended if one.schedule == schedule.name]
     if (current := schedule.current) is not None:
+        # The current attempt counts with what it has reserved. Only this copy of the totals changes.
         totals = totals.add(current)
         if all(one.id != current.id for one in attempts):
             attempts.insert(0, current)
     return ScheduleEntry(
         schedule=schedule,
         month_dollars=totals.get(schedule.name).dollars_by_month.get(f"{now.astimezone(UTC):%Y-%m}", 0),
+        # Dollars count by schedule and month. Epsilon counts over all time, and over all of the task's schedules.
         epsilon=sum(one.epsilon for one in totals.schedules.values()),
         attempts=tuple(attempts[:MAX_SHOWN_ATTEMPTS]),
     )

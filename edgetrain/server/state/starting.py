@@ -59,6 +59,8 @@ class RunExecution(NamedTuple):
 def start_or_resume(played: RunAccess, run_input: Mapping[str, Any], *, now: datetime | None = None) -> StartedRun:
     """Start a run with this input, in the form that a person would type; if a run with its `run_id` exists, resume it.
 
+    `played` gives access to the deployment's runs. `now` is the time in a generated id.
+
     Raises:
         InvalidRunInput: the input has a `run_id` and is wrong. (Without a `run_id`, StartRun checks it.)
         RunInputDiffers: there is a run with this id and another input.
@@ -74,7 +76,7 @@ def start_or_resume(played: RunAccess, run_input: Mapping[str, Any], *, now: dat
     run_id = str(parsed.run_id)
     record = find_record(played.runs, keys.run_record(run_id), RunRecord)
     if record is None:
-        parse_input(dict(run_input))
+        parse_input(dict(run_input))  # raises if the input breaks a rule for new runs, which `stored` has skipped
         return _start(played, parsed, document)
     check_resumable(record, dict(run_input))
     return _resume(played, parsed, document)
@@ -186,6 +188,7 @@ def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str = "
         arn = access.executions.start(name, document)
         if arn is not None:
             return StartedRun(run_id, arn)
+        # The name is taken. A running execution of this run is joined, and otherwise the next name is tried.
         execution = access.executions.named(name)
         if execution is None or execution.status != "RUNNING":
             continue
@@ -211,4 +214,5 @@ def _parse_own_input(execution: Execution, name: str, run_id: str) -> RunInput |
         parsed = parse_input(json.loads(execution.input or "null"), stored=True)
     except (InvalidRunInput, ValueError):
         return None
+    # An input without a `run_id` belongs to the run that is named like its execution.
     return parsed.model_copy(update={"run_id": run_id}) if (parsed.run_id or name) == run_id else None

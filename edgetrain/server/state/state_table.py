@@ -2,7 +2,7 @@
 
 A *receipt* says that a client's update counts in a round, and a *refusal* why it does not. *Sealing* a round makes its
 set of receipts final, so that every later step sums the same updates. `StateTable` is the interface, and
-`DynamoStateTable` implements it with the keys of `edgetrain.keys`.
+`DynamoStateTable` implements it with the keys of `edgetrain.common.row_keys`.
 """
 
 import time
@@ -93,7 +93,10 @@ class StateTable(Protocol):
         ...
 
     def claim_version(self, task: str, run_id: str) -> int:
-        """Return the version number under which a run publishes: the next free one, and the same for every retry."""
+        """Return the version number under which a run publishes: the next free one, and the same for every retry.
+
+        `run_id` names the number's owner. It may be any text, such as the source of a pretrained model.
+        """
         ...
 
     def privacy_budget(self, task: str) -> PrivacyBudget:
@@ -150,6 +153,7 @@ class DynamoStateTable:
         if self._rows.add(*_receipt_key(receipt.run_id, receipt.round, receipt.client), receipt):
             return receipt
         stored = self.receipt(receipt.run_id, receipt.round, receipt.client)
+        # The key is taken, but not by a receipt: `seal` has blocked it.
         if stored is None:
             raise UpdateLate(f"round {receipt.round} was sealed before this update's receipt", client=receipt.client)
         return stored

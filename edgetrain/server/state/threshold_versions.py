@@ -78,6 +78,7 @@ def publish_with_thresholds(
     kept = (entry for entry in base.files if entry.name != keys.ARCHIVE_FILE)
     files = tuple(_store_file(models, entry, keys.model_file(base.task, version, entry.name), spec) for entry in kept)
     access = find_record(models, keys.model_file(base.task, base.version, keys.ACCESS_FILE), VersionAccess)
+    # An operator's decision on who may download the weights holds for the new version too.
     if access is not None:
         write_record(models, keys.model_file(base.task, version, keys.ACCESS_FILE), access)
     lineage = {name: value for name, value in base.lineage.items() if name not in REPLACED_ENTRIES}
@@ -89,6 +90,7 @@ def publish_with_thresholds(
     else:
         metrics = measurement.reported.metrics
         lineage = _add_measurement(lineage, measurement)
+    # This entry lists the metrics that are means over clients, so it has to follow the new metrics.
     if CLIENT_MEANS in lineage:
         lineage[CLIENT_MEANS] = [name for name in spec.evaluated if name in metrics]
     manifest = Manifest(
@@ -141,6 +143,7 @@ def _read_task_thresholds(models: ObjectStore, base: Manifest, spec: TaskSpec) -
         current = find_record(models, keys.program_file(base.task, pointer.program_id, keys.SPEC_FILE), TaskSpec)
         if current is not None and current.labels == spec.labels:
             return current.thresholds
+    # Only a version whose thresholds an operator has chosen has `TASK_THRESHOLDS`. Any other has the task's own.
     recorded = base.lineage.get(TASK_THRESHOLDS, base.lineage.get(THRESHOLDS))
     return tuple(recorded[label] for label in spec.labels) if recorded and {*recorded} == {*spec.labels} else None
 

@@ -23,7 +23,7 @@ def is_open(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
     """Return whether everybody who can sign in may download a version.
 
     An operator's decision counts first. Without one, a version is open if it was ever rolled out,
-    or reveals no owner's data.
+    or reveals no owner's data. `get_model` reads ModelsBucket, and `get_run` RunsBucket.
     """
     task = manifest.task
     version = manifest.version
@@ -50,10 +50,12 @@ def reveals_owners_data(manifest: Manifest, get_model: Get, get_run: Get) -> boo
         if not has_noise and "sites" in lineage:
             return True
         if not has_noise and lineage.get("architecture") == "federated":
+            # A lineage names sites, but only the run's record shows whether devices have trained.
             run = _find(get_run, keys.run_record(lineage["run_id"]), RunRecord)
             if run is None or run.input.devices:
                 return True
         base = lineage.get("base_version")
+        # A base version is always older, which also guarantees that the loop ends.
         if not isinstance(base, int) or base >= current.version:
             return False
         current = _find(get_model, keys.model_file(current.task, base, keys.MANIFEST_FILE), Manifest)

@@ -28,6 +28,8 @@ def find_live(models: ObjectStore, task: str) -> Manifest | None:
         return None
     key = keys.model_file(task, 1 if pointer is None else pointer.version, keys.MANIFEST_FILE)
     live = find_record(models, key, Manifest)
+    # A version that lacks files cannot answer. A trainer's may: its ONNX file can be attached later, and is then not in
+    # this manifest.
     return None if live is None or (explain_unusable(live) and not live.has_trainer) else live
 
 
@@ -40,6 +42,7 @@ def find_change(get: Callable[[str], bytes], new: Manifest | TaskSpec, old: Mani
     """
     if old is None:
         return None
+    # Equal descriptions mean equal interfaces, except with a trainer, whose interface also depends on its export.
     if isinstance(new, Manifest) and _list_descriptions(new) == _list_descriptions(old) and not new.has_trainer:
         return None
     try:

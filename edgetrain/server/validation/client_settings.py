@@ -29,6 +29,7 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
         InvalidRunInput: a setting does not apply to this task, optimiser or strategy.
         StrategyInvalid: the user's strategy cannot be used.
     """
+    # A learner's clients take no training steps, so the task's client settings do not apply.
     client = merged_settings(run_input, spec.client if spec.learner is None else ClientSettings())
     if client.tunable:
         try:
@@ -49,6 +50,7 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
         raise InvalidRunInput(f"client.shared_moments is true: expected client.optimizer adam, not {client.optimizer}")
     if (problem := client.explain_ignored_setting()) is not None:
         raise InvalidRunInput(f"client.{problem}")
+    # `strategy` and `scaling` are set only below, by the run. A value here can have come only from the task.
     if client.strategy is not None:
         raise InvalidRunInput(
             f"task {spec.task!r} has a strategy in its client settings: remove it there, and give it to the run"
@@ -59,6 +61,7 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
             "remove it there, and give its run_defaults a dp_sgd"
         )
     if (scaling := plan_scaling(run_input, spec)) is not None:
+        # Scaling and a client side both conflict with `shared_moments`, so a task's default gives way to them.
         client = client.model_copy(update={"scaling": scaling, "shared_moments": False})
     if (client_side := _client_side_of(run_input, spec, client, code)) is not None:
         client = client.model_copy(update={"strategy": client_side, "shared_moments": False})
@@ -92,7 +95,9 @@ def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings,
 
     strategy = get_strategy(wanted, code=code)
     client_side = None
+    # x
     if isinstance(strategy, CheckedStrategy):
+        # The input records whether the file has a rule over single updates, and other checks rely on that.
         if wanted.rule != strategy.rule:
             raise StrategyInvalid(
                 f"strategy.rule is {wanted.rule}, and its file has {strategy.rule}: start the run with --strategy FILE"
@@ -108,6 +113,7 @@ def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings,
 def _check_optimizers(
     client_side: ClientHalf, optimizers: Sequence[str], spec: TaskSpec, client: ClientSettings
 ) -> None:
+    """Raise `InvalidRunInput` unless clients use one of the `optimizers` with which the strategy works."""
     if spec.trainer is not None:
         check_optimizer(name_of(client_side), optimizers, spec.trainer)
     if client.optimizer not in optimizers:

@@ -93,6 +93,7 @@ def _without_model_to_promote(run: Draft) -> str:
 
 
 def _local_statistics_of_trainer(run: Draft) -> str:
+    """Return the message for a trainer whose normalisation statistics would stay with the clients."""
     why = "norm_statistics is 'local'" if run.input.privacy is None else "a private run sends no statistics"
     statistics = () if run.spec is None else run.spec.statistics
     remark = remark_on_statistics(statistics)
@@ -104,6 +105,7 @@ def _local_statistics_of_trainer(run: Draft) -> str:
 
 #: The features that a run with sites cannot have, by the name of their field.
 _NOT_WITH_SITES: Final = {
+    # An input with sites counts them as the `devices` of its cohort. Any other cohort was given by the user.
     "cohort": Feature("`cohort`", lambda run: (run.input.functions, run.input.devices) != (0, len(run.input.sites))),
     "device_goal": field_feature("device_goal"),
     "min_devices": field_feature("min_devices"),
@@ -162,6 +164,7 @@ def _find_changed(field: str, run: Draft) -> str | None:
     if not isinstance(value, Contract):
         return None if value == default else field
     changed = (name for name, setting in value if setting != type(value).model_fields[name].default)
+    # If all its settings have their defaults, a field that is None by default has still been set.
     return next((f"{field}.{name}" for name in changed), field if default is None else None)
 
 
@@ -500,6 +503,7 @@ CONFLICTS: Final = (
         lambda run: f"local_layers: expected none with {name_of(run.client_side)}, which has its own work for clients",
     ),
     *(
+        # Scaling belongs to `example_privacy`, whose conflict with `privacy` has its own row above.
         Conflict(SCALING, other, why, _ending(lambda _: _NO_SCALING, end))
         for other, why, end in _ONLY_WEIGHTS
         if other is not PRIVACY

@@ -78,7 +78,7 @@ class RunContext(Protocol):
         ...
 
     def live_manifest(self, task: str) -> Manifest | None:
-        """Return the manifest of the version that `live` stands for, if there is one."""
+        """Return the manifest of the version that was promoted or rolled out last, if there is one."""
         ...
 
     def list_measuring_devices(self, run_id: str) -> tuple[str, ...]:
@@ -107,7 +107,10 @@ class RunContext(Protocol):
     def plan_evaluation(
         self, base: Manifest, program: ProgramPointer, spec: TaskSpec, *, is_remote: bool
     ) -> EvaluationPlan:
-        """Return how a version is measured. Raises `InvalidRunInput` if it cannot be."""
+        """Return how a version is measured: with `is_remote` at sites or devices, and otherwise in the cloud.
+
+        Raises `InvalidRunInput` if it cannot be.
+        """
         ...
 
     def initial_weights(self, program: ProgramPointer, seed: int | None) -> FileEntry | None:

@@ -39,6 +39,7 @@ def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> 
         TaskChanged: they differ. The message has both values, and the command that fixes it.
     """
     differing = difference(index, trained)
+    # `NO_INPUT` marks a task whose trainer reads its own data, so no new import could make them match.
     if differing is not None and trained.x == NO_INPUT:
         raise TaskChanged(
             f"task {index.task!r} has imported data, and {whose} now reads its own with `read`: "
@@ -97,6 +98,7 @@ def import_command(task: str, source: Mapping[str, Any]) -> str:
 
     If the source has no `IMPORT_OPTIONS`, the options are reconstructed from its other entries.
     """
+    # A source's `kind` is the name of its file format, unless the format is `stored_as` another.
     by_kind = {data_format.stored_as or name: f"--{name} DIR" for name, data_format in list_formats().items()}
     options = by_kind.get(source.get("kind", ""), "")
     if IMPORT_OPTIONS in source:

@@ -12,6 +12,7 @@ from edgetrain.federated import sampling
 
 def check_target(wanted: RunInput, index: DataIndex, needs: SiteNeeds) -> None:
     """Check that something measures each round of a run that has a `target`, the metric's value at which it stops."""
+    # `noisy` are the sites that add noise to their metrics, which measure only the last model.
     if wanted.target is not None and len(needs.noisy) == len(wanted.sites) and not index.test_examples:
         raise InvalidRunInput("target: expected none, because these sites measure only the last model, with noise")
 
@@ -40,6 +41,7 @@ def check_clients(wanted: RunInput, index: DataIndex) -> None:
         raise InvalidRunInput(f"min_clients is {wanted.quorum}: {at_most}")
     for number, cohort in enumerate(wanted.cohorts or (), 1):
         try:
+            # Only the check is needed: it fails for a name that the data lack.
             sampling.select_by_name(index.clients, cohort)
         except ValueError as error:
             raise InvalidRunInput(

@@ -1,4 +1,8 @@
-"""Check a run without rounds, which measures the version `base_version` and publishes nothing."""
+"""Check a run without rounds, which measures the version `base_version`.
+
+It publishes nothing, except with `publish`: a version with the same weights and other thresholds. In an input,
+`devices` counts sites too, so a run without `devices` measures in the cloud.
+"""
 
 from dataclasses import dataclass
 from typing import Final

@@ -43,7 +43,7 @@ class Feature:
 
 
 def field_feature(field: str) -> Feature:
-    """Return the feature of runs whose input has this field."""
+    """Return the feature of runs whose input has this field with a value other than None, False, 0 or ()."""
     return Feature(f"`{field}`", lambda run: getattr(run.input, field) not in (None, False, ()))
 
 

@@ -175,6 +175,7 @@ def _check_robust_rule(run_input: RunInput) -> None:
     """
     strategy = run_input.strategy
     most = run_input.clients_per_round
+    # A rule that compares every pair of updates has a lower limit. "weigh" marks a user's own rule of that kind.
     bound = limits.MAX_COMPARED if strategy.name in DISTANCE_RULES or strategy.rule == "weigh" else limits.MAX_COMBINED
     if strategy.is_robust and most > bound:
         raise InvalidRunInput(

@@ -14,6 +14,7 @@ from edgetrain.inputs.declarations import is_forecast
 
 def advise_network(spec: TaskSpec) -> str:
     """Return how to get a task that can have differential privacy, in place of this one with a learner."""
+    # The name is cut, so that it stays within the 64 characters of an id.
     name = f"{spec.task[:50]}_private"
     if is_forecast(spec):
         return "train without noise, which forecasts do not offer; --secure-aggregation hides each client's sums"
@@ -43,6 +44,7 @@ def check_room_in_sums(learner: LearnerSpec | None, wanted: RunInput, index: Dat
     """Raise `InvalidRunInput` if a client has too many examples for an update, or a round's total could overflow."""
     if learner is None or wanted.is_evaluation:
         return
+    # The worst case is a round that draws the largest clients. `functions` is the number of imported clients in it.
     largest = nlargest(wanted.functions, index.clients, key=lambda client: client.num_examples)
     if largest and largest[0].num_examples > wanted.max_examples:
         raise InvalidRunInput(

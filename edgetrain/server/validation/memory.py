@@ -88,6 +88,7 @@ def check_example_memory(
         InvalidRunInput: it cannot; the message names what changes this.
     """
     examples = 0 if run_input.is_evaluation else count_largest_client(run_input, index)
+    # An example is counted as float32, or by the average size of a stored test example if that is smaller.
     numbers = spec.x.size + (spec.y[0].size if spec.has_shaped_numbers else 0)
     example_bytes = min(4 * numbers, index.test.size // max(index.test_examples, 1))  # images are stored as bytes
     needed = client_mb(run_input, spec, client) + examples * example_bytes // limits.MIB
@@ -112,6 +113,7 @@ def estimate_frozen_memory(
     largest = count_largest_client(run_input, index)
     batch = largest if client.full_batch else min(largest, client.batch_size)
     features = 2 * limits.KEPT_FEATURES_BYTES  # the cache, and those that inference reads from it at once
+    # `spec.seen` is one example's output of the frozen layers, in float32 of four bytes.
     common = FROZEN_MARGIN * (cost.memory_bytes + features + 4 * spec.program_batch * spec.seen.size)
     measured = index.test_examples + max(index.validation_examples, largest if spec.kind == "detection" else 0)
     training = largest * spec.x.size + 4 * batch * spec.seen.size
@@ -120,6 +122,7 @@ def estimate_frozen_memory(
 
 
 def _check_tensors(run_input: RunInput, spec: TaskSpec) -> None:
+    """Raise `InvalidRunInput` if a weight is too large for FedMuon, which works on whole tensors."""
     largest = max(spec.weights, key=lambda tensor: tensor.size, default=None)
     if run_input.strategy.name == "fedmuon" and largest is not None and largest.size > limits.MUON_TENSOR:
         raise InvalidRunInput(
@@ -129,6 +132,7 @@ def _check_tensors(run_input: RunInput, spec: TaskSpec) -> None:
 
 
 def _check_update(run_input: RunInput, exchanged: TaskSpec) -> None:
+    """Raise `InvalidRunInput` if an update with the `exchanged` tensors is too large for one upload to S3."""
     if (size := _compute_update_share(run_input) * exchanged.model_bytes) > limits.S3_PUT_BYTES:
         raise InvalidRunInput(
             f"an update of task {exchanged.task!r} has at least {size / 1e9:.1f} GB: "
@@ -151,6 +155,7 @@ def client_mb(run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> in
     """Return the least megabytes with which a function trains a client."""
     if spec.learner is not None:
         cache = limits.LEARNER_CACHE_BYTES if spec.is_standalone else 0
+        # Each sum is an int64 of eight bytes.
         return _megabytes(spec, CLIENT_COPIES) + ceil((SUMS_COPIES * 8 * spec.learner.sums + cache) / limits.MIB)
     return _megabytes(spec, CLIENT_COPIES + sum(copies for _, copies in _auxiliary_copies(run_input, spec, client)))
 
@@ -164,6 +169,7 @@ def server_mb(spec: TaskSpec, client: ClientSettings) -> int:
     """
     if spec.trainer is not None and not spec.frozen and not client.auxiliary_groups:
         return RUNTIME_MB
+    # Here `frozen` lists the weights of the exported model, and has nothing to do with frozen layers.
     if spec.frozen:
         copies = 2
     elif spec.trainer is None:
@@ -178,9 +184,11 @@ def _auxiliary_copies(run_input: RunInput, spec: TaskSpec, client: ClientSetting
     if spec.learner is not None:
         yield f"{spec.learner.sums:,} sums", 0
         return
+    # Without a `plan`, the program does not run in the engine in C, but in LiteRT.
     if not spec.plan:
         yield "LiteRT", 2
     if client.optimizer != "sgd":
+        # RMSprop keeps one moment for each weight, and Adam and AdamW keep two.
         yield f"client.optimizer {client.optimizer}", 1 if client.optimizer == "rmsprop" else 2
     if client.momentum:
         yield "client.momentum", 1

@@ -45,6 +45,7 @@ def describe_personal_models(wanted: RunInput, index: DataIndex) -> Iterator[str
             "--personal does not reach devices and browsers. A device makes its own model with "
             "`edgetrain device run --personal`."
         )
+    # `test_row_clients` is set if the test set consists of whole clients, which do not train.
     if wanted.functions and index.test_row_clients:
         yield (
             "Only the test clients get personal models, as new clients would. "

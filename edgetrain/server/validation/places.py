@@ -19,6 +19,8 @@ UNCOVERED: Final = "no epsilon would cover a measurement on the clients' example
 
 def choose_place(run: RunInput, index: DataIndex, spec: TaskSpec, find_site: FindSite) -> TestedBy | None:
     """Return where the version of a run is compared with the live one, or None if that is possible nowhere."""
+    # Devices and sites that may report exact metrics come first, and then the cloud. Sites that add noise are the last
+    # resort.
     if run.asks_devices(cloud_measures=False):
         return "devices"
     if run.sites_report and run.example_privacy is None:
@@ -44,6 +46,8 @@ def explain_missing_place(run: RunInput) -> str:
 
 def explain_unmeasurable(private: Manifest, run: RunInput, index: DataIndex, find_site: FindSite) -> str | None:
     """Return why the private version must not be measured automatically by this run without rounds; None if it may."""
+    # These entries of a lineage mark privacy for whole clients. Any other private version protects single examples.
+    # Below, `run.devices` counts sites too, so a run without it measures in the cloud.
     protects_clients = not private.lineage.keys().isdisjoint({PRIVACY, "epsilon"})
     if not run.devices and has_public_test(index):
         return None

@@ -50,6 +50,7 @@ def check_plan(context: RunContext, given: Any) -> PlannedRun:
     wanted = run.input
     privacy = None
     examples = None
+    # Only a run with `privacy` has `origins`.
     if run.origins is not None:
         imported = len(run.index.clients)
         share = share_of_run(run_id or PLANNED, wanted, imported, run.origins)

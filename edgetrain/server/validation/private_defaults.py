@@ -47,6 +47,7 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
     if spec.learner is None or (dp_sgd := find_dp_sgd(spec)) is None or spec.is_standalone:
         return spec
     linear = RescaledLinear.model_validate(spec.learner.settings)
+    # `is_relative` marks a forecast.
     if linear.is_relative and (obstacle := find_task_obstacle(spec)) is not None:
         raise InvalidRunInput(obstacle)
     label_scale = _find_label_scale(spec, linear)
@@ -73,6 +74,7 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
 
 def _find_label_scale(spec: TaskSpec, linear: RescaledLinear) -> LabelScale | None:
     """Return the scale of a `Linear` regression's labels, from the `Rescaling` after its layer; None if unknown."""
+    # A scale of 1 and an offset of 0 are the defaults, which a model without a `Rescaling` has too.
     is_known = spec.label_scale is not None or (linear.scale, linear.offset) != (1, 0)
     if spec.kind != "regression" or not is_known or linear.scale <= 0:
         return None
@@ -112,6 +114,7 @@ def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple
     rate = dp_sgd.server_learning_rate * sqrt(dp_sgd.rounds / rounds)
     if wanted.base_version is not None:
         rate *= CONTINUED
+    # The rate is rounded to three significant digits. 10 is the largest that a run's input allows.
     fitted = {"scaling_rounds": scaling_rounds, "server_learning_rate": min(float(f"{rate:.3g}"), 10)}
     return RunDefaults(rounds=dp_sgd.rounds, dp_sgd=dp_sgd.model_copy(update=fitted)), ()
 

@@ -15,6 +15,7 @@ from edgetrain.server.validation.places import WORDS, can_cloud_measure, choose_
 
 def find_rival(context: RunContext, wanted: RunInput, index: DataIndex, spec: TaskSpec) -> int | None:
     """Return the live version, if the run's devices or sites have to measure it for `promote`."""
+    # `devices` counts sites too.
     if not wanted.promote or not wanted.devices or can_cloud_measure(wanted, index, spec):
         return None
     return context.live_version(wanted.task)
@@ -53,6 +54,7 @@ def check_promotion(
             raise InvalidRunInput(f"{refusal} {explain_missing_place(wanted)}: {later}")
         if wanted.example_privacy is not None and find_noisy_metric(spec) is None:
             raise InvalidRunInput(f"{refusal} sites add noise only to an accuracy, which the task lacks: {later}")
+        # These sites have room for the training, but not for measuring afterwards.
         short = [use.site for use in (needs or SiteNeeds()).budgets if use.lacks == "metrics"]
         if short:
             raise PrivacyBudgetSpent(

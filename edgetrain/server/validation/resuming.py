@@ -38,6 +38,8 @@ def check_resumable(record: RunRecord, given: Any) -> RunInput:
         inherited["accept_interface_change"] = original.accept_interface_change
     is_longer = wanted.rounds > original.rounds
     if is_longer and wanted.cohorts is None and not original.is_evaluation:
+        # The comparison then ignores the larger number of rounds. A run with explicit `cohorts`, or without rounds,
+        # cannot be extended.
         inherited["rounds"] = original.rounds
     try:
         check_same(

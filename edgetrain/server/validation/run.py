@@ -124,10 +124,13 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     program, spec = context.program(index)
     declared = {row.name: row.declared for row in sites if row.declared is not None}
     protects_examples = wanted.example_privacy is not None or bool(list_sites_needing_noise(wanted, spec, declared))
+    # No epsilon covers the exact sums of the learner `Linear`, so a run that protects examples trains that layer by
+    # DP-SGD. `replace_linear` removes the learner from the spec, which is why this is noted first.
     is_linear = spec.is_solved
     if protects_examples and not wanted.is_evaluation:
         spec = replace_linear(spec)
     check_combinations(Draft(wanted, "simulation" if context.is_simulated else "deployment", spec))
+    # This id stands for a task without imported data.
     if index.dataset_id == AT_SITES:
         check_without_data(wanted)
     base = context.base_version(wanted)
@@ -191,6 +194,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     notes += describe_scaling(client, wanted.rounds)
     if not wanted.is_evaluation:
         notes += tuple(describe_batch_parts(spec, client))
+    # The strategy gives each client a model of its own, as Ditto does.
     if client.is_personal:
         refuse_choice_for_own_models(wanted)
 
@@ -200,6 +204,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         wanted, masks_note = _mask_by_default(context, wanted)
     _check_functions(context.memory, wanted, spec, client, index, program.frozen_cost)
     peers = check_peer_run(wanted, sites)
+    # Peers mask against each other, and need no keeper.
     keeper = _check_keeper(context, wanted) if peers is None else None
     if keeper is not None:
         check_min_sites(wanted, declared, keeper)

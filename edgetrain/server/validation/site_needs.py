@@ -82,6 +82,8 @@ def needs_of(
                 f"sites: {', '.join(private)} would refuse (noise: a privacy budget cannot cover the sums of the "
                 f"learner {spec.learner.name}): leave out such sites, or {advise_network(spec)}"
             )
+    # What each site's noisy metrics cost of its budget, as steps for the accountant. It is empty for a site that shares
+    # none with noise.
     measuring = {site: [*list_measurement_steps(tasks[site].metrics_noise, spec)] * measurements for site in budgets}
     unmasked = [site for site in tasks if lacks_masks(wanted, declared[site])]
     needs = SiteNeeds()
@@ -176,6 +178,7 @@ def check_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings, 
             f"expected {remedy}; or an owner can set min_steps = 1, deploy or start the site again, "
             "and report that with `edgetrain site join`"
         )
+    # Earlier sites do not declare `min_steps`, so the warning is left out only if every site has declared 1.
     if all(required.get(site) == 1 for site in wanted.sites):
         return ()
     return (f"A round has one step, which a site refuses unless its policy has min_steps = 1. Otherwise add {remedy}.",)
@@ -200,6 +203,7 @@ def _default_privacy(
     """
     dp_sgd = None if defaults is None else defaults.dp_sgd
     if dp_sgd is not None:
+        # A task's `dp_sgd` takes each step on all examples.
         rate = 1.0
     elif defaults is not None and defaults.sampling_rate:
         rate = defaults.sampling_rate
@@ -213,9 +217,11 @@ def _default_privacy(
             (site, f"budget: {_describe_spent(budgets[site])}, which leaves no room for this run") for site in spent
         )
         raise PrivacyBudgetSpent(f"sites: {by_cause(causes)}: leave out such sites; or {RAISE}")
+    # Epsilon depends on the noise multiplier and the rate, but not on the clip norm, so any norm will do.
     step = ExamplePrivacy(clip_norm=1, noise_multiplier=max(filter(None, noises.values())), sampling_rate=rate)
     delta = min(DEFAULT_DELTA, *(budget.delta for budget in budgets.values()))
     epsilon = min(compute_rdp_epsilon([(step, steps)], delta), MAX_EXAMPLE_EPSILON)
+    # Three significant digits, rounded down, so that the run cannot need more than the budgets have.
     shown = float(SHOWN.create_decimal_from_float(epsilon))
     settings = ExamplePrivacySettings(epsilon=shown, delta=delta, sampling_rate=rate)
     return settings if dp_sgd is None else dp_sgd.fill_privacy(settings)

@@ -31,6 +31,7 @@ def choose_defaults(
         return defaults, ()
     cause = "the privacy budget of a site" if has_site_budgets else _find_conflict(wanted)
     remedy = ""
+    # `fedsgd` uses this strategy, so naming it asks for `fedsgd` in spite of its drawbacks.
     if cause is None and wanted.strategy.name != "fedmuon":
         cause = _find_drawback(wanted, defaults.fedsgd, base_run)
         remedy = " --strategy fedmuon selects it anyway."
@@ -45,6 +46,7 @@ def choose_defaults(
         f"Because of {cause}, the run uses the task's `client` settings, and not its `fedsgd`, "
         f"which usually learns more if clients differ.{remedy}"
     )
+    # With `full_batch`, the user has chosen single steps on all examples already, and needs no advice.
     notes = () if wanted.client.full_batch else (note,)
     return defaults.model_copy(update={"fedsgd": None}), notes
 
@@ -83,4 +85,5 @@ def _scale_steps(fedsgd: FedSgd, wanted: RunInput, clients: int) -> FedSgd:
     factor = 1.0 if has_all_clients else sqrt(min(1.0, drawn / LARGE_SAMPLE))
     if wanted.base_version is not None:
         factor = min(factor, CONTINUED)
+    # The rate is rounded to three significant digits.
     return fedsgd.model_copy(update={"server_learning_rate": float(f"{factor * fedsgd.server_learning_rate:.3g}")})

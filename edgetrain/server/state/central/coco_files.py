@@ -59,6 +59,7 @@ def write_manifest(
     root = keys.images_prefix(task).removesuffix(IMAGES)
     images = sorted({f"{IMAGES}{name}" for name in names})
     annotations = keys.annotations(task, dataset_id, part).removeprefix(root)
+    # This is SageMaker's manifest format: a common prefix, and then each file's key relative to it.
     listed = [{"prefix": f"s3://{bucket}/{root}"}, annotations, *images]
     return _put(data, keys.channel_manifest(task, dataset_id, part), listed)
 

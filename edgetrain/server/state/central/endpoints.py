@@ -122,6 +122,7 @@ class SageMakerEndpoints:
             RequestRefused: no version of the task has been promoted yet, or it is not a detector.
             ServiceBusy: there is no answer, an error, or an invalid answer.
         """
+        # A task's own endpoint needs neither attribute. The shared one has to be told the task and the answer's format.
         selected = [] if task in self._names else [f"task={task}", "format=detections"]
         if not count:
             selected.append("count=no")
@@ -185,6 +186,7 @@ class SageMakerEndpoints:
             ServiceBusy: there is no answer, or an error.
         """
         try:
+            # The attribute `test` makes the container test that version. The body is only a placeholder.
             self._invoke(task, b"{}", JSON, [f"task={task}", f"test={version}"])
         except ClientError as error:
             if _status(error) not in {TEST_FAILED, NO_MODEL, *MISTAKES}:
@@ -292,7 +294,9 @@ def _mistake(error: ClientError) -> tuple[str, str]:
     if problem.code == "not_a_detector":
         code = problem.code
     if problem.row is None or problem.fault is None:
+        # Containers of earlier releases send no `row`, so an error about one example is recognised by its wording.
         return code, recognise_earlier_example(problem.message)
+    # A `Note` is a string that also carries the row and the fault, so that a caller can name the example itself.
     return code, Note(problem.message, "unnamed_example", subject=problem.fault, amount=problem.row)
 
 

@@ -194,6 +194,7 @@ class FeedbackStore:
             reply = self._client.query(TableName=self._table, ConsistentRead=True, **request)
         rows = [Feedback.model_validate_json(item[BODY]["S"]) for item in reply["Items"]]
         if most is not None and len(rows) > most:
+            # The reply has more rows than wanted, so the next request continues after the last one that is returned.
             return rows[:most], rows[most - 1].id
         last = reply.get("LastEvaluatedKey")
         return rows, None if last is None else last["SK"]["S"]

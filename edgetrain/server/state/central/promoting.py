@@ -39,6 +39,8 @@ def promote(
             the previous version stays live.
         TransientError: the endpoint did not answer.
     """
+    # The pointer is read before the test, and replaced only if it is still the same. None requires that there is no
+    # pointer.
     before = promotions.standing(manifest.task) if replace else None
     progress(f"testing {manifest.task} version {manifest.version} at the endpoint")
     promotions.test(endpoints, manifest)

@@ -108,6 +108,7 @@ class Promotions:
     def point(self, manifest: Manifest, models: ObjectStore, before: str | None) -> None:
         """Make the manifest's version the live one, on condition that the pointer's content is still `before`.
 
+        `before` is an earlier result of `standing`, and None if there was no pointer.
         It then waits until the containers' cached copies of the pointer have expired.
 
         Raises:
@@ -154,7 +155,10 @@ class Promotions:
                     Metadata={} if current is None else {PREVIOUS: str(current.version)},
                     **condition,
                 )
+        # x
         except (ClientError, ObjectNotFound) as error:
+            # A failed condition, or a pointer that is gone, means a concurrent change. That may have been a promotion
+            # of the same version.
             if isinstance(error, ClientError) and not is_precondition(error):
                 raise
             pointer = self._read(task)

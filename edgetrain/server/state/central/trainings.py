@@ -12,6 +12,7 @@ from edgetrain.storage.executions import Execution
 
 def training_ids(runs: ObjectStore) -> list[str]:
     """Return the ids of all trainings that have a record."""
+    # The id is the folder below the prefix.
     return [key.split("/")[1] for key in runs.keys(keys.TRAININGS_PREFIX) if key.endswith(f"/{keys.TRAINING_FILE}")]
 
 
@@ -22,6 +23,7 @@ def settled_training(
 
     An aborted or timed-out execution cannot record an outcome. So, as for a run (`settled`),
     look at the execution if there is no outcome, and if the execution has ended look for the outcome again.
+    The status is UNFINISHED if there is no outcome, and the execution is unknown or has succeeded.
     """
     key = keys.training_file(record.training_id, keys.OUTCOME_FILE)
     if (outcome := find_record(runs, key, TrainingOutcome)) is None:

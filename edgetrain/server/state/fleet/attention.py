@@ -46,6 +46,8 @@ def is_in_use(devices: DeviceStore, models: ObjectStore, attention: Attention) -
     rollout = devices.rollout(attention.task)
     if rollout is None:
         return False
+    # Devices run a roll-out's version unless it has halted. They run the previous one after a halt, or if the roll-out
+    # does not select them.
     if attention.version == rollout.ordered.version and rollout.state == "ROLLING":
         return True
     return attention.version == rollout.ordered.previous and (rollout.state == "HALTED" or rollout.percent < 100)

@@ -73,6 +73,8 @@ class Codes:
         def used(row: EnrolmentRow | None) -> EnrolmentRow:
             if row is None or row.expires_at <= now:
                 raise CodeRefused(UNKNOWN)
+            # `device` is the one that has used the code up. A fleet's code has a `count`, and lists its users in
+            # `members`.
             if row.device not in {None, device} and device not in (row.members or ()):
                 raise CodeRefused(UNKNOWN)
             check(row)
@@ -99,6 +101,7 @@ class Codes:
                 raise NameTaken(obstacle)
             return newest.model_copy(update={"device": device, "claimed_at": now})
 
+        # False selects the row of a device's name, and not of a site's.
         self._change(name, False, claimed)
 
     def release_name(self, name: str, device: str) -> None:
@@ -128,6 +131,7 @@ class Codes:
         """Return a name's row after a device has used one of its codes, or raise `CodeRefused`."""
         if not self._is_valid(newest, digest, row):
             raise CodeRefused(CANCELLED)
+        # A valid code of an earlier release is not named in the row yet. Naming it cancels the name's other codes.
         claimed = newest if newest.digest == digest else _replaced(newest, digest, max(now, _created_at(row)))
         if row.site is not None:
             return claimed
@@ -167,7 +171,7 @@ class Codes:
 
 
 def _created_at(row: EnrolmentRow) -> float:
-    """Return when a code was created, in seconds since 1970."""
+    """Return when a code was created, in seconds since 1970: its expiry less the fixed lifetime of its kind."""
     return row.expires_at - (limits.ENROLMENT_SECONDS if row.site is None else limits.INVITATION_DAYS * 86_400)
 
 

@@ -56,9 +56,11 @@ def add_task_devices(stores: TaskStores, given: Mapping[str, Any], now: float) -
     count = None if stores.devices is None else stores.devices.task_devices.count(task, now)
     if count is not None and count.may_train:
         size = choose_round_size(count.may_train, None if wanted.is_evaluation else spec)
+        # A round gets enough devices for the input's goal and quorums, as far as the task has them.
         size = max(size, min(wanted.fewest_seats, count.may_train))
         is_given = "clients_per_round" in wanted.model_fields_set
         return {**given, "cohort": {"device": wanted.clients_per_round if is_given else size}}
+    # No device may train. The cases below name the most specific cause that is known.
     if count is not None and count.training:
         raise DataNotFound(
             f"the devices that train task {task!r} are all suspended: `edgetrain devices clients` lists them, and "
@@ -81,4 +83,5 @@ def add_task_devices(stores: TaskStores, given: Mapping[str, Any], now: float) -
             f"If its data are on devices, {start}. "
             f"If they may be uploaded, import some first with `edgetrain data import --task {task}`"
         )
+    # The input stays as it is, and the later checks report what the task lacks.
     return {**given}

@@ -79,6 +79,7 @@ class DeviceNames:
         self._is_searchable = self._has_all_names(self._progress())
         if self._is_searchable:
             return True
+        # Without the index, a search is affordable only if all devices fit into one page, so that none follows.
         return self._rows.page(row_keys.DYNAMO_DEVICES, DeviceRow, limit=limits.SAMPLED_DEVICES)[1] is None
 
     def named(self, name: str) -> list[DeviceRow]:
@@ -104,6 +105,7 @@ class DeviceNames:
             pass
 
     def _add_earlier(self) -> _Progress:
+        """Add the next page of devices to the indexes, and return the progress. Another caller's progress stays."""
         progress = self._progress()
         if progress.is_complete:
             return progress

@@ -179,6 +179,7 @@ class DynamoDevices:
 
     def suspend(self, device: str, at: str | None) -> DeviceRow:
         """See `DeviceStore`."""
+        # `at` None lifts the suspension. Otherwise an earlier time stays.
         return self._change(device, lambda row: {"suspended_at": at and (row.suspended_at or at)})
 
     def rename(self, device: str, name: str) -> DeviceRow:
@@ -195,6 +196,7 @@ class DynamoDevices:
 
     def spend(self, device: str, token: str, until: float) -> bool:
         """See `DeviceStore`."""
+        # With a random body, `claim` recognises this request's own row if boto3 repeats the write.
         mine = _Spent(by=secrets.token_hex(16))
         return self._rows.claim(row_keys.dynamo_spent(device), token, mine, expires_at=until)
 
@@ -235,6 +237,7 @@ class DynamoDevices:
 
     def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
         """See `DeviceStore`."""
+        # Each roll-out has a partition with one row for each device, so a device's repeated report counts once.
         partition = row_keys.dynamo_failures(task, failure.sequence)
         is_news = self._rows.add(partition, device, failure)
         failures, _ = self._rows.page(partition, VersionFailure, limit=limits.ROLLOUT_FAILED_DEVICES)

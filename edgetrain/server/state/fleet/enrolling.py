@@ -98,10 +98,15 @@ class Invitations:
         now: datetime,
         epsilon: float | None = None,
     ) -> Invitation:
-        """Store a code, and return the invitation with it. The arguments have passed `check_invitation`."""
+        """Store a code, and return the invitation with it. The arguments have passed `check_invitation`.
+
+        `account` is the site's AWS account, or None for a site on a server.
+        """
         key = None if self.keeper is None else self.keeper.terms().key
         expires_at = now.replace(microsecond=0) + timedelta(days=limits.INVITATION_DAYS)
         invited = InvitedSite(account=account, tasks=tuple(tasks))
+        # The code's first character tells the site whether the mask keeper is in the operator's own account. A new
+        # field would make earlier sites refuse the invitation.
         mark = "" if self.keeper_account is None else KEEPER_MARKS[self.keeper_account == self.operator]
         return Invitation(
             name=name,

@@ -49,6 +49,7 @@ class FindingStore:
         self.rows.put(*row_keys.DYNAMO_HEALTH_SWEEP, sweep)
 
     def _replace(self, partition: str, key: str, known: KnownFindings | None, causes: Iterable[str]) -> int:
+        """Store the checksums of `causes` in place of the `known` row, and return how many are new."""
         before = set(known.causes if known else ())
         now = {f"{zlib.crc32(cause.encode()):08x}" for cause in causes}
         if now and now != before:

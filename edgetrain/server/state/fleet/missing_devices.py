@@ -28,7 +28,7 @@ def read_awaited_clients(store: TicketStore, row: OpenRound, among: Collection[s
 def find_missing(store: TicketStore, row: OpenRound, now: float, among: Collection[str] | None) -> list[CheckIn]:
     """Return the devices that have neither answered a round nor declined it, and are not working on it.
 
-    `among` are the only devices that the round has asked.
+    `among`, unless it is None, are the only devices that the round has asked.
     """
     tickets = (one for one in store.tickets(row.run_id, row.round) if one.is_evaluation == row.is_evaluation)
     came = {ticket.client for ticket in tickets if not is_lost(ticket, now)}

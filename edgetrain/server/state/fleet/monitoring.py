@@ -93,6 +93,8 @@ class MonitoringStore:
             return _add_days(row.updated_at, WATCH_DAYS)
 
         row = self._rows.change(row_keys.dynamo_watches(task, version), source, WatchRow, change, until=compute_expiry)
+        # This short copy, without the counts, is keyed by source. So a source's judgements can be listed across tasks
+        # and versions.
         brief = SourceRow(
             source=source,
             task=task,
@@ -160,6 +162,7 @@ class MonitoringStore:
 
     def request_judgement(self, task: str, version: int, place: Place) -> None:
         """Note that a version's sources have to be judged together again."""
+        # The random id makes each request differ, so that `finish_judgement` notices a repeated one.
         due = DueJudgement(task=task, version=version, place=place, id=secrets.token_hex(8))
         self._rows.put(row_keys.DYNAMO_DUE_JUDGEMENTS, row_keys.dynamo_task_entry(task, place, version), due)
 
@@ -180,6 +183,8 @@ class MonitoringStore:
         def choose_worst(known: DriftPoint | None) -> DriftPoint:
             return max(point, known or point, key=lambda one: (one.is_alarming, measure_change(one.drift)))
 
+        # Two rows are written: one under the date, which is the time's first ten characters, and one under the full
+        # time.
         day, moment = (row_keys.dynamo_point(at, point.place) for at in (point.at[:10], point.at))
         self._rows.change(partition, day, DriftPoint, choose_worst, until=lambda _: expiry)
         self._rows.put(partition, moment, point, expires_at=_add_days(point.at, POINT_DAYS))
@@ -187,6 +192,7 @@ class MonitoringStore:
     def list_drift(self, task: str, version: int, since: str = "") -> list[DriftPoint]:
         """Return a version's judgements from a time on, oldest first."""
         stored = self._rows.all(row_keys.dynamo_drift(task, version), DriftPoint, after=since)
+        # A day's worst judgement is stored twice in its first week, and is returned once.
         points = {(point.at, point.place): point for point in stored}
         return [points[key] for key in sorted(points)]
 
@@ -207,7 +213,7 @@ class MonitoringStore:
     def set_attention(self, attention: Attention) -> None:
         """Store something that needs attention, with one PutItem.
 
-        It replaces that of the same task, kind and version.
+        It replaces that of the same task, kind and version. An entry about no version is stored under version 0.
         """
         key = row_keys.dynamo_task_entry(attention.task, attention.kind, attention.version or 0)
         self._rows.put(row_keys.DYNAMO_ATTENTION, key, attention)

@@ -46,6 +46,7 @@ class PrivateRounds:
         """
         row = self._read_row(budget.task)
         unknown = {share.run_id: share.rounds_of_a_device for share in budget.runs if share.run_id not in row.runs}
+        # Without any device in the index, one empty entry still carries the runs that it does not cover.
         return [{**rounds, **unknown} for rounds in row.devices or ({},)]
 
     def complete(self, budget: PrivacyBudget) -> None:
@@ -73,11 +74,13 @@ class PrivateRounds:
 
 def _include(busiest: list[DeviceRounds], new: DeviceRounds) -> list[DeviceRounds]:
     """Return the busiest devices' rounds after one more device."""
+    # A device without excess over a known one adds nothing. Otherwise the known ones that it covers are dropped.
     if not new or any(_count_excess(new, known) == 0 for known in busiest):
         return busiest
     others = [known for known in busiest if _count_excess(known, new)]
     if not others or sum(map(len, (*others, new))) <= MAX_COUNTS:
         return [*others, new]
+    # The row is full. The new device is merged with the one that it exceeds least, and the result is included anew.
     nearest = min(others, key=lambda known: _count_excess(new, known))
     return _include(others, {run: max(nearest.get(run, 0), new.get(run, 0)) for run in {**nearest, **new}})
 

@@ -39,12 +39,13 @@ def describe_sleep(tickets: TicketStore, wanted: RunInput, now: float) -> tuple[
 
 
 def lack_of_devices(enrolled: Enrolled, tickets: TicketStore, wanted: RunInput, spec: TaskSpec) -> str | None:
-    """Return why no round of a run can count with the fleet as it is now, or None."""
+    """Return why no round of a run can count with the fleet as it is now, or None. `enrolled` lists all devices."""
     # Any browser can train such a task, so it needs no enrolled devices.
     needed = 0 if _is_handwriting(spec) and spec.learner is None else needed_devices(wanted)
     if not needed:
         return None
     known = _count_known(enrolled, tickets, wanted.task, needed, only_devices=spec.learner is not None)
+    # The count stops at `needed`, so equality means that there are enough.
     if known == needed:
         return None
     return (
@@ -71,6 +72,7 @@ def _count_known(enrolled: Enrolled, tickets: TicketStore, task: str, most: int,
         row
         for row in rows
         if not (row.is_site or row.revoked_at or row.suspended_at)
+        # `suspended_at` is an operator's suspension, and `set_aside_at` one that has followed refused updates.
         and not ((seen := tickets.checked_in(task, row.device)) and seen.set_aside_at)
     )
     count = len(list(islice(devices, most)))

@@ -50,6 +50,7 @@ def let_leave(
         assert row is not None, "rows of sites are never deleted"  # noqa: S101
         return row if row.device != device or row.left_at else row.model_copy(update={"left_at": format_time(now)})
 
+    # If the row has another key, a site has joined under this name since, and keeps its work.
     if sites.change_site(site, left).device == device:
         stop_waiting_for(sites, waiting, site, now)
     devices.revoke(device, format_time(now))

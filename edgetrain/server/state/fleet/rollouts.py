@@ -94,6 +94,8 @@ class Rollouts:
             ModelNotFound: the version cannot be run.
             DataInvalid: a file does not match the manifest, or the manifest was changed after it was signed.
         """
+        # First check and sign the version. Then gather the warnings and what it needs of a device, and store the
+        # roll-out.
         if not any(entry.name == keys.ONNX_FILE for entry in manifest.files):
             manifest = add_attached_onnx(manifest, self.models.get)
         check_usable(manifest, on_devices=True)
@@ -115,6 +117,7 @@ class Rollouts:
         candidates = self._find_candidates(manifest.task)
 
         def changed(current: Rollout | None) -> Rollout:
+            # This function runs again if another writer has changed the row meanwhile.
             refuse_deleted_version(self.models.get, manifest.task, manifest.version)
             if current is not None and current.state == "ROLLING" and current.ordered.version == manifest.version:
                 # The order is renewed, because the stored one may come from a backup and be older than what
@@ -157,6 +160,7 @@ class Rollouts:
                 raise UsageError(
                     f"task {task!r} has no previous roll-out to return to: roll out the version that you want"
                 )
+            # A rollback is a roll-out of the previous version to all devices. It has no previous version itself.
             rollback = set_percent(self._sign_order(current, task, previous, None), 100, candidates, self.now())
             return _mark_needs(rollback, current, None).model_copy(update={"rolled_back": current.ordered.version})
 
@@ -228,7 +232,9 @@ class Rollouts:
         return Rollout(
             order=Signed(body=body, signature=signature),
             first_sequence=None if first is None else first.sequence,
+            # The number that operators see rises by one, except when an order is only renewed.
             ordinal=1 if current is None else current.number + (first is None),
+            # This and the next two fields are placeholders, which `set_percent` replaces.
             percent=100,
             chosen=0,
             halts_at=1,
@@ -296,6 +302,8 @@ def _mark_needs(
     The API uses the lists to offer a version only to devices that can run it. The marks of the `current` roll-out are
     carried over, and those of a `new` version are added. `averages` says whether that version averages its boxes.
     """
+    # Each set has the versions that need one feature, which earlier devices lack. Only the roll-out's version and its
+    # previous one are kept in the end.
     not_detectors = {*((current and current.not_detectors) or ())}
     onnx = {*((current and current.onnx_models) or ())}
     if new is not None and new.has_trainer:
@@ -319,6 +327,7 @@ def _mark_needs(
         shaped.add(new.version)
     ordered = {rollout.ordered.version, rollout.ordered.previous}
     kinds = {*((current and current.input_kinds) or ())}
+    # Devices of every release read a baseline kind of input. Other kinds are listed as pairs of version and name.
     if new and spec and not (kind := find_kind(spec)).is_baseline:
         kinds.update((new.version, name) for name in (kind.name, *find_encoding_settings(spec).list_features()))
     marks: dict[str, set[Any]] = {
@@ -342,7 +351,8 @@ def _find_least_percent(rollout: Rollout, candidates: Candidates) -> int:
 def _find_fallback(current: Rollout | None, version: int) -> int | None:
     """Return the version for the devices that do not get `version`, or None.
 
-    That is the current roll-out's version if that roll-out is settled, and otherwise its previous version.
+    That is the current roll-out's version if that roll-out is *settled*: it has reached all devices and passed its
+    stages. Otherwise it is its previous version. The result is None if that is `version` itself.
     """
     if current is None:
         return None

@@ -35,15 +35,18 @@ def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
         return store.change_job(site, run_id, partial(_given, jobs[site]), earlier.get(site))
 
     def give(job: SiteJob) -> bool:
+        """Wake a site, and return whether it is now at work. One that is gone or cannot be woken is marked so."""
         site = job.outcome.site
         row = rows.get(site)
         if job.outcome.has_ended:
             return False
         message = WakeMessage(run_id=run_id, round=job.terms.round, opened_at=job.opened_at)
+        # The site has left, or is suspended. (`rows` and `is_in_vain` are set below, before this function is called.)
         if row is None:
             details: dict[str, str] = {}
         elif is_in_vain:
             return False
+        # A site on a server has no function to wake, and finds its job when it polls.
         elif row.wake is None or (obstacle := wake(row.wake, message)) is None:
             return True
         else:
@@ -117,6 +120,7 @@ def _given(fresh: SiteJob, stored: SiteJob | None) -> SiteJob:
     New work replaces the stored job. The same work stays as it is unless it has failed: then it begins again, with the
     same ticket.
     """
+    # The site's latest visit in this run is kept, even if it was for earlier work.
     fresh = fresh.model_copy(update={"visit": None if stored is None else stored.visit})
     if stored is None or stored.terms != fresh.terms:
         return changed(fresh, wakes=1)

@@ -68,7 +68,10 @@ class SiteStore:
     def change_job(
         self, site: str, run_id: str, change: Callable[[SiteJob | None], SiteJob], known: SiteJob | None = None
     ) -> SiteJob:
-        """Replace a site's work in a run by the result of `change` (`TableRows.change`)."""
+        """Replace a site's work in a run by the result of `change` (`TableRows.change`).
+
+        `known` is the row as the caller has last read it, which saves a read.
+        """
         return self._rows.change(row_keys.dynamo_site_work(site), run_id, SiteJob, change, known, _expiry)
 
 

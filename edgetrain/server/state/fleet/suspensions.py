@@ -35,6 +35,7 @@ def suspend_site(
     def changed(stored: SiteRow | None) -> SiteRow:
         row = stored or site
         since = at and (row.suspended_at or at)
+        # `device` is the id of the site's key. With another one, a new site has joined under this name.
         return row.model_copy(update={"suspended_at": since}) if row.device == site.device else row
 
     devices.suspend(site.device, at)

@@ -139,6 +139,7 @@ class TaskDevices:
 
         def count(is_counted: Callable[[TaskDevice], bool]) -> int:
             ids = {member.row.device for member in devices if is_counted(member)}
+            # Each page gives an estimate from its own range of ids. The largest counts, but no less than was found.
             return max(len(ids), *(estimate_count(len(ids & page.ids), page.last) for page in pages))
 
         numbers = DeviceCount(
@@ -201,6 +202,7 @@ class TaskDevices:
         """
         rows, last = self._rows.page(row_keys.DYNAMO_DEVICES, DeviceRow, limit=limits.SAMPLED_DEVICES)
         reports, has_more = self._rows.page(row_keys.DYNAMO_REPORTS, ReportRow, limit=limits.SAMPLED_DEVICES)
+        # The reports end early. Beyond their last device, it is unknown who has reported, so later ids are left out.
         if has_more:
             last = min(last or reports[-1].device, reports[-1].device)
         enrolled = {row.device for row in rows if _can_belong(row) and (last is None or row.device <= last)}
@@ -220,6 +222,7 @@ class TaskDevices:
         if state is not None and latest != before:
             at_exactly = datetime.fromisoformat(state.at).timestamp()
             history = row_keys.dynamo_device_states(report.device)
+            # These sort keys count down, so the history is read newest first.
             self._rows.put(history, new_position(at_exactly), state, expires_at=at + limits.DEVICE_STATE_DAYS * 86_400)
         if known is None or known.renewed_at < at - RENEW_SECONDS or latest != before:
             row = Reporter(device=report.device, renewed_at=at, state=latest)
@@ -267,6 +270,7 @@ class TaskDevices:
         ids = frozenset(row.client for row in rows if row.kind == "device")
         if last is None or not last.startswith(BROWSERS_FROM):
             return _Ids(ids, last)
+        # The page has ended among the browsers, so the reading jumps over the rest of them.
         rest = self._read_check_ins(task, max(limit - len(ids), 1), BROWSERS_TO)
         return _Ids(ids | rest.ids, rest.last)
 
@@ -289,6 +293,7 @@ def estimate_count(found: int, last: str | None) -> int:
     if last is None:
         return found
     share = 1.0  # of all possible ids, up to `last`
+    # This reads `last` as the hexadecimal fraction 0.last. Starting from 1 includes `last` itself.
     for digit in reversed(last):
         share = (bisect_left(DIGITS, digit) + share) / len(DIGITS)
     return round(found / min(share, 1))

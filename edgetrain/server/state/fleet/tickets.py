@@ -73,6 +73,7 @@ class Opened:
         """Return whether the round has its updates, or those of all clients that it still expects."""
         if self.received >= self.round.goal:
             return True
+        # `enough` is a lower goal, set if devices are absent. The round still waits for each ticket that holds a seat.
         return self.round.enough is not None and self.received >= max(self.round.enough, self.given - self.freed)
 
     def waits(self, now: float) -> bool:
@@ -189,6 +190,7 @@ class TicketStore(Protocol):
     def count(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> bool:
         """Count an update atomically: the ticket gets its receipt, and the round one more update.
 
+        `checked` is the ticket's row as the caller has read it.
         Return False if the round has enough updates, or is closed.
 
         Raises:
@@ -251,6 +253,8 @@ class DynamoTickets:
         restored = self._restore(row)
         row = restored.round
         beside = {ROUND: row.place, GIVEN: restored.given, RECEIVED: restored.received, EXPIRES: int(until)}
+        # The write succeeds only if the run has no row, or one of an earlier opening. `place` orders the openings: it
+        # is the round's number, plus a half for the evaluation after it.
         if self._despite_conflicts(
             lambda: self._rows.write(
                 partition,
@@ -284,6 +288,7 @@ class DynamoTickets:
         get a second ticket.
         """
         key = row_keys.dynamo_round_secrets(row.task, row.run_id), str(row.place)
+        # If the secret can be added, this is the round's first opening.
         if self._rows.add(*key, _Secret(secret=row.secret)) or (first := self._rows.get(*key, _Secret)) is None:
             return Opened(row, 0, 0, closed=False)
         tickets = [
@@ -298,6 +303,7 @@ class DynamoTickets:
         The query is not strongly consistent, which halves its price. A client that misses a round asks again.
         """
         items = self._rows.items(row_keys.dynamo_open(task), is_consistent=False)
+        # Earlier releases stored the fleet's size in this partition, under the key `DYNAMO_FLEET`.
         return tuple(_opened(item) for item in items if item["SK"]["S"] != row_keys.DYNAMO_FLEET)
 
     def opened(self, task: str, run_id: str) -> Opened | None:
@@ -417,6 +423,7 @@ class DynamoTickets:
         try:
             self._despite_conflicts(transact)
         except ClientError as error:
+            # DynamoDB gives one code for each item of the transaction, in the order of `_counting`.
             of_the_round, of_the_ticket = cancellation_codes(error) or ("", "")
             # The ticket is checked first: another request may have counted this very update, and so filled the round.
             if of_the_ticket == CONDITION_FAILED:
@@ -475,6 +482,7 @@ class DynamoTickets:
 
 
 def _expiry(row: CheckIn) -> float | None:
+    """Return when a check-in expires, or None if it records updates, a suspension or spent privacy."""
     return None if row.has_history else row.seen_at + limits.CHECK_IN_DAYS * 86_400
 
 
