@@ -82,11 +82,14 @@ def bring_up(
     data_dir = data_dir.absolute()
     _make_folder(data_dir)
     assembly = synthesise(project, data_dir / ASSEMBLY)
+    # A gap is a message about a part of the templates that has no effect in this cloud.
     for gap in gaps(stacks_of(assembly, stacks), assembly):
         progress(gap)
     running = process.status(data_dir)
     if running is not None:
         return _deploy(running, assembly, progress, stacks)
+    # The cloud looks for container images in these folders. They differ if the app is itself a ready assembly; a later
+    # synthesis then writes to the second.
     settings = Settings(
         assemblies=tuple({str(assembly), str(data_dir / ASSEMBLY)}), lambda_concurrency=lambda_concurrency
     )

@@ -96,6 +96,7 @@ class GuardedChild(Child):
 
         def report_end() -> None:
             self.process.wait()
+            # Closing the writing end makes `reading` readable.
             os.close(writing)
 
         self._waiter = threading.Thread(target=report_end, name=f"ending-{self.pid}", daemon=True)
@@ -130,6 +131,7 @@ def pipes() -> Iterator[Pipes]:
             os.close(descriptor)
         raise
     finally:
+        # The child has its own copies by now. With ours open, reading its output would never reach the end.
         for descriptor in (theirs, printing):
             os.close(descriptor)
 
@@ -164,6 +166,7 @@ def spawn(command: Callable[[int], Sequence[str | Path]], *, folder: Path, varia
             stderr=subprocess.DEVNULL,
             process_group=0,
         )
+        # If the child cannot be started, the guard is killed and then waited for. `pop_all` cancels that on success.
         with ExitStack() as undo:
             undo.callback(guard.wait)
             undo.callback(guard.kill)

@@ -81,6 +81,7 @@ SCRATCH: Final = "scratch"
 FUNCTIONS: Final = "functions"
 #: Folder for build contexts of container images, by tag. A restored stack needs the images that it was deployed with.
 IMAGES: Final = "images"
+# The file that counts how often a stack of each name was deleted (`cloudformation/names.py`).
 INCARNATIONS: Final = "incarnations.json"
 STATUS_CHANGE: Final = "Step Functions Execution Status Change"
 #: Services that a deployment uses, in order of use: name in boto3 -> name in signatures.
@@ -125,6 +126,8 @@ class EmbeddedCloud:
         Raises:
             StoreUnreadable: the data directory cannot be read.
         """
+        # The parts are created in the order of their dependencies: the store; IAM, S3 and the front; functions and
+        # their events; Step Functions; CloudFormation; SageMaker; HTTP APIs. Last, each is registered at the front.
         store = self._store = Store(data_dir)
         record_start(store, data_dir)
         # Opening the engine creates the journal, so a missing one can only be noticed before that.
@@ -255,11 +258,13 @@ class EmbeddedCloud:
         """
         self._sagemaker.resume()
         stacks, failures = self._formation.restore()
+        # Roles that the restart has created again are not new, so their permissions must not be delayed.
         self._role_delays.forget()
         if stacks and not self._had_journal:
             failures = [*failures, f"the executions, because {EXECUTIONS} was missing"]
         self._api_control.restore()
         executions, running = self._engine.ask(lambda queries: queries.known_and_running())
+        # Jobs, executions and schedules continue only now, because they use the stacks' resources.
         self._jobs.resume()
         self._engine.resume()
         self._events.start()

@@ -25,6 +25,7 @@ from localcloud.synthesis import read_project
 DATA_DIR: Final = Path(".localcloud")
 #: Seconds between checks of a cloud in the foreground.
 LOOK_SECONDS: Final = 1.0
+# The exit code that shells use for Ctrl-C: 128 plus the number of SIGINT.
 INTERRUPTED: Final = 130
 
 DESCRIPTION: Final = """\
@@ -141,6 +142,7 @@ def _positive(text: str) -> int:
 
 def _up(options: argparse.Namespace) -> None:
     already_running = process.status(options.data_dir)
+    # Port 0 means any port, so it fits the running cloud, as does the port that ends its endpoint.
     if already_running is not None and options.port not in {None, 0, int(already_running.endpoint.rpartition(":")[2])}:
         raise PortInUse(
             f"the cloud in {options.data_dir} already runs at {already_running.endpoint}",
@@ -162,6 +164,7 @@ def _up(options: argparse.Namespace) -> None:
         lambda_concurrency=options.lambda_concurrency or DEFAULTS.lambda_concurrency,
     )
     _show(application)
+    # This command did not start the cloud, so it neither waits for it nor stops it.
     if already_running is not None:
         return
     if options.detach:
@@ -198,6 +201,7 @@ def _environment(running: RunningCloud) -> Mapping[str, str]:
         "AWS_SECRET_ACCESS_KEY": KEY,
         "AWS_REGION": running.region,
         "AWS_DEFAULT_REGION": running.region,
+        # These variables exempt this machine from a proxy that the shell may have.
         **reached_directly(),
     }
 

@@ -27,6 +27,7 @@ def data_kinds(clients: Loopback) -> tuple[DataKind, ...]:
             clients.client("dynamodb").delete_table(TableName=name)
 
     def remove_pool(name: str) -> None:
+        # Only the pool's name was known before its creation, because moto chooses the id.
         for pool_id in [pool.id for pool in pools().user_pools.values() if pool.name == name]:
             clients.client("cognito-idp").update_user_pool(UserPoolId=pool_id, DeletionProtection="INACTIVE")
             clients.client("cognito-idp").delete_user_pool(UserPoolId=pool_id)

@@ -33,9 +33,11 @@ DONE: Final = frozenset({"CREATE_COMPLETE", "UPDATE_COMPLETE"})
 DEAD: Final = frozenset(
     {"ROLLBACK_COMPLETE", "ROLLBACK_FAILED", "CREATE_FAILED", "DELETE_FAILED", "REVIEW_IN_PROGRESS"}
 )
+# The earliest time that a zip file can store. With a fixed time, the same files give the same bytes.
 EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 
 TOOLKIT: Final = "CDKToolkit"
+# The CDK's default qualifier, which is part of the names of its bootstrap resources.
 QUALIFIER: Final = "hnb659fds"
 #: The bucket for the files of deployments: its name with placeholders, and its name in the first account.
 STAGING: Final = f"cdk-{QUALIFIER}-assets-${{AWS::AccountId}}-${{AWS::Region}}"
@@ -134,6 +136,7 @@ def _selected(assembly: Path, only: Collection[str] | None) -> Mapping[str, Any]
         if not matching:
             raise DeploymentFailed(f"the assembly has no stack named {pattern}", f"its stacks are {', '.join(stacks)}")
         wanted += matching
+    # This follows the dependencies of dependencies, too.
     while wanted:
         name = wanted.pop()
         if name not in reached:
@@ -216,6 +219,7 @@ def _publish(clients: _Clients, assembly: Path, manifest: Mapping[str, Any], pro
                 )
                 if bucket != clients.staging_bucket:  # for an application with a custom bootstrap stack
                     _ensure_bucket(clients, bucket)
+                # The CDK names an asset by the hash of its content, so an existing one is up to date.
                 if not _exists(clients, bucket, key):
                     progress(f"publishing {asset.get('displayName', source.name)}")
                     clients.s3.put_object(Bucket=bucket, Key=key, Body=_content(source, asset["source"]["packaging"]))
@@ -263,6 +267,7 @@ def _read(file: Path, manifest: Mapping[str, Any], place: Place) -> dict[str, An
 def environments(manifest: Mapping[str, Any], place: Place = FIRST) -> set[tuple[str, str]]:
     """Return the accounts and regions, other than this cloud's, that the stacks name; `unknown-...` means any."""
     named = {str(artifact.get("environment", "")) for artifact in manifest["artifacts"].values()}
+    # An environment is `aws://ACCOUNT/REGION`. `[::2]` takes the parts before and after the slash.
     pairs = {name.removeprefix("aws://").partition("/")[::2] for name in named if name}
     return pairs - {(place.account, place.region), ("unknown-account", "unknown-region")}
 
@@ -372,6 +377,7 @@ def _find(clients: _Clients, name: str) -> dict[str, Any] | None:
     try:
         described: dict[str, Any] = clients.cloudformation.describe_stacks(StackName=name)["Stacks"][0]
     except ClientError as error:
+        # CloudFormation has no separate error code for a stack that does not exist.
         if error.response["Error"]["Code"] == "ValidationError":
             return None
         raise
@@ -381,6 +387,7 @@ def _find(clients: _Clients, name: str) -> dict[str, Any] | None:
 def _find_at_rest(clients: _Clients, name: str) -> dict[str, Any] | None:
     """Return a stack once no operation on it is in progress, or None if it does not exist then."""
     while (stack := _find(clients, name)) is not None:
+        # REVIEW_IN_PROGRESS is among `DEAD`: it lasts until a client executes a change set, so waiting would not end.
         if stack["StackStatus"] in DEAD or not stack["StackStatus"].endswith("_IN_PROGRESS"):
             break
         time.sleep(LOOK_SECONDS)
@@ -403,6 +410,7 @@ def _wait(clients: _Clients, name: str, seen: set[str]) -> str:
         if event["EventId"] not in seen and event["ResourceStatus"].endswith("_FAILED")
     ]
     if failures:
+        # The earliest failure is the cause. Later ones may belong to the rollback.
         first = failures[0]
         what = (
             f"{first['LogicalResourceId']} ({first['ResourceType']}): {first.get('ResourceStatusReason', 'no reason')}"

@@ -66,7 +66,8 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
     """
 
     def query(self, *arguments: Any, **others: Any) -> Any:
-        """See DynamoDB's Query."""
+        """Answer a Query. Return the items, the number of evaluated items, and the LastEvaluatedKey or None."""
+        # moto passes exactly these eight arguments by position. The last is the projection, which is replaced below.
         table_name, _, _, _, limit, _, _, _projection = arguments
         items, count, last = self._query_partition(*arguments, **others)
         if last is None and count == limit:
@@ -76,7 +77,7 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
         return items, count, last
 
     def scan(self, table_name: str, filters: Any, limit: int, *more: Any, **others: Any) -> Any:
-        """See DynamoDB's Scan."""
+        """Answer a Scan, with the same result as `query`, and the same correction of a full last page."""
         items, count, last = super().scan(table_name, filters, limit, *more, **others)
         if last is None and count == limit:
             whole = others | {"filter_expression": None, "projection_expression": None}
@@ -109,7 +110,10 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
         return DynamoDBBackend.query(narrowed, table_name, hash_key_dict, *more, **others)
 
     def transact_write_items(self, transact_items: list[dict[str, Any]]) -> None:
-        """See DynamoDB's TransactWriteItems. The caller holds the lock."""
+        """Apply all actions of a TransactWriteItems, or none if a condition or a write fails.
+
+        As on AWS, no two actions may name the same item. The caller holds the lock.
+        """
         if len(transact_items) > MAX_ACTIONS:
             raise TooManyTransactionsException
         actions = [self._action(item) for item in transact_items]
@@ -166,6 +170,7 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
         if any(code for code, _, _ in failures):
             for put_back in reversed(undo):
                 put_back()
+            # The error has one reason for each action, including those that were not tried.
             failures += [(None, None, None)] * (len(actions) - len(failures))
         return failures
 
@@ -234,6 +239,7 @@ class DynamoDbApi:
         operation = request.header("x-amz-target").rpartition(".")[2]
         body = request.body()
         with self._lock:
+            # The body is parsed only if a conflict is possible, or if this request is to hold items itself.
             items = items_of(operation, body) if self._held or operation == WRITING else []
             if not self._held.isdisjoint(items):
                 return refusal(operation, [item in self._held for item in items])
@@ -242,6 +248,7 @@ class DynamoDbApi:
             reply = self._ask(request.environ)
             if reply.succeeded:
                 self._keeper.keep(operation, request, body)
+            # The reply gets the joined body back, because its pieces may be readable only once.
             if self._record is not None:
                 answer = b"".join(reply.body)
                 reply = replace(reply, body=[answer])

@@ -62,6 +62,8 @@ class TableKeeper:
                 self._keep_item(name, attributes)
 
     def _keep_setting(self, operation: str, request: Request, body: bytes) -> None:
+        # Requests are repeated in the order of their slots' names: first the creation, then the numbered ones in their
+        # order, then the settings of which only the last request counts.
         slot = "" if operation == "CreateTable" else operation
         if not SETTINGS[operation]:
             slot = f"{self._next:08d}"
@@ -174,6 +176,7 @@ def _transaction(parameters: Mapping[str, Any]) -> Iterator[Named]:
                 yield about["TableName"], about["Item"] if kind == "Put" else about["Key"]
 
 
+# Operation -> a function that lists the items which it writes: each with its table, and at least its key's attributes.
 TOUCHED: Final = {
     "PutItem": _put,
     "UpdateItem": _by_key,

@@ -77,6 +77,7 @@ class Images:
 
     def _copy(self, image: Image) -> None:
         self._kept.mkdir(parents=True, exist_ok=True)
+        # The copy gets its name only when it is complete, so an interrupted one is never taken for an image.
         scratch = Path(tempfile.mkdtemp(dir=self._kept, prefix=".new-"))
         try:
             shutil.copytree(image.context, scratch / CONTEXT)
@@ -147,7 +148,7 @@ def tag_of(image_uri: str) -> str | None:
 
 
 def _detail(tag: str) -> dict[str, Any]:
-    """Describe an image. It has no size, because it is never built; its digest is that of the build context."""
+    """Describe an image. It has no size, because it is never built. Its digest is the hash of its tag."""
     digest = hashlib.sha256(tag.encode()).hexdigest()
     return {
         "registryId": ACCOUNT,

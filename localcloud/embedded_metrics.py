@@ -51,6 +51,7 @@ def _of_event(text: str) -> Iterator[tuple[str, dict[str, Any]]]:
 def _of_directive(
     event: Mapping[str, Any], directive: Mapping[str, Any], timestamp: datetime
 ) -> Iterator[dict[str, Any]]:
+    # Each set of dimensions gives its own metric. A directive without any gives one metric without dimensions.
     for names in directive.get("Dimensions") or [[]]:
         dimensions = [{"Name": name, "Value": str(event[name])} for name in names[:MAX_DIMENSIONS]]
         for metric in directive["Metrics"]:

@@ -21,6 +21,7 @@ logger = logging.getLogger(__name__)
 LAMBDA: Final = "lambda.amazonaws.com"
 #: Permissions on the queue that a function's role needs.
 NEEDED: Final = ("ReceiveMessage", "DeleteMessage", "GetQueueAttributes")
+# The most messages that SQS returns at once. A larger `BatchSize` is lowered to this.
 MAX_MESSAGES: Final = 10
 WAIT_SECONDS: Final = 5
 #: Seconds to wait after the queue itself fails.
@@ -84,6 +85,7 @@ class EventSources:
 
     def _caller(self, mapped: Mapped) -> Caller:
         """Assume the function's role, as Lambda does."""
+        # The last argument names the session, which allows 64 characters. The end of an ARN has the function's name.
         return self._authoriser.role_of_service(self._role_of(mapped.function), LAMBDA, mapped.function[-64:])
 
     def _poll(self, mapped: Mapped, stopped: threading.Event) -> None:
@@ -106,6 +108,7 @@ class EventSources:
             MessageAttributeNames=["All"],
         )
         messages = received.get("Messages", [])
+        # Messages that arrive after `stop` are left in the queue, and become visible again after their timeout.
         if not messages or stopped.is_set():
             return
         failed = self._failed(mapped, messages)

@@ -28,7 +28,10 @@ RECORDS: Final = frozenset(
 
 
 def read_first_format(store: Store) -> Iterator[Row]:
-    """Add keys and user pools to moto's back ends, and return the rows that contained them."""
+    """Add keys and user pools to moto's back ends, and yield the rows that contained them.
+
+    This is a generator: nothing is added until it is consumed.
+    """
     for row in store.rows(KEY):
         _read_key(json.loads(row.text))
         yield row
@@ -45,6 +48,7 @@ def _read_key(row: dict[str, Any]) -> None:
     from localcloud.moto_internals import Grant
 
     key = kms().create_key(row["policy"], row["key_usage"], row["key_spec"], row["description"], None)
+    # moto has registered the key under a new random id. It is registered below under the saved one.
     kms().keys.pop(key.id)
     vars(key).update(
         {name: value for name, value in row.items() if name in vars(key) and name not in _CONVERTED_FIELDS}
@@ -72,6 +76,7 @@ _CONVERTED_FIELDS: Final = frozenset({"aliases", "grants"})
 
 def _read_pool(pool_id: str, row: Mapping[str, Any]) -> None:
     pool = _read(row["pool"])
+    # These were not saved with the pool. Users have their own rows, and tokens are not restored.
     for name in ("users", "refresh_tokens", "access_tokens", "id_tokens"):
         setattr(pool, name, {})
     pools().user_pools[pool_id] = pool
@@ -111,5 +116,6 @@ def _typed(name: str, written: Any) -> Any:
     record = object.__new__(getattr(cognito_models, name))
     vars(record).update({field: _read(value) for field, value in written.items()})
     if name == "CognitoIdpGroup":
+        # `_read_user` adds the members.
         record.users = set()
     return record

@@ -148,19 +148,26 @@ class Front:
         return call(self._moto, request.environ)
 
     def _public_api(self, request: Request) -> Api | None:
+        # A signed request belongs to its service, even if its path looks public, as that of a bucket named `login`
+        # does.
         is_reserved = request.path.startswith(RESERVED)
         if not is_reserved and (service_of(request) or request.header("x-amz-target")):
             return None
         return next((api for path, api in self._public if path.fullmatch(request.path)), None)
 
     def service(self, request: Request) -> str:
-        """Return the service of a request: from its signature, else from its target. A request with neither is S3's."""
+        """Return the service of a request: from its signature, else from its target. A request with neither is S3's.
+
+        The result is empty for an unknown target, and for the unsigned requests below that cannot be meant for S3.
+        """
         signed = service_of(request)
         if signed:
             return signed
         target = request.header("x-amz-target").split(".", 1)[0]
         if target:
             return TARGETS.get(target, "")
+        # Forms are the query protocol of other services, `/latest/` is instance metadata, and browsers ask for the
+        # icon.
         is_form = request.header("content-type").startswith("application/x-www-form-urlencoded")
         return "" if is_form or request.path.startswith(("/latest/", "/favicon.ico")) else "s3"
 

@@ -32,12 +32,17 @@ class CloudServices:
         self._clients = clients
         self._authoriser = authoriser
         self._service = service
+        # Log group -> the role of the function that writes to it. `configuration` fills it for `put_log_events`.
         self._roles: dict[str, str] = {}
         self._streams: set[tuple[str, str]] = set()
         self._lock = threading.Lock()
 
     def configuration(self, function: str) -> FunctionConfiguration:
-        """See `FunctionServices`."""
+        """Return the function with a name or ARN, with or without a qualifier, from moto's record.
+
+        Raises:
+            InvocationError: it does not exist, is in another region or account, or has no zip package.
+        """
         from localcloud.moto_internals import (
             UnknownAliasException,
             UnknownFunctionException,
@@ -92,7 +97,8 @@ class CloudServices:
         return lambda: bytes(content)
 
     def credentials(self, role_arn: str, session_name: str) -> Credentials:
-        """See `FunctionServices`."""
+        """Return new credentials of a role. Raise `InvocationError` if it does not trust this service."""
+        # STS allows 64 characters in the name of a session.
         try:
             session = self._authoriser.session_for_service(role_arn, self._service, session_name[:64], SESSION_SECONDS)
         except NotAuthorised as error:
@@ -104,7 +110,10 @@ class CloudServices:
         )
 
     def put_log_events(self, group: str, stream: str, events: Sequence[tuple[int, str]]) -> None:
-        """See `FunctionServices`."""
+        """Append events (milliseconds since the epoch, text) to a log stream, with the function's role.
+
+        They are dropped if the role may not write them. A group without a known role is written by the cloud itself.
+        """
         role = self._roles.get(group)
         try:
             name = group.rpartition("/")[2]
@@ -137,7 +146,7 @@ class CloudServices:
             keep_metrics(data)
 
     def measured(self, function: str, values: Mapping[str, float]) -> None:
-        """See `FunctionServices`."""
+        """Record Lambda's own metrics of a function in CloudWatch, such as `Invocations` and `Duration`."""
         dimensions = [{"Name": "FunctionName", "Value": function}]
         units = {"Duration": "Milliseconds"}
         data = [

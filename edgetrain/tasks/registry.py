@@ -88,6 +88,7 @@ def find_task_file(task: str) -> Path | None:
 def find_file_in_current_folder(name: str) -> Path | None:
     """Return `NAME.py` in the current folder, if it exists and no built-in or installed task has the name."""
     file = Path(f"{name}{loading.ENDING}")
+    # `is_id` keeps a name with a slash from reaching a file in another folder.
     if is_id(name) and name not in task_names() and file.is_file():
         return file
     return None
@@ -123,6 +124,7 @@ def read_task_name(task: str) -> str:
     if not loading.is_file(task):
         return task
     file = from_home(task)
+    # The quickest source comes first: the cache of an unchanged file, then the file's text, and last its execution.
     name = name_recalled(file) or stated_name(file) or loading.name_in_file(file)
     if name in task_names():
         return get_task(task).name  # refuses a name that is taken

@@ -15,7 +15,7 @@ from edgetrain.inputs.audio.silence import DEFAULT_SILENCE_DB, detect_silence, f
 from edgetrain.inputs.audio.spec import RATE
 from edgetrain.tasks.pretrained.pooled_features import EPSILON, LENGTH
 
-#: The samples of one Fourier transform.
+#: The samples of one Fourier transform, as in Whisper.
 FRAME: Final = 400
 #: Energies more than so many powers of ten below an example's largest are raised to that.
 DECADES: Final = 8.0
@@ -45,8 +45,11 @@ def log_mel(samples: int, *, bands: int = 80, step: int = 160, highest_hz: float
 
     sound = Input((samples,))
     padded = ops.pad(sound - ops.mean(sound, 1, keepdims=True), ((0, 0), (FRAME // 2, FRAME // 2)), "reflect")
+    # The padding centres each frame on its time. Without the last `step` samples, there are samples // step frames.
+    # `fourier` gives [n, frames, 2 * frequencies], and `mel` reduces that to [n, frames, bands].
     energies = mel(ops.square(fourier(ops.expand_dims(padded[:, :-step], 2))))
     levels = ops.log(ops.maximum(energies, 1e-20)) / log(10)
+    # The levels are from -8 to 0 below the peak. Whisper divides by 4, and the offset puts the peak at 1.25.
     model = Model(
         sound, ops.maximum(levels - ops.max(levels, (1, 2), keepdims=True), -DECADES) / 4 + 1.25, name="log_mel"
     )
@@ -58,11 +61,17 @@ def log_mel(samples: int, *, bands: int = 80, step: int = 160, highest_hz: float
 
 
 def build_kernel_network(samples: int, highest_hz: float) -> Any:
-    """Return the model of `edgetrain.tasks.backbones.cepstra`."""
+    """Return a frozen network from sound [samples] to features [KERNELS], for `edgetrain.tasks.backbones.cepstra`.
+
+    Fixed random kernels slide over the sound's cepstra, and each feature is one kernel's largest response. Nothing in
+    it is trained (ADR 81). Frequencies above `highest_hz` are left out.
+    """
     orders = np.arange(CEPSTRA)
+    # [BANDS, CEPSTRA]: a cosine transform of the bands, whose root gives the higher orders more weight.
     cosines = np.cos(np.pi / BANDS * np.outer(np.arange(BANDS) + 0.5, orders)) * np.sqrt(1 + orders)
     # Unlike a Generator's normal numbers, a bit generator's are the same in every version of NumPy.
     drawn = np.random.PCG64(0).random_raw((TAPS + 1, CEPSTRA, KERNELS)) / 2.0**64 - 0.5
+    # [TAPS, CEPSTRA, KERNELS]. Adding neighbouring taps makes each kernel smoother in time.
     kernels = drawn[1:] + drawn[:-1]
     kernels[..., ::2] -= kernels[..., ::2].mean(0)  # these hear only changes, and not a microphone's colour
     cepstra = layers.Dense(CEPSTRA, use_bias=False, name="cosines")
@@ -71,6 +80,7 @@ def build_kernel_network(samples: int, highest_hz: float) -> Any:
     sound = Input((samples,))
     x = layers.ReLU()(log_mel(samples, bands=BANDS, step=STEP, highest_hz=highest_hz)(sound))  # keeps the loudest 50 dB
     x = layers.GlobalMaxPooling1D()(convolution(cepstra(x)))
+    # Normalising and rescaling give the vectors the length `LENGTH`, so one learning rate suits all data.
     x = layers.LayerNormalization(epsilon=EPSILON, center=False, scale=False)(x)
     model = Model(sound, layers.Rescaling(LENGTH / sqrt(KERNELS))(x), name="cepstra")
     cepstra.set_weights([cosines])
@@ -84,6 +94,7 @@ def _design_mel_bands(frequencies: Float64, bands: int) -> Float64:
 
     They are evenly spaced on Slaney's mel scale, which is linear up to 15 mel at 1,000 Hz.
     """
+    # Above 1,000 Hz the scale is logarithmic: 27 mel multiply the frequency by 6.4.
     growth = log(6.4) / 27
     mels = np.linspace(0, 15 + log(RATE / 2 / 1000) / growth, bands + 2)
     edges = np.where(mels < 15, mels * 1000 / 15, 1000 * np.exp((mels - 15) * growth))

@@ -57,10 +57,12 @@ def traced_graph(function: Callable[..., Any], arguments: Sequence[Any]) -> Any:
     and compiles the graph.
     """
 
+    # Each output gets its own Identity operator, even if it is a constant or one of the inputs.
     def marked(*tensors: Any) -> Any:
         return tf.nest.map_structure(lambda value: tf.identity(tf.convert_to_tensor(value)), function(*tensors))
 
     with without_call_stacks():
+        # The two Nones are positional and keyword arguments. `arguments` is passed as the signature in their place.
         return func_graph_from_py_func("traced", marked, None, None, tuple(arguments), add_control_dependencies=False)
 
 
@@ -112,10 +114,12 @@ def outside_accesses() -> list[tuple[Any, str, Callable[..., bool]]]:
 
     Each entry has the function's module or class, its name, and a test of whether a call's arguments mean such a use.
     """
+    # The functions and classes of this C module have capitalised names.
     of_files = [(_pywrap_file_io, name) for name in vars(_pywrap_file_io) if name[0].isupper()]
     of_files += [(py_checkpoint_reader, "CheckpointReader"), (interpreter.Interpreter, "__init__")]
     return [
         *((owner, name, lambda *_: True) for owner, name in of_files),
+        # An operator passes through the first function if it runs eagerly, and the second if it is added to a graph.
         (pywrap_tfe, "TFE_Py_FastPathExecute", lambda _context, kind, *_: OUTSIDE.search(kind) is not None),
         (op_def_library, "_apply_op_helper", lambda kind, *_: OUTSIDE.search(kind) is not None),
     ]

@@ -10,7 +10,7 @@ from edgetrain.tasks.keras_internals import layers_within
 
 
 def unfreeze(model: Any) -> list[Any]:
-    """Let all layers learn except batch normalisation, whose statistics need large batches.
+    """Let all layers learn except frozen batch normalisation, whose statistics need large batches.
 
     Return the variables that were frozen.
     """

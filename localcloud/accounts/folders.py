@@ -69,6 +69,7 @@ def check_region(region: str) -> None:
 
 def record_place(folder: Path, place: Place) -> None:
     """Make an existing folder the data directory of an additional account."""
+    # The file is renamed into place, so that other processes never read a part of it.
     new = folder / f"{PLACE_FILE}.new"
     new.write_text(json.dumps(asdict(place)) + "\n")
     new.replace(folder / PLACE_FILE)

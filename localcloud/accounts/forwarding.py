@@ -78,11 +78,14 @@ class Forwarder:
         place = None if named is None else function_place(named["function"], region)
         if named is None or place is None or place.account == ACCOUNT:
             return None
+        # This keeps the body in memory, so it can be forwarded later, and a refusal leaves nothing unread.
         request.body()
         if not self._regions.is_enabled(region):
             return refusals.reply("lambda", request, refusals.unknown_key())
         if place.region != region:
             return error_reply(unreachable(place.region, region))
+        # This checks the caller's own policies, and stores the caller with the request. The owner checks the
+        # function's.
         if (refusal := self._authoriser.refuse("lambda", request)) is not None:
             return refusal
         caller: Caller = request.environ[AUTHORISED].caller
@@ -91,6 +94,7 @@ class Forwarder:
             need = invocation_need(named["function"], region=region)
             message = denial(caller, need, not_allowed_by(RESOURCE, need.action))
             return refusals.reply("lambda", request, refusals.access_denied(message))
+        # `status` returns None if the account's process is not running.
         owner = status(folder)
         reply = None if owner is None else self._forward(owner, "lambda", request, caller)
         return reply or error_reply(InvocationError("ResourceNotFoundException", 404, _not_running(place.account)))
@@ -107,6 +111,7 @@ class Forwarder:
             caller = self._authoriser.caller_of(request)
         except Rejected as rejected:
             return refusals.reply("s3", request, rejected.refusal)
+        # A PUT without a key or a query is CreateBucket. Names of buckets are unique among all accounts.
         if request.method == "PUT" and not address.key and not request.query:
             return S3Error(409, "BucketAlreadyExists", "The requested bucket name is not available.").reply(request)
         if not caller.principal.is_anonymous and not self._regions.is_enabled(owner.region):
@@ -147,6 +152,7 @@ class Forwarder:
         except HTTPError as error:
             logger.warning("account %s did not answer %s %s: %s", owner.account, request.method, request.path, error)
             return None
+        # The headers' bytes are UTF-8, but were read as Latin-1. `Reply` would otherwise encode them a second time.
         returned = {
             name: value.encode("latin-1").decode("utf-8", "replace")
             for name, value in answer.headers.items()

@@ -126,6 +126,7 @@ class CloudFormationApi:
         try:
             return operation(params)
         finally:
+            # If the answer shows an operation's final status, it is held back until that result is on disk.
             self._worker.wait_until_saved()
 
     def _change(self, operation: Callable[[Params], dict[str, Any]], params: Params) -> dict[str, Any]:
@@ -167,6 +168,7 @@ class CloudFormationApi:
             return _refuse_throttled(Template.parse(body))
         if url := params.get("TemplateURL"):
             return _refuse_throttled(Template.parse(self._download(url)))
+        # GetTemplateSummary may name only a stack. `wanted` is None until the stack's first change set is executed.
         if params.get("UsePreviousTemplate") or "StackName" in params:
             wanted = self.stacks.get(params["StackName"]).wanted
             if wanted is not None:
@@ -214,6 +216,7 @@ class CloudFormationApi:
     # --- stacks
 
     def _create_stack(self, params: Params) -> dict[str, Any]:
+        # DisableRollback and OnFailure are two ways in which a request can make the same choice.
         on_failure = "DO_NOTHING" if params.get("DisableRollback") else params.get("OnFailure", "ROLLBACK")
         stack = self.stacks.create(
             params["StackName"],

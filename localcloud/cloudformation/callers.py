@@ -17,7 +17,10 @@ TakeRole = Callable[[str], Caller]
 
 
 def as_caller(request: Request) -> AbstractContextManager[None]:
-    """Act as the sender of the request."""
+    """Act as the sender of the request, or as the cloud itself if IAM has not checked it.
+
+    `via` gives the calls the condition keys `aws:CalledVia` and `aws:ViaAWSService`.
+    """
     known = authorised(request)
     return acting_as(None if known is None else replace(known.caller, via=SERVICE))
 

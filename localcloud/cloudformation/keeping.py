@@ -103,9 +103,10 @@ class StackKeeper:
         self._services.begin_deployment()
 
     def making(self, declared: Declared, named_by: str) -> None:
-        """Record that a resource is about to be created."""
+        """Record that a resource is about to be created. `named_by` is the property that may give it another name."""
         if declared.kind in self._kinds:
             name = str(declared.properties.get(named_by, declared.name))
+            # The row is only queued. Rows are written in order, so it is on disk before the resource's own rows.
             self._store.put(Row(MAKING, declared.stack_id, declared.logical_id, json.dumps([declared.kind, name])))
 
     def keep(self, stacks: Stacks) -> None:
@@ -121,6 +122,8 @@ class StackKeeper:
                     self._keep_deleted(stack, name)
                     self._kept[stack.stack_id] = ("", state)
                 elif stack.wanted is not None:
+                    # Rows are read in the order of their names, so the time in the name makes `restore` start with the
+                    # oldest.
                     name = name or f"{stack.created_at.isoformat()} {stack.name}"
                     self._store.put(Row(STACK, "", name, json.dumps(_stack_row(stack), default=str)))
                     self._kept[stack.stack_id] = (name, state)
@@ -154,6 +157,8 @@ class StackKeeper:
             if failure is not None:
                 failures.append(f"stack {stack.name} is not whole: {failure}")
                 self._store.put(Row(STACK, "", name, json.dumps(_unfinished_row(stack, row), default=str)))
+            # The empty state makes `keep` write a complete stack's row again. An incomplete one keeps the row from
+            # above, which still lists its missing resources.
             self._kept[stack.stack_id] = (name, () if failure is None else _state(stack))
         self.keep(stacks)
         return len(saved), failures
@@ -203,11 +208,13 @@ class StackKeeper:
         """Return whether a resource was restored with its service. A custom resource needs only its row."""
         if has_handler(row["kind"]):
             return True
+        # `AWS::Lambda::Function` belongs to the service `lambda`.
         service = row["kind"].split("::")[1].lower()
         return service in self._services.restored and row["kind"] not in MADE_AGAIN and not row.get(IS_GONE)
 
     def _bring_back(self, stacks: Stacks, stack: Stack, row: Mapping[str, Any]) -> str | None:
         """Deploy a stack again. Return the reason if it is incomplete, else None."""
+        # Such a stack, for example one whose creation was rolled back, keeps its status and is not deployed.
         if stack.status not in UPDATABLE:
             return None
         generations = {resource["logical_id"]: resource["generation"] for resource in row["resources"]}
@@ -274,6 +281,7 @@ def _unfinished_row(stack: Stack, row: Mapping[str, Any]) -> dict[str, Any]:
 def _resource_row(resource: Resource) -> dict[str, Any]:
     names = ("logical_id", "kind", "physical_id", "generation", "deletion_policy", "replace_policy", "status")
     about: dict[str, Any] = {name: getattr(resource, name) for name in names}
+    # The attributes of moto's models cannot be listed. None makes `_surviving_resources` look up moto's record.
     attributes = None if isinstance(resource.attributes, Attributes) else dict(resource.attributes)
     return about | {"attributes": attributes, "properties": dict(resource.properties)}
 

@@ -67,12 +67,14 @@ def stack_id(name: str, incarnation: int) -> str:
 
 def physical_name(kind: str, of_stack: str, logical_id: str, generation: int) -> str:
     """Return a name such as `stack-logicalid-0123456789ab`, cut to the service's maximum length."""
+    # `of_stack` is the stack's ARN, which ends with `stack/NAME/UUID`. The UUID depends on the incarnation.
     name = of_stack.split("/")[1]
     suffix = _digest(of_stack, logical_id, str(generation))[:SUFFIX]
     longest = MAX_LENGTHS.get(kind, 128)
     room = longest - SUFFIX - 1
     prefix = f"{name}-{logical_id}"
     if len(prefix) > room:
+        # The stack's name gets at most half of the room, so that the logical id stays recognisable.
         prefix = f"{name[: room // 2]}-{logical_id}"[:room]
     full = f"{prefix.rstrip('-')}-{suffix}"
     return full.lower() if kind in LOWER_CASE else full

@@ -82,12 +82,16 @@ class Stacks:
     def create(self, name: str, wanted: Wanted, *, on_failure: str = "ROLLBACK", is_protected: bool = False) -> Stack:
         """Create a stack. Failures of its resources are in its status and events.
 
+        After a failure, `on_failure` deletes the resources (`ROLLBACK`), also the stack (`DELETE`), or leaves both
+        (`DO_NOTHING`). `is_protected` turns on termination protection.
+
         Raises:
             StackError: a stack of that name exists, or its template is invalid.
         """
         if self.find(name) is not None:
             raise StackError("AlreadyExistsException", f"Stack [{name}] already exists")
         stack = self._new(name, is_protected=is_protected)
+        # Creating the `Rollout` validates the template, so an invalid one leaves no stack behind.
         rollout = self._rollout(stack, wanted)
         self._stacks[stack.stack_id] = stack
         self._create(stack, wanted, rollout, on_failure)
@@ -256,11 +260,13 @@ class Stacks:
             except ResourceFailed as error:
                 failed_ids.append(error.logical_id)
             else:
+                # The last event is the one that `delete_resource` has just added: DELETE_COMPLETE or DELETE_SKIPPED.
                 stack.former[resource.logical_id] = replace(resource, status=stack.events[-1].status)
                 del stack.resources[resource.logical_id]
         return f"The following resource(s) failed to delete: [{', '.join(failed_ids)}]." if failed_ids else None
 
     def _end(self, stack: Stack) -> None:
+        """Mark a stack as deleted, release its exports and imports, and give its successor other physical names."""
         self.exports.replace(stack, [])
         self._incarnations.end(stack.name)
         stack.imports = set()
@@ -293,6 +299,9 @@ class Stacks:
         self, name: str, stack_name: str, wanted: Wanted, *, kind: str, description: str | None
     ) -> ChangeSet:
         """Compute the changes that a template would make.
+
+        `kind` is `CREATE` or `UPDATE`. For `CREATE`, an empty stack is registered, which waits in REVIEW_IN_PROGRESS.
+        As on AWS, an update without changes gives a change set with the status FAILED.
 
         Raises:
             StackError: the stack does not fit the type of the change set, or its template is invalid.

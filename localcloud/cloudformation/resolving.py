@@ -35,6 +35,8 @@ class Resolver:
         output_of: Callable[[str, str], str],
         localise: Callable[[Any], Any],
     ) -> None:
+        # `imported` returns an export by its name, and `output_of` an output by its stack and key. `localise` replaces
+        # AWS's public hosts in a value. `_values` has everything that `Ref` can name except resources.
         self._values: dict[str, Any] = {
             "AWS::AccountId": ACCOUNT,
             "AWS::Region": REGION,
@@ -114,6 +116,7 @@ class Resolver:
                     raise invalid(f"Template error: {assertion.get('AssertDescription', 'an assertion does not hold')}")
 
     def _decide(self, node: Any) -> bool:
+        """Evaluate the expression of a condition or a rule. Values are compared as text, so 1 equals "1"."""
         if not isinstance(node, dict) or len(node) != 1:
             return str(self.resolve(node)).lower() == "true"
         operator, value = next(iter(node.items()))
@@ -196,6 +199,7 @@ class Resolver:
 
     def _find_in_map(self, argument: list[Any]) -> Any:
         entry: Any = self._mappings
+        # The three parts are the mapping's name and two keys. A fourth, with a default value, is ignored.
         for argument_part in argument[:3]:
             key = _plain(self.resolve(argument_part))
             if key not in entry:

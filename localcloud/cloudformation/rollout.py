@@ -27,6 +27,7 @@ logger = logging.getLogger(__name__)
 
 #: The CDK's usage statistics in templates. CloudFormation creates no resource for them.
 METADATA: Final = "AWS::CDK::Metadata"
+# The deletion policies under which a resource is left in its service.
 KEPT: Final = frozenset({"Retain", "RetainExceptOnCreate"})
 
 
@@ -61,11 +62,13 @@ class Rollout:
         self._generations = generations or {}
         self._is_restoring = generations is not None
         self._imports: set[str] = set()
+        # The resources that this pass has replaced. `clean_up` deletes them.
         self._superseded: list[Resource] = []
-        # A rollback or a restart uses the values that the stack was deployed with:
-        # Systems Manager may no longer have them.
+        # A rollback uses the values that the stack was deployed with: Systems Manager may no longer have them.
+        # They are not saved with the stack, so a restart resolves them again.
         kept = stack.resolved_parameters if wanted is stack.wanted else {}
         self.parameters = kept or resolve_parameters(wanted.template, wanted.parameters, find_parameter)
+        # The resources that this pass has reached. The resolver shares the dictionary, and so sees each new one.
         self._made: dict[str, Resource] = {}
         self._resolver = Resolver(
             stack_id=stack.stack_id,
@@ -141,6 +144,8 @@ class Rollout:
             _check_properties(provider, properties)
         except Exception as error:
             self._fail(logical_id, kind, resource, reason_of(error))
+        # An unchanged resource needs no call, unless its last operation failed. Its record is still built anew, because
+        # the template may have other deletion policies.
         is_whole = resource is not None and not resource.status.endswith("_FAILED")
         if resource is not None and is_whole and (resource.kind, resource.properties) == (kind, properties):
             return self._build_record(logical_id, kind, properties, resource, resource.generation, resource.status)
@@ -150,6 +155,7 @@ class Rollout:
         self, provider: Provider, logical_id: str, properties: dict[str, Any], existing: Resource | None
     ) -> Resource:
         """Create, replace or update a resource, add the stack's events for that, and return its new record."""
+        # The replacement is created while the old resource still exists, so the two cannot have the same name.
         replaced = existing is not None and _must_replace(provider, existing, properties)
         if replaced and existing is not None and (taken := _taken_name(provider, existing, properties)):
             reason = "CloudFormation cannot update a stack when a custom-named resource requires replacing. "
@@ -168,6 +174,7 @@ class Rollout:
             logical_id, "" if existing is None else existing.physical_id, provider.kind, f"{action}_IN_PROGRESS"
         )
         if action == "CREATE":
+            # This saves the intention first, so that the next start can remove the resource if the process is killed.
             self._making(declared, provider.named_by)
         try:
             made = provider.create(declared) if existing is None or replaced else provider.update(existing, declared)
@@ -277,6 +284,7 @@ class Rollout:
         for resource in reversed([old for old in removed if old.logical_id not in spared]):
             self._delete_old(resource, resource.deletion_policy)
             del self._stack.resources[resource.logical_id]
+        # The order of dependencies is restored, because a stack's deletion goes through its resources in reverse.
         self._stack.resources = {logical_id: self._made[logical_id] for logical_id in self._order} | spared
 
     def _delete_old(self, resource: Resource, policy: str) -> None:

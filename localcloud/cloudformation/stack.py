@@ -64,6 +64,7 @@ class Stack:
 
     stack_id: str
     name: str
+    # The state of its creation or its last successful update. None until its first change set is executed.
     wanted: Wanted | None = None
     status: str = "REVIEW_IN_PROGRESS"
     reason: str | None = None
@@ -220,6 +221,7 @@ class Exports:
     def replace(self, stack: Stack, outputs: list[Output]) -> None:
         """Replace the exports of a stack."""
         with self._lock:
+            # The dictionary is replaced instead of changed, so readers need no lock.
             kept = {name: entry for name, entry in self._exported.items() if entry[0] is not stack}
             kept |= {output.export: (stack, output.value) for output in outputs if output.export is not None}
             self._exported = kept

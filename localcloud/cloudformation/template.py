@@ -86,6 +86,7 @@ class Template:
         explicit = declared.get("DependsOn", [])
         explicit = [explicit] if isinstance(explicit, str) else explicit
         names = {*references(declared.get("Properties", {})), *explicit}
+        # A `Ref` may also name a parameter, which is not a dependency.
         return names & set(self.resources) - {logical_id}
 
 

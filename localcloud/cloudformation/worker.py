@@ -36,9 +36,11 @@ class Worker:
 
         Return its answer, or only the stack's id if a function takes long.
         """
+        # The identity is a context variable (`iam/acting.py`), so the copied context takes it to the other thread.
         future = self._thread.submit(copy_context().run, operation)
         seconds = PATIENCE_SECONDS
         while not wait([future], seconds).done:
+            # An operation that is still queued is not answered early: the waiting stack would be another one's.
             seconds = LOOK_SECONDS
             if future.running() and (stack := next(filter(_waits_for_function, self._stacks()), None)) is not None:
                 self._early = (future, stack)
@@ -57,6 +59,7 @@ class Worker:
 
 
 def _waits_for_function(stack: Stack) -> bool:
+    # Only the last event counts. The slice is empty for a stack without events.
     return any(has_handler(event.kind) and event.status.endswith("_IN_PROGRESS") for event in stack.events[-1:])
 
 

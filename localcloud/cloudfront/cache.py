@@ -84,7 +84,7 @@ class Cache:
                 self._drop(next(iter(self._kept)))
 
     def invalidate(self, distribution: str, patterns: Iterable[str]) -> None:
-        """Remove the responses that match the paths of an invalidation. A final `*` matches anything."""
+        """Remove the responses that match the paths of an invalidation. `*` matches any characters, and `?` one."""
         patterns = ["/" + pattern.removeprefix("/") for pattern in patterns]
         with self._lock:
             self._era += 1

@@ -63,7 +63,10 @@ class Behaviour:
 
 @dataclass(frozen=True, kw_only=True)
 class Distribution:
-    """A distribution. `behaviours` are in order of precedence, the default one last."""
+    """A distribution. `behaviours` are in order of precedence, the default one last.
+
+    `root` is the object that answers the path `/`, or empty. `error_seconds` has the time in the cache by status.
+    """
 
     id: str
     domain: str
@@ -127,6 +130,7 @@ def _behaviour(declared: Mapping[str, Any], origins: Mapping[str, Origin]) -> Be
             f"cache policy {policy} is not known to the embedded cloud: expected CachingOptimized or CachingDisabled"
         )
     origin = origins[target]
+    # `serving.py` always forwards the whole request except `Host` to an API, so no other policy would be true here.
     forwards = declared.get("OriginRequestPolicyId")
     if origin.api is not None and forwards != FORWARDS_ALL_BUT_HOST:
         raise ValueError(

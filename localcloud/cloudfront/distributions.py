@@ -50,6 +50,7 @@ class Distributions:
         This machine's own names select the distribution that was created last.
         `d1abc.cloudfront.net`, an alias, or `d1abc.localhost` select a particular one.
         """
+        # The port is removed. `[::1]` has colons and no port.
         name = host.lower().rsplit(":", 1)[0] if not host.endswith("]") else host.lower()
         with self._lock:
             enabled = [

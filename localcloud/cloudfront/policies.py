@@ -31,6 +31,7 @@ class CachePolicy:
         if UNKEPT.search(text):
             return self.shortest
         ages = {name: float(seconds) for name, seconds in MAX_AGE.findall(text)}
+        # `s-maxage` is meant for shared caches such as this one, so it takes precedence.
         wanted = ages.get("s-maxage", ages.get("max-age", self.usual))
         return min(max(wanted, self.shortest), self.longest)
 

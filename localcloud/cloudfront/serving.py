@@ -113,6 +113,7 @@ class WebApplication:
             answer = self._from_api(request, behaviour, behaviour.origin.api, path)
         else:
             answer = self._from_bucket(distribution, behaviour, str(behaviour.origin.bucket), path)
+        # An API's response to HEAD may lack the body that a later GET needs. A bucket's object is always whole.
         if is_cacheable and not (behaviour.origin.api and request.method == "HEAD"):
             seconds = _seconds(distribution, behaviour, answer)
             cache.keep(

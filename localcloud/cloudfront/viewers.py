@@ -33,9 +33,11 @@ def tailored(request: Request, answer: Answer, *, may_compress: bool) -> Answer:
     if answer.status == 200 and _is_unchanged(request, answer.headers):
         headers = {name: answer.headers[name] for name in UNCHANGED if name in answer.headers}
         tag = headers.get("etag", "")
+        # A 304 repeats the ETag that the full response would have, which is weak if that is compressed.
         if compresses and tag and not tag.startswith("W/"):
             headers |= {"etag": f"W/{tag}", "vary": "Accept-Encoding"}
         return Answer(304, headers, b"")
+    # A range counts the bytes of the original, so a part is never compressed.
     if wants_part:
         return _part(request, answer)
     if compresses:

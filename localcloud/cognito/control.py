@@ -66,10 +66,12 @@ class UserPools:
         try:
             if operation in SIGNS and (client := find_client(str(body.get("ClientId", "")))) is not None:
                 signing_key(client.pool)
+            # A new user keeps the spelling of the request, so AdminCreateUser is left out.
             if operation.startswith("Admin") and operation != "AdminCreateUser":
                 _name_as_stored(body)
                 request.replace_body(json.dumps(body).encode())
             self._before.get(operation, _nothing)(body)
+            # The user is looked up before the call, because AdminDeleteUser removes the record.
             signed_out = self._find_signed_out_user(operation, body)
             return self._ask(request, operation, body, signed_out)
         except Refused as refused:
@@ -90,6 +92,7 @@ class UserPools:
         )
         reply = call(self._moto, request.environ)
         if operation.endswith("UserAttributes"):
+            # An attribute such as the e-mail address can be a sign-in name, so the index of names has to follow.
             note_new_attributes(pool, str(body.get("Username", "")))
         if not reply.succeeded:
             return _hide_unknown_user(operation, body, reply)

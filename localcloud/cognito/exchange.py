@@ -87,6 +87,7 @@ class Exchange:
     def _by_secret(self, client: Client, form: Mapping[str, str]) -> dict[str, Any]:
         if "client_credentials" not in client.grants or client.secret is None:
             raise OAuthError("unauthorized_client")
+        # Repeated scopes count once. A request without any gets all scopes of the client.
         wanted = tuple(dict.fromkeys(form.get("scope", "").split())) or client.scopes
         if not wanted or set(wanted) - set(client.scopes):
             raise OAuthError("invalid_scope")
@@ -117,6 +118,7 @@ class Exchange:
             return error_reply(refused.code, refused.status)
         grant = self._state.refreshes.look(form["token"])
         if grant is not None and grant.client_id == client.id:
+            # All access tokens of this sign-in have the origin as their claim `origin_jti`, which `user_info` checks.
             self._state.revoked.add(grant.origin)
             self._state.refreshes.take(form["token"])
         return Reply(200, {"Content-Length": "0", **NO_STORE, **ANY_ORIGIN})
@@ -126,6 +128,7 @@ class Exchange:
         scheme, _, token = request.header("authorization").partition(" ")
         if scheme.lower() != "bearer" or not token:
             return _bearer_error("invalid_request", 400)
+        # The request does not name a pool. Each pool has its own key, so only the issuing one accepts the token.
         for pool in list(backend().user_pools.values()):
             claims = read_access_token(token.strip(), pool, self._state.clock())
             if claims is not None:
@@ -183,6 +186,7 @@ def proves(verifier: str | None, challenge: str | None) -> bool:
     """
     if verifier is None or challenge is None:
         return verifier is None and challenge is None
+    # These are the lengths that RFC 7636 allows for a verifier.
     if not 43 <= len(verifier) <= 128 or not verifier.isascii():
         return False
     digest = urlsafe_b64encode(hashlib.sha256(verifier.encode()).digest()).rstrip(b"=").decode()

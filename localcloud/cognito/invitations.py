@@ -50,11 +50,13 @@ def create_user(pool: Any, body: Mapping[str, Any], store: Callable[[], Reply], 
             attribute["Name"]: str(attribute.get("Value", "")) for attribute in body.get("UserAttributes") or ()
         }
         _check_name(pool, name)
+        # In a pool whose users sign in with an address, the user name is that address.
         _check_addresses(body, attributes | dict.fromkeys(pool.extended_config.get("UsernameAttributes") or (), name))
         holders = _find_alias_holders(pool, attributes, may_take=bool(body.get("ForceAliasCreation")))
         reply = store()
         if not reply.succeeded:
             return reply
+        # An alias belongs to one user. It stops being a sign-in name of its former holder once it is not verified.
         for alias, holder in holders.items():
             holder.update_attributes([{"Name": f"{alias}_verified", "Value": "false"}])
         user = find_user(pool, name)
@@ -74,6 +76,7 @@ def _choose_password(pool: Any, body: Mapping[str, Any]) -> str:
             raise Refused("InvalidPasswordException", str(refused)) from refused
         return password
     length = pool.extended_config.get("Policies", {}).get("PasswordPolicy", {}).get("MinimumLength", 8)
+    # The kinds of characters take turns, so each occurs. The shuffle hides their order.
     characters = [secrets.choice(CHARACTERS[place % len(CHARACTERS)]) for place in range(max(length, 8))]
     secrets.SystemRandom().shuffle(characters)
     return "".join(characters)
@@ -141,5 +144,6 @@ def _invite(pool: Any, user: Any, mail: Path) -> None:
         return
     address = user.attribute_lookup["email"]
     name = address if pool.extended_config.get("UsernameAttributes") else user.username
+    # The text is split at the password's placeholder first, so that neither value is searched for placeholders.
     html = user.password.join(part.replace("{username}", name) for part in text.split("{####}"))
     write_mail(mail, address, template.get("EmailSubject") or SUBJECT, html)

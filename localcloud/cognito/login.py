@@ -64,6 +64,7 @@ class Login:
         """Answer `GET /login` with the form, and handle it in `POST /login`."""
         parameters = query_of(request)
         authorization = read_authorization(parameters)
+        # The forms are posted to this URL, so every step carries the OAuth parameters, which are validated each time.
         action = _login_url(parameters)
         if request.method != "POST":
             csrf = secrets.token_urlsafe()
@@ -161,12 +162,14 @@ class Login:
         """Answer `GET /logout`: end the session, and redirect to the client's sign-out URL or to the sign-in page."""
         parameters = query_of(request)
         client = known_client(parameters)
+        # A lifetime of 0 seconds makes the browser delete the cookie.
         goodbye = set_cookie(SESSION_COOKIE, "", seconds=0, path="/")
         if "logout_uri" in parameters:
             if parameters["logout_uri"] not in client.logouts:
                 raise NobodyToAnswer("redirect_mismatch: the sign-out URL is not registered for the client")
             target = parameters["logout_uri"]
         else:
+            # This only validates: it raises unless the parameters are those of a valid sign-in.
             read_authorization(parameters)
             target = _login_url(parameters)
         self._state.sessions.take(cookie_of(request, SESSION_COOKIE))

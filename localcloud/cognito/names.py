@@ -17,7 +17,9 @@ class Names:
     def __init__(self, settings: Mapping[str, Any]) -> None:
         self._settings = settings
         self._is_sensitive = settings.get("UsernameConfiguration", {}).get("CaseSensitive", True)
+        # User name -> the record that was indexed. A user who was deleted and created again has another record.
         self._entered: WeakValueDictionary[str, Any] = WeakValueDictionary()
+        # Entry -> the names of the users who had it. The inner dictionary is a set that keeps its order.
         self._usernames: dict[Hashable, dict[str, None]] = {}
 
     def find(self, users: Mapping[str, Any], entry: Hashable) -> Any:
@@ -48,6 +50,7 @@ class Names:
         return name if self._is_sensitive else name.casefold()
 
     def _entries(self, user: Any) -> Iterator[Hashable]:
+        # This is one entry. As a tuple, it cannot equal any sign-in name.
         yield "sub", user.id
         yield self.as_compared(str(user.username))
         known = user.attribute_lookup
@@ -55,6 +58,7 @@ class Names:
             if attribute in known:
                 yield self.as_compared(str(known[attribute]))
         for alias in self._settings.get("AliasAttributes") or ():
+            # `preferred_username` is an alias without being verified.
             verified = known.get(f"{alias}_verified", alias == "preferred_username")
             if alias in known and str(verified).lower() == "true":
                 yield self.as_compared(str(known[alias]))

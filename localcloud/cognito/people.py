@@ -28,6 +28,7 @@ KINDS: Final = {
     "RequireUppercase": (re.compile(r"[A-Z]"), "uppercase"),
     "RequireLowercase": (re.compile(r"[a-z]"), "lowercase"),
     "RequireNumbers": (re.compile(r"[0-9]"), "numeric"),
+    # A space counts as a symbol, unless it is the first or last character.
     "RequireSymbols": (re.compile(r"[\^$*.\[\]{}()?\"!@#%&/\\,><':;|_~`=+-]|(?<=.) (?=.)"), "symbol"),
 }
 #: The step that follows a correct password.
@@ -50,6 +51,7 @@ def check_password(client: Client, name: str, password: str, clock: Clock) -> tu
     is_correct = hmac.compare_digest(stored_password.encode(), password.encode()) and stored_password != ""
     if user is None and not client.hides_people:
         raise NotSignedIn(UNKNOWN)
+    # The account's state is checked only after the password, so a wrong password reveals nothing about it.
     if user is None or not is_correct:
         raise NotSignedIn(WRONG)
     status = str(user.status.value)

@@ -36,6 +36,7 @@ def find_pool(pool_id: str) -> Any:
 
 def reply_with(answer: Mapping[str, Any]) -> Reply:
     """Return a response with parts of moto's records, whose times are in UTC even if they do not say so."""
+    # Times are the only values in the records that JSON lacks. Cognito sends them as seconds since 1970.
     text = json.dumps(answer, default=lambda moment: moment.replace(tzinfo=UTC).timestamp())
     return Reply.of(200, text.encode(), "application/x-amz-json-1.1")
 

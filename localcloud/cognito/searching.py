@@ -8,6 +8,7 @@ from localcloud.cognito.pools import reply_with
 from localcloud.json_api import Refused
 from localcloud.wsgi import Reply
 
+# `email = "..."` asks for the whole address, and `email ^= "..."` for its beginning. A backslash escapes a character.
 FILTER: Final = re.compile(r'\s*email\s*(?P<prefix>\^?)=\s*"(?P<value>(?:[^"\\]|\\.)*)"\s*')
 MAX_PAGE_SIZE: Final = 60
 
@@ -27,6 +28,7 @@ def list_by_email(pool: Any, body: Mapping[str, Any]) -> Reply | None:
         for user in list(pool.users.values())
         if matches(str(user.attribute_lookup.get("email", "")).casefold(), wanted)
     ]
+    # The token of a page is the number of matching users before it.
     token = str(body.get("PaginationToken") or 0)
     if not token.isdecimal():
         raise Refused("InvalidParameterException", "Invalid pagination token.")

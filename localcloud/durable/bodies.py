@@ -13,6 +13,7 @@ RESTORE_ALL: Final = "restore the whole data directory from a backup, or choose 
 
 def locate_body(folder: Path, sha256: str) -> Path:
     """Return the path of a body in the folder of all bodies."""
+    # The first two digits spread the bodies over 256 folders, which `refuse_lost_store` matches as `??`.
     return folder / sha256[:2] / sha256
 
 

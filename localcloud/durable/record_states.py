@@ -49,6 +49,8 @@ def state_of(record: Any, known: Mapping[int, Any], ignored: Set[str]) -> State:
             copied[name] = ANYTHING if f"{owner}.{name}" in ignored else copy(value)
 
     def copy(value: Any) -> Any:
+        # An object that is returned itself always compares as equal. A nested record is returned so, too: `take` adds
+        # its fields to the two lists, where its changes show. `seen` ends cycles.
         if isinstance(value, UNCHANGING) or id(value) in known or id(value) in seen:
             return value
         seen[id(value)] = value

@@ -85,6 +85,7 @@ def new_record(name: str) -> Any:
 
 def base_of(kind: type) -> Any:
     """Return the built-in base type of a type."""
+    # The subclasses of `dict` come first, so that the most specific base is found.
     return next(base for base in (defaultdict, OrderedDict, dict, object) if issubclass(kind, base))
 
 

@@ -113,6 +113,7 @@ class Writer:
 
     def _mapping(self, value: Any) -> dict[str, Any]:
         kind: Any = type(value)
+        # `dict.items` reads what is stored, even if one of moto's subclasses overrides the method.
         pairs = value.items() if isinstance(value, WeakValueDictionary) else dict.items(value)
         items = [[self.write(name), self.write(item)] for name, item in list(pairs)]
         if kind.__module__.startswith(PACKAGES):
@@ -130,6 +131,7 @@ class Reader:
         """`known` finds an existing object, and `body` a long byte string, by name."""
         self._known = known
         self._body = body
+        # The values read so far, by their numbers, for the references `again`.
         self.made: dict[int, Any] = {}
 
     def fill(self, record: Any, written: Mapping[str, Any]) -> None:
@@ -162,6 +164,7 @@ class Reader:
         if "sequence" in written:
             return self._sequence(number, written)
         if "type" in written:
+            # The third function of an entry is the one that reads.
             value = VALUES[written["type"]][2](written["value"])
         elif "class" in written:
             value = type_of(written["class"])

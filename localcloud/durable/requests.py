@@ -90,8 +90,10 @@ class KeptRequests:
 
     def _environ(self, kept: dict[str, Any]) -> Environ:
         """Return a saved request as a WSGI environment. Its signature is empty, and only names the service."""
+        # Any date will do, because the repeated request does not pass IAM's check of signatures.
         credential = f"Credential={KEY}/20260101/{REGION}/{self._service}/aws4_request"
         signed = {"authorization": f"AWS4-HMAC-SHA256 {credential}, SignedHeaders=host, Signature="}
+        # WSGI has the path's bytes as Latin-1 characters, so this encoding restores the original bytes.
         url = f"{ENDPOINT}{quote(kept['path'], encoding='latin-1')}?{kept['query']}"
         body = base64.b64decode(kept["body"])
         return environ_of(AWSPreparedRequest(kept["method"], url, kept["headers"] | signed, body, stream_output=False))

@@ -36,6 +36,7 @@ def read_saved_stacks(folder: Path) -> dict[str, SavedStack]:
 
 def find_saved_item(folder: Path, table: str, *key: str) -> dict[str, Any] | None:
     """Return the item with this key of strings in DynamoDB's format, or None. Raises `StoreUnreadable`."""
+    # This must be the text that `_key` in `dynamodb_keeping.py` writes: the type and value of each part of the key.
     name = json.dumps([["S", part] for part in key])
     rows = _read_rows(folder, "select text from rows where kind = ? and owner = ? and name = ?", ITEM, table, name)
     return rows[0] if rows else None
@@ -48,6 +49,7 @@ def check_saved_data(folder: Path) -> None:
             _check_database(path)
     starts = _read_rows(folder, "select text from rows where kind = ?", START)
     check_last_start(folder, [start for row in starts for start in row["ids"]])
+    # An object's row has its bucket as the owner, its key as the name, and the list of its versions as the text.
     query = "select json_object('bucket', owner, 'key', name, 'versions', json(text)) from rows where kind = ?"
     for row in _read_rows(folder, query, OBJECT):
         for version in row["versions"]:

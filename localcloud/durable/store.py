@@ -98,6 +98,7 @@ class Store:
             version = check_version(database, self._path)
             database.execute("pragma journal_mode = wal")
             database.execute("pragma synchronous = full")
+            # Earlier versions have the same table. Their rows are converted by the modules that read them.
             if version < VERSION:
                 schema = SCHEMA if version == 0 else ""
                 database.executescript(f"begin; {schema} pragma user_version = {VERSION}; commit;")
@@ -129,6 +130,7 @@ class Store:
     @contextmanager
     def together(self) -> Iterator[None]:
         """Write the changes of this block in one transaction. Call `settle` after it."""
+        # `settle` needs this lock to take the queue, so it gets all of the block's changes or none.
         with self._lock:
             yield
 

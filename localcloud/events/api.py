@@ -93,6 +93,7 @@ class EventsApi:
                 return _failed(
                     "InvalidArgument", f"Parameter {name} is not valid. Reason: {name} is a required argument."
                 )
+        # As on AWS, only services may send events with such a source.
         if entry["Source"].startswith("aws."):
             return _failed("NotAuthorizedForSourceException", "Not authorized for the source.")
         try:

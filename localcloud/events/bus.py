@@ -74,6 +74,7 @@ class Events:
         self._looked = now
         for rule in enabled_rules(DEFAULT_BUS):
             due = None if rule.schedule is None else rule.schedule.latest(now, self._schedules.since(rule.arn))
+            # `latest` returns the same time for a whole minute. Only the first look after that time starts the targets.
             if due is not None and due > since:
                 self._later(self._start, rule, self._event(*SCHEDULED, {}, [rule.arn], due))
 

@@ -22,6 +22,7 @@ from localcloud.place import ACCOUNT
 logger = logging.getLogger(__name__)
 
 EVENTS: Final = "events.amazonaws.com"
+# EventBridge as a caller. It has no policies of its own, so only a function's policy can allow its call.
 ITSELF: Final = Caller(Principal(service=EVENTS), Permissions())
 
 
@@ -51,6 +52,7 @@ class Deliveries:
     def _start_execution(self, target: Mapping[str, Any], payload: str, event_id: str, rule_arn: str) -> None:
         role = self._authoriser.role_of_service(target["RoleArn"], EVENTS, uuid.uuid4().hex, rule_arn)
         with acting_as(role):
+            # The random part keeps the name unique if one event starts a machine through several targets.
             self._client("stepfunctions").start_execution(
                 stateMachineArn=target["Arn"], name=f"{event_id}_{uuid.uuid4()}", input=payload
             )

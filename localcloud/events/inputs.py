@@ -61,6 +61,7 @@ def input_of(target: Mapping[str, Any], event: Mapping[str, Any], rule_arn: str)
 def at_path(event: Any, path: str) -> Any:
     """Return the value at a path in an event, or None."""
     value = event
+    # Each step matches one of three forms, `.name`, `[0]` or `['name']`, and the other two groups are empty.
     for name, place, quoted in STEP.findall(path):
         if place:
             value = value[int(place)] if isinstance(value, list) and int(place) < len(value) else None
@@ -89,6 +90,7 @@ def _filled(template: str, variables: Mapping[str, Any]) -> str:
 
 
 def _within_text(value: Any) -> str:
+    # The quotation marks of an object or a list would end the surrounding string, so they are removed.
     return value if isinstance(value, str) else _written(value).replace('"', "")
 
 

@@ -53,7 +53,7 @@ class Values:
 
 @dataclass(frozen=True)
 class Pattern:
-    """Fields that must all match, and alternatives (`$or`), of which one in each group must match."""
+    """Fields that must all match, and alternatives (`$or`), of which at least one must match."""
 
     fields: Mapping[str, Node]
     alternatives: tuple["Pattern", ...] = ()
@@ -103,6 +103,7 @@ def _values(written: list[Any], where: str) -> Values:
     for condition in written:
         if isinstance(condition, list):
             raise PatternInvalid(f"{where!r} has a list in its list")
+        # This is the only condition that matches without a value, so it cannot be a test of values.
         if condition == {"exists": False}:
             if_absent = True
         else:
@@ -197,6 +198,7 @@ def _is_one_of(wanted: list[Any]) -> Test:
 def _wildcards(text: str) -> str:
     """Convert a text with `*` to a regular expression. A backslash escapes `*` and itself."""
     pieces = re.findall(r"\\[*\\]|.", text, re.DOTALL)
+    # A piece is one character, or a backslash and the character that it escapes.
     return "".join(".*" if piece == "*" else re.escape(piece[-1]) for piece in pieces)
 
 

@@ -123,6 +123,7 @@ def _numbers(text: str, least: int, most: int, field: str, names: tuple[str, ...
                 last = most
             else:
                 last = first
+        # Both lines count modulo the size of the field, so the hours `22-2` are 22, 23, 0, 1 and 2.
         span = (last - first) % (most - least + 1)
         numbers |= {least + (first - least + offset) % (most - least + 1) for offset in range(0, span + 1, step)}
     return frozenset(numbers)
@@ -180,6 +181,7 @@ def _length(day: date) -> int:
 
 def _nearest_weekday(day: date) -> date:
     """Return the nearest weekday in the same month."""
+    # A Saturday moves to Friday, and a Sunday to Monday. If that is in another month, it moves the other way.
     if day.isoweekday() == 6:
         return day + timedelta(days=2 if day.day == 1 else -1)
     if day.isoweekday() == 7:

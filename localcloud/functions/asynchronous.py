@@ -126,7 +126,9 @@ class EventQueue:
 
     def _refused(self, event: Event, error: InvocationError) -> tuple[float, Event] | None:
         """Return when to retry an event that Lambda has refused, and its updated state; None to drop it."""
+        # 409 means that the function is not ready, for example inactive, and 429 that it is throttled.
         transient = error.status in {409, 429} or error.status >= 500
+        # The exponent is limited so that the power cannot overflow. The longest pause is reached before that.
         backoff = min(LAST_BACKOFF_SECONDS, FIRST_BACKOFF_SECONDS * 2.0 ** min(event.refusals, 16))
         due = self._clock() + backoff
         if not transient or due - event.arrived > event.retries.max_age_seconds:

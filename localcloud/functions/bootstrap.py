@@ -35,6 +35,7 @@ F_SETSIG = 10
 PRELOADED = "LOCALCLOUD_PRELOADED"
 #: Environment variable with the size of the function's temporary storage.
 STORAGE_MB = "LOCALCLOUD_STORAGE_MB"
+# The size of the buffer for one order or answer. An order has all of a function's environment variables.
 ORDER_BYTES = 2**17
 OPEN_FILES = 1024
 WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
@@ -69,6 +70,7 @@ def find_layers(opt: str) -> None:
     python = f"python{sys.version_info.major}.{sys.version_info.minor}"
     folders = (f"{opt}/python/lib/{python}/site-packages", f"{opt}/python")
     layers = [folder for folder in folders if os.path.isdir(folder)]  # noqa: PTH112 (pathlib costs every cold start)
+    # The first entry is this script's folder, which is dropped. `addsitedir` then processes the layers' `.pth` files.
     sys.path[0:1] = [] if "PYTHONPATH" in os.environ else layers
     for folder in layers:
         site.addsitedir(folder)
@@ -82,6 +84,7 @@ def keep_packages_read_only(opt: str) -> None:
     """
 
     def refuse(event: str, arguments: tuple[Any, ...]) -> None:
+        # The arguments of `open` are the path, the mode and the flags. A number as the path is an open descriptor.
         if event == "os.mkdir" or (event == "open" and arguments[2] & WRITING and not isinstance(arguments[0], int)):
             path = os.path.abspath(os.fsdecode(arguments[0]))  # noqa: PTH100 (pathlib costs every cold start)
             if path.startswith((opt, os.environ.get("LAMBDA_TASK_ROOT", opt))):
@@ -95,6 +98,7 @@ def limit_process() -> None:
     most = min(OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     find_user = pwd.getpwuid
+    # The last two fields are the home folder and the shell.
     pwd.getpwuid = lambda uid: pwd.struct_passwd((*find_user(uid)[:5], os.devnull, ""))
     native: Any = importlib.import_module("_multiprocessing")
 
@@ -117,6 +121,7 @@ def report_own_storage(folder: str, megabytes: int) -> None:
         blocks = (megabytes << 20) // disk.f_frsize
         used = sum(file.lstat().st_blocks * 512 for file in Path(folder).rglob("*")) // disk.f_frsize
         free = max(0, min(blocks - used, disk.f_bavail))
+        # The fields 2 to 4 are the total, free and available blocks. `st_blocks` above always counts 512 bytes.
         return os.statvfs_result((*disk[:2], blocks, free, free, *disk[5:]))
 
     os.statvfs = statvfs  # type: ignore[assignment]
@@ -140,6 +145,7 @@ def serve_function() -> None:
             TRIM(0)
             return super().wait_next_invocation()
 
+    # The function's code takes the place of the runtime's folder, which was first only for the imports above.
     sys.path[0] = os.environ["LAMBDA_TASK_ROOT"]
     os.environ.setdefault("PYTHONPATH", os.environ["LAMBDA_RUNTIME_DIR"])
     sys.argv[1:] = [os.environ["_HANDLER"]]
@@ -189,9 +195,11 @@ def serve_forks(orders: socket.socket) -> str:
         pid = os.fork()
         if pid == 0:
             orders.close()
+            # This is the server's own lifeline. The fork has received another one.
             os.close(int(sys.argv[1]))
             become(order["variables"], order["opt"], *descriptors)
             return str(order["opt"])
+        # Both processes set the group, so it exists before the answer, whichever of them runs first.
         with contextlib.suppress(OSError):  # the fork has already done it
             os.setpgid(pid, pid)
         for descriptor in descriptors:
@@ -212,6 +220,7 @@ def become(variables: dict[str, str], opt: str, pipe: int, output: int) -> None:
     if brings_its_own(os.listdir()):  # noqa: PTH208 (pathlib costs every cold start)
         # The preloaded modules would be the wrong ones for this function, so it gets a new interpreter.
         os.set_inheritable(pipe, True)
+        # This keeps the interpreter, its options and this script, and drops the script's arguments.
         program = sys.orig_argv[: -len(sys.argv) + 1]
         os.execv(program[0], [*program, str(pipe), opt])  # noqa: S606 (no shell is wanted)
 

@@ -44,6 +44,7 @@ class Concurrency:
             InvocationError: too little would be left for other functions.
                 An account with a small quota can reserve nothing.
         """
+        # Lowering a reservation is always allowed.
         least = min(self.quota, limits.LAMBDA_MIN_UNRESERVED)
         if wanted > before and self.unreserved() + before - wanted < least:
             raise InvocationError(

@@ -133,6 +133,7 @@ def overlay(source: Path, target: Path) -> None:
             source_folder = Path(name)
             target_folder = target / source_folder.relative_to(source)
             target_folder.mkdir(parents=True, exist_ok=True)
+            # `os.walk` lists a link to a folder among the folders, and does not enter it, so it is linked like a file.
             for file in (*files, *(folder for folder in folders if (source_folder / folder).is_symlink())):
                 (target_folder / file).unlink(missing_ok=True)
                 os.link(source_folder / file, target_folder / file, follow_symlinks=False)
@@ -146,6 +147,7 @@ def _extract(archive: zipfile.ZipFile, folder: Path) -> None:
     total = 0
     for entry in archive.infolist():
         path = folder / _inside(entry.filename)
+        # The upper 16 bits are the file's type and mode on Unix.
         mode = entry.external_attr >> 16
         if entry.is_dir():
             path.mkdir(parents=True, exist_ok=True)
@@ -160,6 +162,7 @@ def _extract(archive: zipfile.ZipFile, folder: Path) -> None:
                 links.append((path, content.read(LINK_TARGET_BYTES).decode()))
             else:
                 total += _write(content, path, limits.LAMBDA_UNPACKED_BYTES - total)
+                # The file is read-only, as in Lambda, and keeps only its bits for execution.
                 path.chmod(READABLE | (mode & 0o111))
     for path, target in links:
         _link(path, target, folder)
@@ -193,6 +196,7 @@ def _link(path: Path, target: str, folder: Path) -> None:
         raise _invalid(f"its link {path.relative_to(folder)} leads outside of the package")
     path.unlink(missing_ok=True)
     path.symlink_to(target)
+    # The check above only reads the text. The target may still leave the package through another link.
     if not path.resolve().is_relative_to(folder.resolve()):
         raise _invalid(f"its link {path.relative_to(folder)} leads outside of the package")
 

@@ -88,6 +88,7 @@ class Executor:
         self._logs = LogWriter(services.put_log_events)
         self._starter = starter(preloaded)
         self._pool: Pool[FunctionProcess] = Pool(idle_per_function=running_at_once)
+        # `Slots` uses the processor time of the busy processes to notice invocations that only wait.
         self._slots = Slots(running_at_once, self._processor_seconds)
         self._events = EventQueue(self._perform_event, running_at_once, event_retry_seconds)
         self._concurrency = concurrency or Concurrency()
@@ -195,6 +196,7 @@ class Executor:
         try:
             with self._concurrency.one(configuration), self._slots.one():
                 process, init = self._acquire_process(configuration)
+                # Whether the process can take another event. It stays False if `perform` raises.
                 lives = False
                 began = time.monotonic()
                 try:
@@ -222,6 +224,7 @@ class Executor:
     def _acquire_process(self, configuration: FunctionConfiguration) -> tuple[FunctionProcess, Initialised | None]:
         """Return a warm process and None, or else a new process and the result of its initialisation."""
         while (warm := self._pool.take(configuration)) is not None:
+            # For a warm process, this only waits until it asks for its next event. None means that it does.
             if warm.initialise(time.monotonic() + WARM_SECONDS) is None:
                 return warm, None
             self._pool.discard(warm)  # it ended after its last response, which does not affect this invocation

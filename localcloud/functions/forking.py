@@ -38,6 +38,7 @@ class Forked(Tied):
         """Return the exit status, after the process has ended."""
         if self._status is None:
             self._status = self.server.wait(self.pid)
+            # This releases the count that `ForkServers._server` took. Only the server can wait for its child.
             self.server.needed(-1)
         return self._status
 
@@ -49,6 +50,7 @@ class ForkServer:
         self._lock = threading.Lock()
         self._counting = threading.Lock()
         self._opt = opt
+        # Folder of layers -> the result of `fits`. These folders never change, so the result stays true.
         self._fitting = {opt: True}
         self.needs = 0  # processes not yet waited for, including those about to start
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)

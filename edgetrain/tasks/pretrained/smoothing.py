@@ -17,6 +17,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.federated.learners.linear.relative import compress_change
 from edgetrain.tasks.pretrained.motion import apply_fixed
 
+# Takes the place of a divisor of zero, which a constant window would give.
 MIN_DIVISOR: Final = 1e-20
 #: The share of its weight that a sample keeps with each step of its age:
 #: in the level, and in a quicker and a slower one.
@@ -34,6 +35,7 @@ POSITIVE: Final = 0.03
 TRANSITION: Final = 0.01
 #: A series is moved so many ranges above zero to make the factors of its season as good as additive.
 FAR: Final = 10.0
+# The smallest factor of a season. Readings are divided by the factors, so these must stay above zero.
 MIN_FACTOR: Final = 0.05
 #: The least usual change as a share of the range, because a series may repeat exactly.
 MIN_CHANGE: Final = 1e-3
@@ -48,21 +50,28 @@ class Smoothed(NamedTuple):
 
 
 def apply_filters(x: Any, filters: list[Array]) -> Any:
-    """Return the weighted sum of the last axis for each filter."""
+    """Return the weighted sum of the last axis for each filter: [n, length] becomes [n, len(filters)]."""
     return apply_fixed(layers.Dense(len(filters), use_bias=False, trainable=False), x, np.stack(filters, 1))
 
 
 def smooth_series(series: Any, ahead: int, year: int) -> Smoothed:
-    """Return the forecast for series [n, length]. `year` is the samples of a year, or 0 if none fits into a window."""
+    """Return the forecast for series [n, length], `ahead` samples after their last one.
+
+    `year` is the samples of a year, or 0 if none fits into a window. The features are the differences between this
+    forecast and other plausible ones, such as that of a quicker level, so the layer can learn to move towards them.
+    """
     length = series.shape[1]
     last = series[:, -1:]
     lowest = ops.min(series, 1, keepdims=True)
     extent = ops.max(series, 1, keepdims=True) - lowest
     divisor = ops.maximum(extent, MIN_DIVISOR)
     floor = _choose_floor(lowest, divisor)
+    # [n, length], in units of the window's range, from `floor` to `floor + 1`. A factor needs readings above zero.
     positive = (series - lowest) / divisor + floor
 
+    # A season can be told from noise only if each time of the year occurs at least twice.
     has_season = 0 < 2 * year <= length
+    # The index of the latest sample at the same time of the year as the forecast.
     year_before = length - 1 - (-ahead % year if year else 0)
     adjusted = positive
     factor: Any = 1.0
@@ -71,6 +80,7 @@ def smooth_series(series: Any, ahead: int, year: int) -> Smoothed:
         adjusted = positive / factors
         factor = factors[:, year_before : year_before + 1]
 
+    # Filters are linear, so the difference of two filters gives the difference of their forecasts.
     slope = _weigh_slope(length, SLOPE_DECAY)
     level_filter = _weigh_level(length, LEVEL_DECAY, slope, ahead)
     level = apply_filters(adjusted, [level_filter])
@@ -82,12 +92,16 @@ def smooth_series(series: Any, ahead: int, year: int) -> Smoothed:
         to_year_before = positive[:, year_before : year_before + 1] - forecast
         differences.append(to_year_before)
     if has_season:
+        # What the forecast would gain without the season, and with the part of `year_before` that the season misses.
         differences += [level * (1.0 - factor), level * residuals[:, year_before : year_before + 1]]
         forecast = forecast + _weigh_year_before(positive, factors, ahead, year) * to_year_before
 
+    # The usual change is the mean change over the forecast's distance, relative to the window's mean, and scaled to the
+    # level and season of the forecast. The distance is limited so that half of the window gives pairs.
     distance = min(ahead, length // 2)
     change = ops.mean(ops.abs(adjusted[:, distance:] - adjusted[:, :-distance]), 1, keepdims=True)
     usual_change = change / ops.mean(adjusted, 1, keepdims=True) * ops.maximum(level, floor) * factor + MIN_CHANGE
+    # Multiplying by `extent` returns to the series' own unit. `compress_change` takes about the root of large values.
     return Smoothed(
         last + (forecast - positive[:, -1:]) * extent,
         usual_change * extent,
@@ -102,6 +116,7 @@ def _choose_floor(lowest: Any, extent: Any) -> Any:
     additive.
     """
     actual = ops.minimum(ops.maximum(lowest, 0.0), FAR * extent) / extent
+    # Rises from 0 to 1 over `TRANSITION`, so the forecast does not jump when a reading crosses the threshold.
     is_additive = ops.minimum(ops.maximum((POSITIVE - actual) / TRANSITION, 0.0), 1.0)
     return actual + is_additive * (FAR - actual)
 
@@ -116,6 +131,8 @@ def _measure_season(positive: Any, floor: Any, year: int) -> tuple[Any, Any]:
     shares = positive / trend - 1.0
     season = apply_filters(shares, [*_weigh_season(length, year)])
     residuals = shares - season
+    # The season is a mean over k = length / year years. The variance of such a mean is about the residuals' mean square
+    # divided by k - 1. `trust` [n, 1] is the share of the season's mean square that exceeds it.
     noise = _measure_mean_square(residuals) / (length / year - 1)
     signal = ops.maximum(_measure_mean_square(season), MIN_DIVISOR)
     trust = ops.maximum(signal - noise, 0.0) / signal
@@ -129,6 +146,7 @@ def _weigh_year_before(positive: Any, factors: Any, ahead: int, year: int) -> An
     """
     length = positive.shape[1]
     distance = min(ahead, length - year)
+    # One filter for each sample of the last year: the level that was known `distance` samples before it.
     filters = np.zeros((year, length))
     for row, known in enumerate(range(length - year - distance + 1, length - distance + 1)):
         weights = _decay(known, LEVEL_DECAY)
@@ -136,6 +154,7 @@ def _weigh_year_before(positive: Any, factors: Any, ahead: int, year: int) -> An
     recent = positive[:, -year:]
     smoothed = apply_filters(positive / factors, [*filters]) * factors[:, -year:]
     # The factors were fitted to these readings, and so flatter smoothing.
+    # The correction is (n + p) / (n - p), for p factors fitted to n readings (Akaike's final prediction error).
     flattery = (length + year) / (length - year)
     of_smoothing = flattery * _measure_mean_square(recent - smoothed)
     of_year_before = _measure_mean_square(recent - positive[:, -2 * year : -year])
@@ -153,6 +172,7 @@ def _weigh_trend(length: int, year: int) -> Array:
     """
     half = year // 2
     mean = np.ones(2 * half + 1) / year
+    # With an even `year`, the two ends are the same time of the year, so each counts half.
     if year % 2 == 0:
         mean[[0, -1]] /= 2
     filters = np.zeros((length, length))
@@ -160,6 +180,8 @@ def _weigh_trend(length: int, year: int) -> Array:
     last = length - 1 - half
     for at in range(first, last + 1):
         filters[at, at - half : at + half + 1] = mean
+    # Samples nearer than `half` to an end have no year around them. Their line has the slope of the nearest `reach`
+    # steps of the trend.
     reach = min(year, last - first)
     for distance in range(1, half + 1):
         filters[first - distance] = filters[first] + distance / reach * (filters[first] - filters[first + reach])
@@ -170,6 +192,8 @@ def _weigh_trend(length: int, year: int) -> Array:
 def _weigh_season(length: int, year: int) -> Array:
     """Return a filter for each sample: the mean at its time of the year, minus the mean of all times."""
     samples = np.arange(length)
+    # [year, length]: each row selects the samples at one time of the year, and weighs each by `SEASON_DECAY` to the
+    # power of its age in whole years. The result [length, length] repeats that row for each of these samples.
     weights = (samples % year == np.arange(year)[:, None]) * _decay(length, SEASON_DECAY)[-1 - (samples[::-1] // year)]
     weights /= weights.sum(1, keepdims=True)
     return np.asarray((weights - weights.mean(0))[samples % year])
@@ -179,6 +203,7 @@ def _weigh_level(length: int, decay: float, slope: Array, ahead: int) -> Array:
     """Return the filter for a weighted mean, which a share of the `slope` carries to the time that is forecast."""
     weights = _decay(length, decay)
     weights /= weights.sum()
+    # A weighted mean describes the series `age` samples ago, so the slope has to cover that time, too.
     age = (weights * np.arange(length)[::-1]).sum()
     return np.asarray(weights + DAMPING * (age + ahead) * slope)
 

@@ -50,8 +50,11 @@ class Backbone:
         """Return the arrays in its file from the hub, by their published names."""
         from safetensors.numpy import load
 
+        # A backbone from the hub has exactly one file.
         (body,) = self.read_files().values()
         if self.weights and self.weights.half_sha256:
+            # A training job gets the file in float16 (`read_job_files`). Rounding here gives the same weights from
+            # both.
             return {name: values.astype("float16").astype("float32") for name, values in load(body).items()}
         return load(body)
 
@@ -67,6 +70,7 @@ class Backbone:
 
     def read_notice(self) -> bytes:
         """Return its notice, followed by its licence."""
+        # All weights from the hub have Apache 2.0, whose text is Edgetrain's own `LICENSE`.
         licence = bundled_file("LICENSE").read_bytes() if self.weights else self.read_files()[keys.LICENSE_FILE]
         return self.notice.format(weights=self.weights).encode() + licence
 
@@ -75,6 +79,7 @@ class Backbone:
 
         Marking each layer lets a build find the backbone even if a task takes only some of its layers.
         """
+        # The compiler collects this attribute from a model and its nested models (`compiler/building.py`).
         model.licence = self.read_notice()
         for layer in model.layers:
             setattr(layer, MARK, self.name)

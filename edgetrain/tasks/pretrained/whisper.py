@@ -15,6 +15,7 @@ from edgetrain.common.array_types import Float32
 from edgetrain.tasks.pretrained.table import WHISPER
 from edgetrain.tasks.sound import log_mel
 
+# The number of blocks that are kept. The width, the heads and `EPSILON` must be those of the published model.
 BLOCKS = 2
 WIDTH = 384
 HEADS = 6
@@ -23,14 +24,17 @@ Weights = Mapping[str, Float32]
 
 
 def build_network(samples: int, highest_hz: float) -> Any:
-    """Return the model of `edgetrain.tasks.backbones.whisper`.
+    """Return a frozen network from sound [samples] to features [WIDTH], for `edgetrain.tasks.backbones.whisper`.
+
+    Frequencies above `highest_hz` are left out.
 
     Raises:
-        PackageMissing: see `HubWeights.read`.
+        PackageMissing: the weights are not available, or have other bytes than the published ones.
     """
     weights = {name.removeprefix("model.encoder."): values for name, values in WHISPER.read_tensors().items()}
     sound = Input((samples,))
     x = log_mel(samples, highest_hz=highest_hz)(sound)
+    # The spectrogram is [n, frames, 80]. The two convolutions make it [n, steps, WIDTH], with half as many steps.
     for name, stride in (("conv1", 1), ("conv2", 2)):
         x = layers.ZeroPadding1D(name=f"{name}_padding")(x)
         x = _apply_layer(
@@ -52,6 +56,7 @@ def _attend(x: Any, weights: Weights, name: str) -> Any:
     """Apply self-attention. It is made of Dense layers, whose kernels a model's file stores as float16."""
     steps = x.shape[1]
     size = WIDTH // HEADS
+    # `query` and `value` are [n, HEADS, steps, size], and `key` is [n, HEADS, size, steps], ready for the product.
     query, key, value = (
         ops.transpose(ops.reshape(_project(x, weights, f"{name}.{part}_proj"), (-1, steps, HEADS, size)), axes)
         for part, axes in (("q", (0, 2, 1, 3)), ("k", (0, 2, 3, 1)), ("v", (0, 2, 1, 3)))
@@ -76,6 +81,7 @@ def _apply_layer(x: Any, weights: Weights, name: str, kind: Any, **options: Any)
     PyTorch has their axes in reverse.
     """
     layer = kind(name=name.replace(".", "_"), **options)
+    # The call creates the layer's variables, so it has to come before `set_weights`.
     answer = layer(x)
     layer.set_weights(
         [weights[key].T.astype(np.float16) for key in (f"{name}.weight", f"{name}.bias") if key in weights]

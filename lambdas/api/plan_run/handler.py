@@ -23,7 +23,9 @@ from edgetrain.server.validation.run import check_run
 
 STORES = round_stores()
 FLEET = Stores()
+# A route may read the seeds of masks, so it must not also be able to call the keeper of masks.
 CONTEXT = StoredContext(STORES, STORES.memory, describe=describe_executions(), asks_keeper=False)
+# Without `reads_examples`, a plan measures on generated examples instead of the test set.
 PLATFORM = Platform(
     architecture=STORES.architecture,
     memory=STORES.memory,

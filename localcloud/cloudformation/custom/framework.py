@@ -49,6 +49,7 @@ def _read_result(event: Event, function: str, result: Result) -> dict[str, Any]:
     if result.function_error is not None:
         message = returned.get("errorMessage") or "error"
         raise HandlerFailed(f"{message}\n\nLogs: /aws/lambda/{function.rpartition(':')[2]}\n")
+    # A Create has no physical id yet. If the function returns none, the request's id becomes the physical id.
     before = event.get("PhysicalResourceId", event["RequestId"])
     physical_id = returned.get("PhysicalResourceId") or before
     if event["RequestType"] == "Delete" and physical_id != before:

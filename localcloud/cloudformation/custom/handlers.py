@@ -60,6 +60,7 @@ class Handlers:
         with self._responses.expect() as url:
             try:
                 entry, handler = self._find_functions(event["ServiceToken"])
+                # On AWS, a role that the stack has just created or changed takes a moment to work. This imitates that.
                 with self._authoriser.delays.applied_to(handler.role_arn, handler.name):
                     self._send(entry, {**event, "ResponseURL": url})
                     body = self._responses.wait(url, seconds)
@@ -79,6 +80,7 @@ class Handlers:
         """
         if token.split(":")[2:3] != ["lambda"]:
             raise ValueError(f"the embedded cloud supports only a function's ARN as ServiceToken, not {token}")
+        # The identity that deploys the stack must be allowed to invoke the function. None is the cloud itself.
         if (caller := acting()) is not None:
             self._authoriser.require(caller, invocation_need(token))
         entry = handler = self._describe(token)
@@ -105,6 +107,7 @@ class Handlers:
                 return
             deadline = time.monotonic() + entry.timeout_seconds
             body = framework.respond(event, function, partial(self._invoke_twice, entry, function, url))
+            # On AWS, the framework's function would have been killed by now, so a late response is not delivered.
             if time.monotonic() <= deadline:
                 self._responses.put(url, body)
                 return

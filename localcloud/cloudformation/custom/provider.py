@@ -14,6 +14,7 @@ Ask = Callable[[Event, float], Response]
 class CustomProvider:
     """A type of custom resources. An update that returns another physical id has replaced the resource."""
 
+    # No property names or replaces the resource, and any property is accepted: its function decides on all that.
     named_by = ""
     immutable: frozenset[str] = frozenset()
     properties = None

@@ -18,6 +18,7 @@ class Responses:
 
     def __init__(self, endpoint: str) -> None:
         self._endpoint = endpoint
+        # URL -> its response, or None while that is awaited.
         self._bodies: dict[str, bytes | None] = {}
         self._changed = threading.Condition()
         self._is_closed = False

@@ -73,7 +73,9 @@ class Providers:
         """
         self._ask = ask
         self._known: dict[str, Provider | None] = {
-            provider.kind: provider for provider in (*_providers(clients), *others)
+            # `of` adds further types on first use, with None for one that is not supported.
+            provider.kind: provider
+            for provider in (*_providers(clients), *others)
         }
 
     def of(self, kind: str) -> Provider | None:

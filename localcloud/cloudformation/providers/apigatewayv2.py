@@ -8,6 +8,7 @@ from localcloud.cloudformation.resources import Declared
 from localcloud.http_api.catalogue import find_api, name_api, name_part
 from localcloud.place import PARTITION, REGION
 
+# The lengths of ids. They are cut from the end of a resource's generated name, which is a hash of 12 characters.
 ID_CHARACTERS: Final = 10
 PART_CHARACTERS: Final = 8
 API: Final = ("Name", "Description", "DisableExecuteApiEndpoint", "Version")
@@ -16,6 +17,7 @@ API: Final = ("Name", "Description", "DisableExecuteApiEndpoint", "Version")
 def _name_api(declared: Declared, api_id: str) -> str:
     """Derive the API's id from the stack and the logical id, so that its URL stays the same after a restart."""
     wanted = declared.name[-ID_CHARACTERS:]
+    # If another API has that id, this one keeps moto's random `api_id`.
     if find_api(wanted) is not None:
         return api_id
     name_api(find_api(api_id), wanted)

@@ -11,7 +11,11 @@ from localcloud.loopback import Loopback
 
 
 class ServiceProvider(ABC):
-    """A provider that calls the service's own API inside the cloud."""
+    """A provider that calls the service's own API inside the cloud.
+
+    A subclass sets the type's name (`kind`), the service's name in boto3 (`service`), the property that may name a
+    resource (`named_by`), those whose change replaces it (`immutable`), and all that it accepts (`properties`).
+    """
 
     kind: ClassVar[str]
     service: ClassVar[str]
@@ -42,7 +46,7 @@ def chosen(properties: Mapping[str, Any], *names: str) -> dict[str, Any]:
 
 
 def flat_tags(properties: Mapping[str, Any]) -> dict[str, str]:
-    """Convert a list of keys and values to a mapping. A mapping is returned unchanged."""
+    """Return the property `Tags` as a mapping. A template has it as a mapping, or as a list of keys and values."""
     tags = properties.get("Tags", [])
     return dict(tags) if isinstance(tags, Mapping) else {tag["Key"]: str(tag["Value"]) for tag in tags}
 

@@ -49,6 +49,7 @@ class Call:
     write: Callable[[dict[str, Any]], Properties] = dict
 
     def parameters(self, wanted: Properties) -> dict[str, Any]:
+        """Return the parameters for a creation or a deletion, in which all `defaults` apply."""
         return self._to_parameters({**self.defaults, **chosen(wanted, *self.properties)})
 
     def bring(self, service: Service, names: Properties, resource: Resource, wanted: Properties) -> Properties:
@@ -113,6 +114,7 @@ class Items:
         return {}
 
     def _by_key(self, properties: Properties) -> dict[str, dict[str, Any]]:
+        # An item may be a plain string, such as a policy's ARN. It is then the value of `key`.
         items = [item if isinstance(item, dict) else {self.key: item} for item in properties.get(self.name, [])]
         return {item[self.key]: item for item in items}
 
@@ -121,6 +123,8 @@ class Items:
 class Tags:
     """Tags. Most services identify the tagged resource by its ARN, under different parameter names."""
 
+    # The parameter that takes the ARN, and the ARN's format, from the resource's attributes and `{ref}`. Without
+    # `parameter`, the resource is identified as in all other calls.
     parameter: str = ""
     arn: str = "{Arn}"
     put: str = "tag_resource"

@@ -39,6 +39,7 @@ class DistributionProvider:
     def _create_or_update(self, identity: str, domain: str, declared: Declared) -> Made:
         config: Mapping[str, Any] = declared.properties["DistributionConfig"]
         distribution = read_distribution(identity, domain, config)
+        # moto's record answers CloudFront's API, and ours serves the viewers.
         api.register(identity, domain, config, reference=declared.name)
         self._distributions.keep(distribution)
         return Made(identity, {"Id": identity, "DomainName": domain})
@@ -65,6 +66,7 @@ class OriginAccessControlProvider:
         return Made(identity, {"Id": identity})
 
     def update(self, resource: Resource, declared: Declared) -> Made:
+        # Only its check of the settings is wanted.
         self.create(declared)
         return Made(resource.physical_id, resource.attributes)
 

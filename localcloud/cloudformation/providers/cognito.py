@@ -118,6 +118,7 @@ class UserPoolClientProvider(TypeProvider):
         return Made(made.physical_id, {"ClientSecret": "", **made.attributes})
 
     def update(self, resource: Resource, declared: Declared) -> Made:
+        # moto's update keeps a setting that a request leaves out, so only those with a known default can be removed.
         dropped = resource.properties.keys() - declared.properties.keys() - CLIENT_DEFAULTS.keys() - {"ClientName"}
         if dropped:
             raise ValueError(

@@ -79,7 +79,7 @@ def _names(resource: Resource) -> dict[str, str]:
 
 
 def _settings(wanted: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the parameters of PutRule, including empty values for settings that a template no longer has."""
+    """Return the parameters of PutRule for the settings that a template has. PutRule replaces all earlier ones."""
     settings = chosen(wanted, "Description", "RoleArn", "ScheduleExpression", "State")
     if pattern := wanted.get("EventPattern"):
         settings["EventPattern"] = pattern if isinstance(pattern, str) else json.dumps(pattern)

@@ -23,6 +23,7 @@ def _with_code(properties: Mapping[str, Any]) -> dict[str, Any]:
         buffer = io.BytesIO()
         with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
             info = zipfile.ZipInfo("index.py")
+            # The upper 16 bits are the file's mode. The cloud refuses a package whose files not all users may read.
             info.external_attr = 0o644 << 16
             archive.writestr(info, code["ZipFile"])
         code["ZipFile"] = buffer.getvalue()
@@ -78,5 +79,6 @@ class LayerVersionProvider(TypeProvider):
     """Layer versions. The ARN has the name and the number that identify a version."""
 
     def names(self, resource: Resource) -> dict[str, Any]:
+        # The ARN is `arn:aws:lambda:REGION:ACCOUNT:layer:NAME:VERSION`.
         name, version = resource.physical_id.split(":")[6:8]
         return {"LayerName": name, "VersionNumber": version}

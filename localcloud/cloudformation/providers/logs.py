@@ -27,6 +27,7 @@ class LogGroupProvider(TypeProvider):
     """Log groups. moto cannot change a group's KMS key, and does not check that CloudWatch Logs may use it."""
 
     def create(self, declared: Declared) -> Made:
+        # Only the check is wanted: the creation itself passes the key to moto.
         _checked_key(declared.properties.get("LogGroupName", declared.name), declared.properties)
         return super().create(declared)
 
@@ -55,6 +56,7 @@ def _checked_key(name: str, properties: Properties) -> str | None:
     arn = ARN.format(name=name)
     key = find_key(named)
     logs = Principal(service=f"logs.{REGION}.amazonaws.com")
+    # `opens` evaluates the key's own policy, which has to admit CloudWatch Logs for this group's ARN.
     if key is None or not key.enabled or not opens(use_of(key, "kms:Encrypt", "logs", aws_logs_arn=arn), logs):
         raise ValueError(f"The specified KMS key does not exist or is not allowed to be used with Arn '{arn}'")
     return named

@@ -40,6 +40,7 @@ class NetworkProvider:
 
 
 def _digits(name: str) -> str:
+    # EC2's ids have 17 hexadecimal digits after their prefix.
     return hashlib.sha256(name.encode()).hexdigest()[:17]
 
 

@@ -82,6 +82,7 @@ class TypeProvider:
         name_parameter = row.name_parameter or row.named_by
         parameters = {**({name_parameter: declared.name} if name_parameter else {}), **row.create.parameters(wanted)}
         answer = self.service.ask(row.create.operation, parameters)
+        # The values for the format strings of `ref` and `attributes`, such as `{Role[Arn]}` from the response.
         values = {**wanted, **answer, "name": parameters.get(name_parameter, declared.name)}
         ref = row.ref.format_map(values)
         values["ref"] = ref if row.identify is None else row.identify(declared, ref)
@@ -118,6 +119,7 @@ class TypeProvider:
         for change in self.row.changes:
             if isinstance(change, Items):  # services refuse to delete a resource that still has items
                 change.bring(self.service, names, resource, {})
+        # By default, the verb of the creation is replaced: `put_parameter` becomes `delete_parameter`.
         delete = self.row.delete or Call(f"delete_{self.row.create.operation.partition('_')[2]}")
         self.service.remove(delete.operation, {**delete.parameters(resource.properties), **names})
 
@@ -144,8 +146,11 @@ class TypeProvider:
             try:
                 known |= change.bring(self.service, names, resource, wanted)
             except Exception:
+                # Undoing is the same change with old and new swapped. It includes the failed one, which may be half
+                # done.
                 self._undo(self.row.changes[:count], replace(resource, properties=wanted), resource.properties)
                 raise
+        # An attribute is renewed if the new properties and responses can fill it, and otherwise keeps its value.
         return Made(resource.physical_id, {**resource.attributes, **dict(_filled(self.row.attributes, known))})
 
     def _undo(self, changes: tuple[Change, ...], resource: Resource, wanted: Properties) -> None:

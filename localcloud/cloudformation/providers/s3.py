@@ -83,6 +83,7 @@ BUCKET: Final = ResourceType(
         Call(
             "put_bucket_versioning",
             ("VersioningConfiguration",),
+            # S3 cannot turn versioning off again, only suspend it.
             defaults={"VersioningConfiguration": {"Status": "Suspended"}},
         ),
     ),

@@ -63,5 +63,6 @@ class EndpointProvider(ServiceProvider):
             time.sleep(LOOK_SECONDS)
         if endpoint["EndpointStatus"] == "Failed":
             self.client.delete_endpoint(EndpointName=name)
+        # After a failed update, the endpoint is in service with its old configuration.
         if endpoint["EndpointStatus"] != "InService" or endpoint["EndpointConfigName"] != config:
             raise ValueError(f"endpoint {name}: {endpoint.get('FailureReason', endpoint['EndpointStatus'])}")

@@ -62,6 +62,7 @@ def converted(shape: Any, value: Any, renamed: Mapping[str, str]) -> Any:
                 for name, member in members.items()
             }
         case "map":
+            # A template has tags as a list of keys and values, even if the operation takes a mapping.
             pairs = value if isinstance(value, Mapping) else {pair["Key"]: pair["Value"] for pair in value}
             return {name: converted(shape.value, entry, renamed) for name, entry in pairs.items()}
         case "list":
