@@ -269,6 +269,7 @@ def copy_verified(source: ObjectStore, key: str, sha256: str, target: ObjectStor
         ObjectNotFound: the source object does not exist.
         DataInvalid: it has another SHA-256, and nothing is stored.
     """
+    # `verified` passes the pieces on, and raises this error at their end if the hash differs, which aborts the write.
     error = DataInvalid(f"{key} has changed: the stored content does not match the recorded SHA-256 {sha256}")
     return put_pieces(target, new_key, verified(source.pieces(key), None, sha256, error))
 

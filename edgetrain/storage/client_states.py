@@ -51,6 +51,8 @@ class ClientStates:
         self.store.put_once(self._key(made), safetensors.numpy.save(state))
         prefix = keys.client_states(self.client, self.run_id)
         needed = None if last is None else self._key(last)
+        # Keys begin with the zero-padded round, so exactly those of earlier rounds sort before this prefix. States of
+        # other attempts at this round stay, because one of their updates may be the one that counts.
         round_prefix = keys.client_state(self.client, self.run_id, round_number, "").removesuffix(".safetensors")
         self.store.delete(
             [version for version in self.store.versions(prefix) if version.key < round_prefix and version.key != needed]

@@ -85,7 +85,7 @@ class StepFunctionsExecutions:
         self._unseen: dict[str, tuple[float, Execution]] = {}
 
     def start(self, name: str, document: str) -> str | None:
-        """See `Executions`."""
+        """Start an execution, and return its ARN. None: the name is taken by an ended one, or by another input."""
         try:
             with translated(f"execution {name}"):
                 reply = self._client.start_execution(stateMachineArn=self._state_machine, name=name, input=document)
@@ -96,21 +96,23 @@ class StepFunctionsExecutions:
         arn = reply["executionArn"]
         now = self._clock()
         started = Execution(arn, "RUNNING", input=document, started_at=_utc(reply["startDate"]))
+        # Old entries are dropped here, so that executions which are never described do not accumulate.
         young = {execution: entry for execution, entry in self._unseen.items() if now - entry[0] < UNSEEN_SECONDS}
         self._unseen = {**young, arn: (now, started)}
         return arn
 
     def named(self, name: str) -> Execution | None:
-        """See `Executions`."""
+        """Return the execution with this name, or None. Its ARN follows from that of the state machine."""
         return self.describe(f"{self._state_machine.replace(':stateMachine:', ':execution:', 1)}:{name}")
 
     def describe(self, arn: str) -> Execution | None:
-        """See `Executions`. AWS deletes an execution 90 days after its end."""
+        """Return an execution's state, or None if it is unknown. AWS deletes an execution 90 days after its end."""
         try:
             with translated(f"execution {arn}"):
                 reply: dict[str, Any] = dict(self._client.describe_execution(executionArn=arn))
         except ClientError as error:
             if code_of(error) == "ExecutionDoesNotExist":
+                # If this object has just started it, Step Functions merely does not show it yet: it counts as running.
                 started_at, started = self._unseen.get(arn, (-math.inf, None))
                 return started if self._clock() - started_at < UNSEEN_SECONDS else None
             raise
@@ -126,7 +128,7 @@ class StepFunctionsExecutions:
         )
 
     def list_newest(self, count: int) -> list[str]:
-        """See `Executions`."""
+        """Return the names of at most `count` executions, newest first."""
         with translated(f"executions of {self._state_machine}"):
             reply = self._client.list_executions(stateMachineArn=self._state_machine, maxResults=count)
         return [one["name"] for one in reply["executions"]]
@@ -140,7 +142,7 @@ class StepFunctionsExecutions:
         return [*filter(None, map(self.describe, arns))]
 
     def stop(self, arn: str, cause: str) -> None:
-        """See `Executions`."""
+        """Abort an execution, which then has the error `RunStopped` and this `cause`."""
         with translated(f"execution {arn}"):
             self._client.stop_execution(executionArn=arn, error="RunStopped", cause=cause)
 

@@ -25,6 +25,7 @@ from edgetrain.storage.base import ListedObject, PrivateStore, StoredObject, Sto
 
 #: The only version: a folder keeps no earlier ones.
 VERSION: Final = "1"
+# The ending of the keys of records, which are small JSON documents.
 RECORD: Final = ".json"
 #: A durable folder hashes a smaller file again, instead of remembering its SHA-256.
 MIN_REMEMBERED_BYTES: Final = 4096
@@ -33,6 +34,7 @@ MIN_REMEMBERED_BYTES: Final = 4096
 class FolderStore:
     """`ObjectStore` in a folder."""
 
+    # No reads are started in advance, because reading a file does not wait for a network.
     ahead: Final = 0
 
     def __init__(self, folder: Path) -> None:
@@ -43,7 +45,7 @@ class FolderStore:
         folder.mkdir(parents=True, exist_ok=True)
 
     def get(self, key: str, *, version_id: str | None = None) -> bytes:
-        """See `ObjectStore`."""
+        """Return the file's bytes, or raise `ObjectNotFound`. There are no versions, so `version_id` is ignored."""
         try:
             with io.FileIO(self._prefix + key) as file:
                 return file.readall()
@@ -51,14 +53,14 @@ class FolderStore:
             raise ObjectNotFound(f"{self._folder / key} does not exist") from error
 
     def pieces(self, key: str) -> Iterator[bytes]:
-        """See `ObjectStore`."""
+        """Yield the file's content in pieces, or raise `ObjectNotFound`."""
         try:
             yield from pieces_of(self._folder / key)
         except FileNotFoundError as error:
             raise ObjectNotFound(f"{self._folder / key} does not exist") from error
 
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
-        """See `ObjectStore`."""
+        """Return the file's size and SHA-256, or None. The file is hashed unless its SHA-256 is remembered."""
         try:
             size = os.stat(self._prefix + key).st_size  # noqa: PTH116
             if (digest := self._digests.get(key)) is None:
@@ -72,25 +74,25 @@ class FolderStore:
         self._digests[key] = sha256
 
     def open(self, key: str, *, version_id: str, size: int) -> ByteSource:
-        """See `ObjectStore`."""
+        """Open the file, which has `size` bytes, for reading by ranges."""
         return FileSource(self._prefix + key, size)
 
     def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
-        """See `ObjectStore`."""
+        """Store an object unless the key has one, which is then returned. A file has no `content_type`."""
         writer = self.writer(key)
         for buffer in buffers_of(body):
             writer.write(buffer)
         return writer.store()
 
     def put(self, key: str, body: bytes, *, content_type: str = "") -> StoredObject:
-        """See `ObjectStore`."""
+        """Store an object, and replace an existing one atomically."""
         writer = self.writer(key)
         writer.write(body)
         self._digests.pop(key, None)
         return writer.overwrite()
 
     def writer(self, key: str) -> "FileWriter":
-        """See `ObjectStore`."""
+        """Return a writer of a hidden file in the key's folder, which is created if necessary."""
         path = self._prefix + key
         folder = path.rpartition("/")[0]
         if not os.path.isdir(folder):  # noqa: PTH112
@@ -98,7 +100,7 @@ class FolderStore:
         return FileWriter(self._open_new(key, f"{folder}/.{secrets.token_hex(8)}"), path, key, self.know)
 
     def keys(self, prefix: str) -> Iterator[str]:
-        """See `ObjectStore`."""
+        """Return the sorted keys that begin with `prefix`. Unfinished files appear under their hidden names."""
         names = self._list_below(prefix[: prefix.rfind("/") + 1])
         return iter(sorted(key for key in names if key.startswith(prefix)))
 
@@ -112,17 +114,17 @@ class FolderStore:
                     yield folder + entry.name
 
     def listing(self, prefix: str) -> Iterator[ListedObject]:
-        """See `ObjectStore`."""
+        """Return the objects whose keys begin with `prefix`, in order, with their SHA-256 as the tag."""
         found = filter(None, map(self.find, self.keys(prefix)))
         return (ListedObject(stored.key, stored.sha256, stored.size) for stored in found)
 
     def versions(self, prefix: str) -> Iterator[StoredVersion]:
-        """See `ObjectStore`."""
+        """Return the only version of each key that begins with `prefix`."""
         found = ((key, (self._folder / key).stat()) for key in self.keys(prefix))
         return (StoredVersion(key, VERSION, file.st_mtime, True, file.st_size) for key, file in found)
 
     def delete(self, versions: Sequence[StoredVersion]) -> None:
-        """See `ObjectStore`."""
+        """Delete the files of these keys, if they exist. Their folders stay."""
         for version in versions:
             (self._folder / version.key).unlink(missing_ok=True)
             self._digests.pop(version.key, None)
@@ -160,13 +162,13 @@ class DurableFolder(FolderStore):
                     folder.rmdir()
 
     def writer(self, key: str) -> "FileWriter":
-        """See `ObjectStore`."""
+        """Return a writer whose `finish` waits until the bytes are on the disk."""
         writer = super().writer(key)
         writer.is_durable = True
         return writer
 
     def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
-        """See `ObjectStore`."""
+        """Store an object unless the key has one, and wait until its bytes and its name are on the disk."""
         writer = self.writer(key)
         try:
             for buffer in buffers_of(body):
@@ -216,6 +218,7 @@ class PrivateFolder(FolderStore, PrivateStore):
 
     def _spares_for(self, key: str) -> str:
         """Return the folder with spare files for a key. It is outside this store's folder, so they are not objects."""
+        # Spares are grouped by the name of the key's innermost folder, such as `b` for `a/b/c`.
         return f"{self._folder}.spare/{key.rpartition('/')[0].rpartition('/')[2]}"
 
 
@@ -255,7 +258,7 @@ class FileWriter:
         self._digest = hashlib.sha256()
 
     def write(self, piece: bytes | bytearray | memoryview) -> None:
-        """See `ObjectWriter`."""
+        """Append a piece. An `OSError` names the final path, and not the hidden one."""
         self._digest.update(piece)
         rest = memoryview(piece).cast("B")
         try:
@@ -269,13 +272,13 @@ class FileWriter:
         os.fsync(self._file.fileno())
 
     def restart(self) -> None:
-        """See `ObjectWriter`."""
+        """Discard what was written, and start again."""
         self._file.seek(0)
         self._file.truncate()
         self._digest = hashlib.sha256()
 
     def finish(self) -> Written:
-        """See `ObjectWriter`."""
+        """Store the file, unless the same bytes are stored. Raise `DataInvalid` if the key has other bytes."""
         if self.is_durable:
             self.sync()
         written = self.store()
@@ -306,7 +309,7 @@ class FileWriter:
         return StoredObject(self._key, VERSION, self._digest.hexdigest(), size)
 
     def abort(self) -> None:
-        """See `ObjectWriter`."""
+        """Close and delete the unfinished file. After `finish`, this has no effect."""
         self._file.close()
         with suppress(FileNotFoundError):
             os.unlink(self._fresh)  # noqa: PTH108

@@ -44,47 +44,50 @@ class PackedFolder(PrivateFolder):
         self._waiting: list[tuple[str, bytes]] = []
 
     def get(self, key: str, *, version_id: str | None = None) -> bytes:
-        """See `ObjectStore`."""
+        """Return the packed object's bytes, or else those of the key's file."""
         body = self._read(key)
         return super().get(key, version_id=version_id) if body is None else body
 
     def pieces(self, key: str) -> Iterator[bytes]:
-        """See `ObjectStore`."""
+        """Return a packed object as one piece, or else the pieces of the key's file."""
         body = self._read(key)
         return super().pieces(key) if body is None else iter([body])
 
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
-        """See `ObjectStore`."""
+        """Return the size and SHA-256 of the packed object or of the key's file, or None."""
         body = self._read(key)
         return super().find(key, version_id=version_id) if body is None else _describe(key, body)
 
     def open(self, key: str, *, version_id: str, size: int) -> ByteSource:
-        """See `ObjectStore`."""
+        """Open the object for reading by ranges. A packed one is read into memory whole."""
         body = self._read(key)
         return super().open(key, version_id=version_id, size=size) if body is None else MemorySource(body)
 
     def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
-        """See `ObjectStore`."""
+        """Store an object unless the key has one. A packed one waits in memory for the next transaction."""
         if not _is_packable(key) or len(body) > PACKED_BYTES:
             return super().put_once(key, body, content_type=content_type)
+        # Only this process writes, so a key that it has not stored is free, and needs no query.
         if (key in self._packed or key in self._digests) and (standing := self.find(key)) is not None:
             return Written(standing, created=False)
         with self._lock:
             self._packed.add(key)
             self._waiting.append((key, bytes(body)))
+        # An empty statement only writes the waiting objects.
         if len(self._waiting) >= TRANSACTION:
             self._execute("")
         return Written(_describe(key, bytes(body)), created=True)
 
     def writer(self, key: str) -> FileWriter:
-        """See `ObjectStore`."""
+        """Return a writer of an ordinary file: objects that are written in pieces are never packed."""
         # Other processes may learn of the packed objects from this one, so those are written first.
         if self._waiting:
             self._execute("")
         return super().writer(key)
 
     def keys(self, prefix: str) -> Iterator[str]:
-        """See `ObjectStore`."""
+        """Return the sorted keys that begin with `prefix`, of files and of packed objects."""
+        # U+10FFFF is the last character, so this range has the keys that begin with the prefix.
         packed = self._execute("SELECT key FROM objects WHERE key >= ? AND key < ?", prefix, f"{prefix}\U0010ffff")
         return iter(sorted([*super().keys(prefix), *(key for (key,) in packed)]))
 
@@ -98,6 +101,7 @@ class PackedFolder(PrivateFolder):
             try:
                 if (connection := self._connections.get(os.getpid())) is None:
                     connection = sqlite3.connect(self._path, check_same_thread=False)
+                    # The file is temporary and need not survive a crash, so it has no journal and is never synced.
                     connection.executescript(
                         "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; "
                         "CREATE TABLE IF NOT EXISTS objects (key TEXT PRIMARY KEY, body BLOB)"

@@ -36,6 +36,7 @@ class PackedList:
 
 def list_pieces(lists: Iterable[PackedList]) -> Iterator[bytes]:
     """Return one JSON list of all entries, piece by piece."""
+    # `begin` becomes empty after the first piece. If it is still set at the end, there were no entries.
     begin = b"["
     for packed in lists:
         for piece in packed.pieces():

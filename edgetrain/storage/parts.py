@@ -42,6 +42,7 @@ class StoredParts:
     def __init__(self, store: PartsStore, prefix: str) -> None:
         self._store = store
         self._prefix = prefix
+        # The offset of each part, followed by the end of the last one.
         self._starts = [0]
         sizes = {found.key: found.size for found in store.listing(prefix)}
         while size := sizes.get(part_key(prefix, self._starts[-1])):
@@ -71,6 +72,8 @@ class StoredParts:
 
     def _read(self, number: int) -> bytes:
         """Return a part, and begin to read the next few in the background, as many as the store's `ahead` says."""
+        # The window of reads moves if the part is outside it, or is no longer its first. Parts before it are dropped,
+        # which bounds the memory.
         if number not in self._reads or number - 1 in self._reads:
             wanted = range(number, min(number + 1 + self._store.ahead, len(self._starts) - 1))
             pool = ThreadPoolExecutor(len(wanted))

@@ -97,6 +97,7 @@ class TableRows:
             # One row more shows whether there is another page.
             reply: Any = self._client.query(**self._query(partition, prefix), Limit=limit + 1, **start)
         items = reply["Items"][:limit]
+        # DynamoDB also ends a page at 1 MB, with fewer rows, and then returns `LastEvaluatedKey`.
         has_more = len(reply["Items"]) > limit or "LastEvaluatedKey" in reply
         return [_read(item, kind) for item in items], items[-1]["SK"]["S"] if has_more and items else None
 
@@ -113,6 +114,7 @@ class TableRows:
 
         `add` then fails, and `get` and `get_many` find nothing.
         """
+        # A round is sealed in this way: a late client's receipt finds its key taken. `list` raises any write's error.
         with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
             list(pool.map(lambda key: self.put_item(row_key(*key), ConditionExpression=ABSENT), wanted))
 

@@ -170,6 +170,7 @@ class S3ObjectStore:
     def versions(self, prefix: str) -> Iterator[StoredVersion]:
         """Yield the versions and delete markers under `prefix`."""
         with translated(f"s3://{self.bucket}/{prefix}"):
+            # `after` has the markers at which the next page begins, and is None after the last page.
             after: Any = {}
             while after is not None:  # without a paginator, which a client's session lacks
                 page = self.client.list_object_versions(Bucket=self.bucket, Prefix=prefix, **after)
@@ -277,6 +278,7 @@ class S3Writer:
 
     def _finish(self) -> tuple[bool, str]:
         """Return whether this call stored the object, and the stored version."""
+        # No multipart upload was begun, so everything fits into one part, and is sent as a plain PUT.
         if self._upload is None:
             written = self._store.put_hashed_once(self._key, self._buffer.getvalue(), self._digest.digest())
             equal = written.stored.sha256 == self._digest.hexdigest()

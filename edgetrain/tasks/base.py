@@ -171,12 +171,15 @@ class Task(ABC):
         """
         kind = type(self)
         other = copy(self)
+        # Settings are read from the class, so the copy gets a new subclass. That keeps its parent's module and name, by
+        # which the task's file and its cached programs are found.
         names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
         other.__class__ = type(kind.__name__, (kind,), names | attributes)
         return other
 
     def takes_labels(self) -> bool:
         """Return whether the data define the classes: then a task with other classes is derived from this one."""
+        # A task takes the data's classes if its class overrides `with_labels`.
         return type(self).with_labels is not Task.with_labels
 
     def lacks_labels(self) -> bool:

@@ -39,6 +39,7 @@ def models_of(task: Task) -> Mapping[str, Callable[[], Any]]:
     """
     with _naming_the_line(task, "models"):
         builders = task.models()
+    # A Keras model is callable too, so one that is given in place of its builder needs a separate check.
     is_mapping = isinstance(builders, Mapping) and all(
         callable(build) and not _is_model(build) for build in builders.values()
     )
@@ -101,6 +102,7 @@ def built_model(task: Task, name: str) -> BuiltModel:
             f"{_file_of(task)}: model {name!r} expects examples of the shape {list(shapes[0])}: "
             f"expected {list(task.x.shape)}, as x{of_class(type(task))}"
         )
+    # These modules import TensorFlow, which reading a task does not need.
     from edgetrain.tasks.compile_settings.settings import with_compiled
     from edgetrain.tasks.compiler.losses import loss_for, metrics_for
     from edgetrain.tasks.models import adapt_to_examples, find_activation_to_remove, remove_final_activation
@@ -108,6 +110,7 @@ def built_model(task: Task, name: str) -> BuiltModel:
     with _naming_the_line(task, f"model {name!r}"):
         whole = adapt_to_examples(model, task.x, task.kind)
         ending = find_activation_to_remove(whole, task.kind)
+        # A `ShortTask` is derived from a file's `model`, and got the settings of `compile` when it was derived.
         if model.compiled and not isinstance(task, ShortTask):
             task = with_compiled(task, model, ending)
         adapted = remove_final_activation(whole, task.kind)

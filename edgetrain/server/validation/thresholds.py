@@ -19,6 +19,7 @@ WITHOUT_MEASURING: Final = "`edgetrain models choose-thresholds`, which publishe
 
 def check_publish(given: RunInput) -> None:
     """Raise `InvalidRunInput` if an input has `publish`, but is not that of a run without rounds with `thresholds`."""
+    # `publish` stores the base version's weights as a new version, which differs from it only by its thresholds.
     if given.publish and not (given.is_evaluation and given.thresholds):
         raise InvalidRunInput("publish: expected none, except in a run without rounds that has thresholds")
 
@@ -48,20 +49,25 @@ def resolve_run_thresholds(
         thresholds = choose_thresholds(model_spec, wanted.thresholds)
     except UsageError as error:
         raise InvalidRunInput(str(error)) from error
+    # The new version would carry the new metrics. These come from clients' examples if devices measure it, or if the
+    # test set was held out from the clients' data.
     if wanted.publish and base is not None and is_private(base) and (wanted.devices or not has_public_test(index)):
         raise InvalidRunInput(
             f"publish: version {base.version} is private, "
             f"and its epsilon would not cover results on the clients' examples: expected {WITHOUT_MEASURING}"
         )
+    # `places` has the position of each of the model's classes among those of `spec`, matched by name.
     return KeptThresholds(move_thresholds(thresholds, match_classes(model_spec, spec).places, len(spec.labels)))
 
 
 def _keep_earlier_thresholds(context: RunContext, task: str, base: Manifest | None, spec: TaskSpec) -> KeptThresholds:
     """Return what becomes of the thresholds of the live version, or of a training's `base`."""
     live = context.live_manifest(task) if spec.kind == "classification" and not context.is_simulated else None
+    # The live version counts only if an operator has chosen its thresholds, and `base` has no later such choice.
     earlier = choose_predecessor(base, live)
     return KeptThresholds() if earlier is None else keep_thresholds(earlier, _read_own_spec(context, earlier), spec)
 
 
 def _read_own_spec(context: RunContext, base: Manifest) -> TaskSpec:
+    # This is the `task.json` that was published with the version, which may be older than the task's.
     return context.spec(next(entry for entry in base.files if entry.name == keys.SPEC_FILE))

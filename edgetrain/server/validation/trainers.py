@@ -19,7 +19,9 @@ def check_trainer_settings(run_input: RunInput, spec: TaskSpec) -> None:
     """
     if spec.trainer is None:
         return
+    # `tunable` holds the trainer's own settings, and is not itself a parameter of `train`.
     for setting, value in run_input.client.model_dump(exclude_none=True, exclude={"tunable"}).items():
+        # Asking for SGD is fine if the trainer's file states that it takes such steps anyway.
         has_effect = spec.trainer.uses_sgd and (setting, value) == ("optimizer", "sgd")
         # With DP-SGD, these two determine the steps that the trainer gets in its parameter `dp_sgd`.
         has_effect |= run_input.example_privacy is not None and setting in ("epochs", "steps")
@@ -33,11 +35,14 @@ def check_corrections(strategy: str, client: ClientSettings, trainer: TrainerSpe
     A user's strategy shows that only as it runs.
     """
     client_side = client.strategy
+    # A trainer that `counts` loads its data itself, so their number is known only after training. `code` is set if the
+    # strategy's client side is a user's.
     if trainer.counts and client_side is not None and client_side.code is not None:
         raise InvalidRunInput(
             f"strategy {strategy} has a client side, whose work.examples is not known before the ClientApp of "
             f"{trainer.file} has trained: expected a strategy without one"
         )
+    # SCAFFOLD adds a correction to each gradient, and Ditto and `proximal_mu` add a pull towards the global model.
     corrects = client_side is not None and (
         client_side.name == "scaffold" or (client_side.name == "ditto" and client_side.settings["pull"] > 0)
     )

@@ -41,6 +41,7 @@ def notes_on_unused(run: Draft) -> Iterator[str]:
 
     A field counts only if it differs from its default. Being present is not enough: a stored input has most fields.
     """
+    # This field's default is computed, because it grows with the number of clients that each function trains.
     defaults = {"round_timeout_seconds": run.input.default_deadline}
     for unused in UNUSED:
         field = unused.field

@@ -20,6 +20,7 @@ ONLY_CLIENTS_MEASURE: Final = "only clients measure this trainer's models, and t
 
 def check_validation(wanted: RunInput, index: DataIndex, spec: TaskSpec, *, is_simulated: bool) -> None:
     """Raise `InvalidRunInput` if a run has to choose its best round or to judge its patience, and cannot."""
+    # `patience` is checked only here, with `keep` `best`, which it goes with.
     if wanted.keep != "best":
         return
     is_measured_by_clients = spec.reads_own_data or (spec.trainer is not None and not is_simulated)
@@ -64,6 +65,7 @@ def describe_score(wanted: RunInput, spec: TaskSpec) -> list[str]:
     if (wanted.keep == "best" or wanted.promote) and (why := explain_score(spec.score, spec.metrics)) is not None:
         notes.append(why)
     if wanted.patience is not None:
+        # A standalone model is a learner's own, such as a forest. Some of its first rounds add no tree.
         start = f", counted after round {LAST_ROUND_WITHOUT_TREE}" if spec.is_standalone else ""
         notes.append(
             f"The run stops once its {name_metric(spec.score)} on the validation examples has not improved for "
@@ -91,7 +93,10 @@ def explain_missing_validation(index: DataIndex, spec: TaskSpec, *, is_simulated
 
 def may_keep_best(run: RunRecord, index: DataIndex, spec: TaskSpec) -> bool:
     """Return whether a run like this one could have `keep` `best`."""
+    # `is_protected` means differential privacy. In a personalised run, clients keep their own models only of the last
+    # round.
     if run.is_protected or run.client.is_personal:
         return False
+    # A run in which devices or sites take part or report metrics is certainly not a simulation.
     may_be_simulated = not run.is_reported and not run.input.devices
     return explain_missing_validation(index, spec, is_simulated=may_be_simulated) is None

@@ -32,12 +32,16 @@ def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
     A detector's validation set may have as many again.
     """
     passes = int(limits.MAX_BATCH_SECONDS / cost.seconds)
+    # `parts` counts the sets of the returned size, and `left` the passes that remain for them. A detector has a
+    # validation set too, and is also measured on some training images.
     parts = 1
     left = passes
     if spec.kind == "detection":
         left = passes - limits.MEASURED_TRAINING_IMAGES
         parts = 2
+    # Either all features are cached, and each example passes once; or each example passes `UNCACHED_PASSES` times.
     in_run = max(min(left, _count_cached(spec, FunctionMemory().server_mb)), left // UNCACHED_PASSES)
+    # A comparison runs one version on all the sets, and the other on the test set: that is `parts + 1` passes.
     return max(limits.MIN_COUNTED_ANSWERS, min(in_run // parts, passes // (parts + 1)))
 
 
@@ -70,6 +74,7 @@ def check_run_time(
         _check_clients(memory.client_mb, run_input, spec, client, index, cost)
     if run_input.promote:
         check_comparison_time(index, cost, memory_mb=memory.server_mb)
+    # In such a run the devices measure the model, so no function needs time for it.
     if run_input.is_evaluation and run_input.devices:
         return
 
@@ -93,6 +98,7 @@ def check_comparison_time(
     Raises:
         InvalidRunInput: it cannot; the message names what changes this.
     """
+    # One thread cannot use more than one vCPU, so more memory than that does not help.
     seconds = _estimate_seconds(cost, 2 * index.test_examples + further, min(memory_mb, limits.LAMBDA_VCPU_MB))
     if seconds <= limits.MAX_BATCH_SECONDS:
         return
@@ -109,6 +115,8 @@ def _check_clients(
     megabytes: int, run_input: RunInput, spec: TaskSpec, client: ClientSettings, index: DataIndex, cost: FrozenCost
 ) -> None:
     """Refuse a round whose largest client exceeds an invocation, or whose clients together exceed its deadline."""
+    # `largest`, `usual` and `busiest` are numbers of passes: of the largest client, of the mean one, and of the
+    # function with the most work.
     largest = _count_encoded(count_largest_client(run_input, index), spec, client)
     usual = min(largest, fmean(_count_encoded(entry.num_examples, spec, client) for entry in index.clients))
     # With more clients than `max_concurrency`, a function trains several, one after the other.
@@ -136,6 +144,7 @@ def _check_clients(
 
 def _count_encoded(examples: int, spec: TaskSpec, client: ClientSettings) -> float:
     """Return how often at most a client with this many examples runs the frozen layers in a round."""
+    # Sums and a full batch's gradient read each example once.
     if spec.learner is not None or client.full_batch:
         return examples
     trained: float = client.epochs * examples
@@ -145,6 +154,7 @@ def _count_encoded(examples: int, spec: TaskSpec, client: ClientSettings) -> flo
         trained = client.steps * batch
     if client.views:  # each view of an image is new, so the cache does not help
         return trained
+    # A mirrored image has other features than its original, and is cached separately.
     distinct = 2 * examples if client.mirror else examples
     cached = min(distinct, _count_cached(spec, limits.LAMBDA_MIN_DISK_MB))
     # A cached example passes once. Any other passes each time that it is trained on.
@@ -158,14 +168,18 @@ def _count_measured(run_input: RunInput, spec: TaskSpec, index: DataIndex, megab
     """
     if run_input.is_evaluation:
         return index.test_examples
+    # `common` counts the examples of the shared test and validation sets, and `on_clients` those of single clients'
+    # test sets.
     common = index.test_examples + index.validation_examples
     clients = run_input.evaluation_clients
+    # A private run does not read a shared test set that was held out from the clients' data.
     if run_input.privacy is not None and not has_public_test(index):
         common = 0
         clients = min(len(index.client_tests), limits.MAX_EVALUATION_CLIENTS)
     on_clients = clients * fmean([entry.num_examples for entry in index.client_tests] or [0])
     if common > _count_cached(spec, megabytes):
         common *= UNCACHED_PASSES
+    # For its verdict, a detector is also measured on a sample of the training images.
     has_sample = spec.kind == "detection" and run_input.functions and run_input.privacy is None
     training = sum(entry.num_examples for entry in index.clients) if has_sample else 0
     return common + on_clients + min(training, limits.MEASURED_TRAINING_IMAGES)
@@ -182,12 +196,14 @@ def _estimate_seconds(cost: FrozenCost, passes: float, megabytes: int) -> float:
 
     Its processor time grows with its memory, and each interpreter uses one vCPU.
     """
+    # Interpreters are assumed to get half of the memory. The speed-up is their number, or the vCPUs if those are fewer.
     interpreters = max(1, megabytes * limits.MIB // 2 // max(1, cost.memory_bytes))
     return passes * cost.seconds / min(megabytes / limits.LAMBDA_VCPU_MB, interpreters)
 
 
 def _suggest_memory(setting: str, estimate: Callable[[int], float], seconds: int) -> str:
     """Suggest the smallest usual memory size that finishes within `seconds`. Return an empty string if no size does."""
+    # The usual sizes are those with a whole number of vCPUs, the limit of new accounts, and Lambda's maximum.
     whole = range(limits.LAMBDA_VCPU_MB, limits.LAMBDA_MEMORY_MB, limits.LAMBDA_VCPU_MB)
     sizes = sorted([*whole, limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB, limits.LAMBDA_MEMORY_MB])
     return next((f", or deploy with -c {setting}={size}" for size in sizes if estimate(size) <= seconds), "")

@@ -39,6 +39,7 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
     ending = outputs.endings[at]
     looks_like_classes = ending == "softmax" or (ending == "sigmoid" and shape == (1,))
     kind: HeadKind = "regression"
+    # `multilabel` stands for a binary loss here. On a single number or behind a softmax, that loss learns classes.
     if outputs.kind == "multilabel" or learned == "multilabel":
         kind = "classification" if shape == (1,) or ending == "softmax" else "multilabel"
     elif learned == "classification" or (learned is None and looks_like_classes):
@@ -47,6 +48,7 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
     are_probabilities = outputs.kind != "multilabel" and (ending is not None or wants_probabilities)
     if kind == "multilabel" and len(shape) > 1 and are_probabilities:  # such as the pixels of an autoencoder
         kind = "regression"
+    # Classes are named by their numbers. A single output stands for two classes.
     labels = tuple(map(str, range(max(shape[-1], 2)))) if kind == "classification" else name_numbers([name], [shape])
     return Head(
         name=name,
@@ -77,6 +79,7 @@ def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> 
     if not isinstance(labels, Mapping):
         if not isinstance(labels, list | tuple) or len(labels) != len(numbers) or tuple(labels) == tuple(numbers):
             return {}  # later checks refuse a wrong one
+        # `place` is a head's slice of the row. A head whose classes are not one for each number keeps its names.
         named = [
             _rename(head, labels[place]) if len(head.labels) == head.size else head
             for head, place in locate_heads(heads)
@@ -114,6 +117,8 @@ def complete_head_metrics(
     The total loss comes first, because no single head can say whether the model is better.
     A head without metrics gets a usual one, and heads that are alike also the usual ones for all together.
     """
+    # A value is a `WeightedSum` that the program computes, a `HeadMetric` that Edgetrain computes for one head, or None
+    # for one of Edgetrain's metrics over all outputs.
     metrics = {TOTAL_LOSS: task.loss, **compiled}
     measured = {metric.output for metric in compiled.values() if metric is not None}
     for at, head in enumerate(outputs.heads):
@@ -130,6 +135,7 @@ def complete_head_metrics(
             if isinstance(metric, HeadMetric) and metric.output == at
         }
         heads.append(head.model_copy(update={"metrics": head_metrics}))
+    # A task has the function of each of its own metrics as an attribute of the metric's name.
     functions = {name: metric for name, metric in metrics.items() if isinstance(metric, WeightedSum)}
     return {"metrics": tuple(metrics), "output_heads": tuple(heads), **functions}
 

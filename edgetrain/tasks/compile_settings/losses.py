@@ -49,6 +49,8 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
     Raises:
         TaskInvalid: the loss is not a mean over examples, or the kind of task is unknown.
     """
+    # First the losses are resolved by output, then the kind and the labels' format are derived from them, and last it
+    # is decided whether a name can stand for them.
     given, weights = compiled_with(model)
     entries = zip(outputs.for_each(given, "loss"), outputs.for_each(weights, "loss_weights"), strict=True)
     losses = {
@@ -61,7 +63,9 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
     names = [_keras_name(loss) for loss, _ in losses.values()]
     outputs = replace(outputs, kind=kind or _infer_kind(names, outputs, ending))
     first, weight = next(iter(losses.values()))
+    # This is Edgetrain's name of the first loss. It is None if no loss that a task can name corresponds to it.
     name = loss_named(names[0])
+    # Only a number that is one of the classes is refused: no label can have another, such as -1.
     if (ignored := _config(first).get("ignore_class")) in range(outputs.shapes[0][-1]):
         raise TaskInvalid(
             f"the model's loss has ignore_class={ignored}: expected a mask, such as that of mask_zero=True, "
@@ -70,6 +74,7 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
     if outputs.kind == "classification":
         is_sparse = "sparse" in names[0].lower() if name else _takes_class_numbers(first, outputs)
         outputs = replace(outputs, is_sparse=is_sparse)
+    # Several outputs become heads, each with its own kind and format of labels.
     elif len(outputs.names) > 1:
         heads = [
             _describe_head(outputs, at, losses[at][0] if at in losses else None) for at in range(len(outputs.names))
@@ -198,4 +203,5 @@ def _takes_class_numbers(loss: Any, outputs: Outputs) -> bool:
         values = (loss.call if isinstance(loss, keras.losses.Loss) else loss)(ones, ones / shape[-1])
     except (ValueError, tf.errors.InvalidArgumentError):
         return True
+    # A proper result keeps the first axes of the labels: it is one number, one for each example, and so on.
     return tuple(values.shape) not in [shape[:end] for end in range(len(shape) + 1)]

@@ -58,6 +58,7 @@ def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[s
             is_binary = (
                 outputs.shapes[output][-1] == 1 or outputs.kind == "multilabel" or (is_soft and ending == "sigmoid")
             )
+            # For one output with classes or labels, Edgetrain has both metrics, so no comparison is needed.
             is_plain = len(outputs.names) == 1 and outputs.kind != "regression"
             full = f"{'binary' if is_binary else 'categorical'}_{BY_SHAPE[given]}"
             if is_plain:
@@ -68,6 +69,7 @@ def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[s
             metric = _resolve_metric(given)
         name = _find_equal_metric(metric, outputs, ending) if len(outputs.names) == 1 else None
         if name is not None:
+            # A short name that the user typed, such as `mae`, is kept.
             metrics[given if isinstance(given, str) and SHORT_METRICS.get(given) == name else name] = None
         else:
             name = _name_metric(metric, outputs.names[output] if len(outputs.names) > 1 else "")
@@ -124,6 +126,7 @@ def _find_equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str
     name = _keras_named(getattr(named, "__name__", ""))
     if name is None or not named.__module__.startswith("keras.") or not can_measure(outputs.kind, name):
         return None
+    # The trial uses a new metric, so that the state of the user's object does not change.
     fresh = (
         keras.metrics.MeanMetricWrapper(named)
         if named is not type(metric)
@@ -142,6 +145,8 @@ def _find_equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str
         # Keras cannot apply the metric to these labels, for example a recall to class numbers.
         return name if _has_defaults(metric) else None
     wanted = float(np.mean(fresh.result()))
+    # One Keras class stands for several of Edgetrain's metrics: its settings choose a micro average, or the area under
+    # the precision-recall curve. The values show which one it is.
     candidates = [one for one in (name, f"micro_{name}", f"pr_{name}") if one in METRICS]
     values = measured(outputs.kind, candidates, labels, logits)
     for candidate in candidates:
@@ -166,6 +171,8 @@ def _sample(outputs: Outputs) -> tuple[Any, Any]:
     """Return labels of unequal frequency, and logits or numbers that predict them to an unequal degree."""
     rng = np.random.default_rng(SEED)
     size = outputs.shapes[0][-1]
+    # `noise[0]` makes the logits [examples, size], and `noise[1]` the labels' deviation from them. `spread` gives each
+    # class another mean and variance, so that different ways to average over classes give different values.
     noise = rng.standard_normal((2, EXAMPLES, size), np.float32)
     spread = np.linspace(1, -1, size, dtype=np.float32)
     logits = (1 + spread / 2) * noise[0] - spread
@@ -184,6 +191,7 @@ def _function_of(metric: Any) -> Any:
     Raises:
         TaskInvalid: the metric has its own thresholds, or is not a mean over examples.
     """
+    # A threshold of 0 for logits and one of 1/2 for probabilities are both the usual decision.
     if (thresholds := getattr(metric, "init_thresholds", None)) not in (None, 0, 1 / 2):
         raise TaskInvalid(
             f"the model is compiled with {type(metric).__name__}(thresholds={thresholds}), and all metrics count the "
@@ -214,6 +222,7 @@ def _compare_with_likeliest(accuracy: Any, ending: str | None, truth: Any, answe
 def _top_k_accuracy(count: int, truth: Any, answers: Any) -> Any:
     """Return Keras's top-k accuracy of each example, with operators that LiteRT has."""
     flags = truth if truth.shape == answers.shape else one_hot(truth, answers.shape[-1])
+    # The true class is among the top `count` if fewer than `count` classes have a higher answer.
     higher = tf.cast(answers > tf.reduce_sum(flags * answers, -1, keepdims=True), tf.float32)
     return tf.cast(tf.reduce_sum(higher, -1) < count, tf.float32)
 
@@ -221,6 +230,7 @@ def _top_k_accuracy(count: int, truth: Any, answers: Any) -> Any:
 def _name_metric(metric: Any, output: str) -> str:
     """Return a name whose ending shows in which direction the metric gets better (`edgetrain.contracts.metrics`)."""
     name = re.sub(r"\W+", "_", f"{output}_{metric.name}").strip("_").lower()
+    # The name already has such an ending, and does not collide with one of Edgetrain's own metrics.
     if find_metric(name) is not None and metric_named(name) is None:
         return name
     known = find_metric(_keras_named(type(metric).__name__) or _keras_named(metric.name) or "")

@@ -24,6 +24,7 @@ FIELDS: Final = {
 }
 #: Settings without an effect of their own.
 IDLE: Final = ("name", "ema_momentum", "ema_overwrite_frequency")
+# Settings that clients lack -> what the refusal suggests instead.
 INSTEAD: Final = {
     "clipnorm": "global_clipnorm",
     "clipvalue": "global_clipnorm",
@@ -61,6 +62,7 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
                 f"{compiled} and {key}={value!r}, which clients do not have: "
                 f"expected {INSTEAD.get(key, f'{key}={defaults[key]!r}')}"
             )
+        # A value that equals the clients' default for this optimiser is left out.
         if key in FIELDS and value is not None and value != OPTIMIZERS[name].get(FIELDS[key]):
             settings[FIELDS[key]] = value
     rate = settings.pop("learning_rate")
@@ -72,6 +74,7 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
             )
     else:
         settings["learning_rate"] = float(f"{rate:.{DIGITS}g}")
+    # Without momentum, Nesterov's variant has no effect.
     if "momentum" not in settings:
         settings.pop("nesterov", None)
     return settings

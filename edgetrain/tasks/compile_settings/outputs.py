@@ -75,6 +75,7 @@ class Outputs:
             return [_number_classes(part) if head.is_sparse else part for head, part in parts]
         if self.kind != "classification":
             return self.split(labels)
+        # A single logit stands for two classes. Keras then expects labels [batch, 1], like the output.
         if classes == 1:
             return [labels[..., tf.newaxis]]
         return [labels if self.is_sparse else one_hot(labels, classes)]
@@ -140,6 +141,7 @@ class WeightedSum:
             term.weight * _call_per_example(term.function, truths[term.output], parts[term.output])
             for term in self._terms
         ]
+        # Outputs may have different shapes, so each term becomes [batch] before they are added.
         if len(parts) > 1:
             values = [tf.reduce_mean(tf.reshape(value, [value.shape[0], -1]), 1) for value in values]
         return sum(values[1:], values[0])
@@ -147,6 +149,8 @@ class WeightedSum:
 
 def one_hot(labels: Tensor, classes: int) -> Tensor:
     """Return a column for each class, with operators that XNNPACK has."""
+    # For whole numbers, relu(1 - |label - class|) is 1 if they are equal, and otherwise 0. XNNPACK is LiteRT's fast
+    # backend.
     return tf.nn.relu(1.0 - tf.abs(labels[..., tf.newaxis] - tf.constant([float(number) for number in range(classes)])))
 
 

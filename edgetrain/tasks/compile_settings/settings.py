@@ -26,6 +26,7 @@ def outputs_of(model: Any, kind: Kind = "regression") -> Outputs:
     structure = declared_outputs(model)
     names = name_outputs(model)
     shapes = tuple(tuple(output.shape[1:]) for output in model.outputs)
+    # Keras flattens a dict of outputs in the order of its sorted keys.
     keys = tuple(sorted(structure)) if isinstance(structure, dict) else ()
     return Outputs(names, shapes, kind, keys, endings=find_output_activations(model) if len(names) > 1 else ())
 
@@ -49,9 +50,11 @@ def compiled_attributes(
         attributes |= {"metrics": tuple(metrics), **{name: call for name, call in metrics.items() if call is not None}}
         used.append("metrics")
     optimizer = getattr(model, "optimizer", None)
+    # If the task names another optimiser, none of the compiled one's settings apply.
     if optimizer is not None and ("optimizer" not in stated or NAMES.get(type(optimizer)) == task.client.optimizer):
         settings = {name: value for name, value in client_settings(optimizer, stated).items() if name not in stated}
         try:
+            # This only validates the optimiser's settings by themselves, so that an error is attributed to it.
             ClientSettings(**settings)
         except ValidationError as error:
             raise TaskInvalid(f"the model's optimizer: {sentence_of(error, ClientSettings)}") from error
