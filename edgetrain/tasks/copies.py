@@ -27,10 +27,11 @@ from edgetrain.tasks.pretrained.table import MARK, has_backbone_after_0_5
 def copy_of(model: Any, example: tuple[int, ...]) -> Any:
     """Return a new model with the same layers and weights, compiled alike.
 
-    They share no object. `example` is the shape of its input.
+    They share no layer, variable, metric or optimizer, but may share functions. `example` is the shape of its input.
     """
     with keras.saving.custom_object_scope(own_classes(model)):
         copy = _copied(model)
+    # A layer that was made from its config creates its variables only when it is first called.
     if not copy.built or len(copy.weights) < len(model.weights):
         copy(keras.Input(example))
     _compile_alike(copy, model)
@@ -46,12 +47,15 @@ def build_unshared(build: Callable[[], Any], example: tuple[int, ...]) -> Any:
     model = build()
     if {*map(id, layers_within(model))} & {*map(id, layers_within(build()))}:
         return copy_of(model, example)
+    # The model is compiled again with copies, in case its optimizer or metrics are the user's own objects.
     _compile_alike(model, model)
     return model
 
 
 def _compile_alike(model: Any, source: Any) -> None:
     """Compile a model with copies of what `source` is compiled with, if anything."""
+    # A class with its own `compile` may take other arguments. Keras's takes these in this order: optimizer, loss, loss
+    # weights, metrics, weighted metrics.
     if source.compiled and type(source).compile is keras.Model.compile:
         arguments = (source.optimizer, *compiled_with(source), *measured_with(source))
         model.compile(*(tree.map_structure(_copy_setting, argument) for argument in arguments))
@@ -99,8 +103,11 @@ def with_weights(model: Any, source: Any) -> Any:
     model.set_weights(source.get_weights())
     for layer, other in zip(layers_within(model), layers_within(source), strict=True):
         set_only_trainable(layer, other.trainable)
+        # The mark identifies the layers of a pretrained backbone, and a config does not have it.
         if hasattr(other, MARK):
             setattr(layer, MARK, getattr(other, MARK))
+        # An attached licence counts for a program's id. So copies of the backbones of release 0.5 get none, and their
+        # programs keep their ids.
         if hasattr(other, "licence") and has_backbone_after_0_5(other):
             layer.licence = other.licence
         if hasattr(layer, "finalize_state"):

@@ -32,6 +32,7 @@ __all__ = [
 
 def hash_contents(contents: Iterable[bytes], prefix: bytes = b"") -> Keys:
     """Return the first 64 bits of each content's SHA-256."""
+    # The type `S8` keeps the first eight bytes of each digest, which are then read as a big-endian number.
     return np.fromiter((hashlib.sha256(prefix + one).digest() for one in contents), "S8").view(">u8").astype(np.uint64)
 
 
@@ -77,6 +78,8 @@ class RowIdentifier:
         """Identify the next part of a data set that has about this many `examples`."""
         inputs = hash_rows(x)
         repeats = np.zeros(len(x), np.int64)
+        # `firsts` has the first row of each distinct input, and `counts[groups]` how often each row's input occurs. An
+        # input is common if it is frequent, or if the columns allow only few different inputs at all.
         _, firsts, groups, counts = np.unique(inputs, return_index=True, return_inverse=True, return_counts=True)
         is_common = counts[groups] >= max(MIN_COMMON_COUNT, MIN_COMMON_SHARE * len(x))
         is_common |= len(x) > 0 and has_few_combinations(x if len(firsts) == len(x) else x[firsts], examples)
@@ -90,6 +93,7 @@ class RowIdentifier:
             example = key.to_bytes(8) + label.to_bytes(8)
             count = self._examples[example]
             self._examples[example] = count + 1
+            # Without an owner, an input that has occurred only once so far keeps its plain hash.
             if self._owner or self._inputs[key] > 1:
                 repeats[row] = count
                 numbered[row] = example + count.to_bytes(8)
@@ -103,6 +107,8 @@ def hold_out_rows(x: Array, y: Array, share: float, seed: int) -> Mask:
     These are about the fraction `share`. Of two or more examples, each side gets at least one.
     """
     draws = RowIdentifier().identify(x, y, len(x)).draw(x, seed)
+    # The draws cannot separate examples that are all copies, so the second one is held out, if there is one.
     if not len(x) or draws.min() == draws.max():
         return np.asarray(np.arange(len(x)) == 1)
+    # The lowest draw is always held out, and the highest never, so that neither side is empty.
     return np.asarray(((draws < share) | (draws == draws.min())) & (draws < draws.max()))

@@ -19,6 +19,7 @@ def checked_weights(task: Task, where: str, weights: Any, count: int) -> FloatAr
     Raises:
         DataFileInvalid: they have another shape, or one is negative or not a number.
     """
+    # `find_steps` gives the axes along which one example has several labels, such as the steps of a series.
     return weighting.checked_weights(where, np.asarray(weights), count, find_steps(task.kind, task.y[0].shape))
 
 

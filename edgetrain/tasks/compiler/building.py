@@ -95,12 +95,15 @@ def _build(task: Task, name: str, progress: Progress | None, cache: Path | None)
         return _build_trainer(task, progress or _say_nothing)
     if isinstance(task.learner, Trees):
         return build_trees_program(task, task.learner)
+    # The task may be a stand-in, which was recalled without executing its file; `real_task` executes that file. The
+    # result is remembered for the task as it was requested, because later processes will ask for that.
     requested_task = task.with_model(name)
     task = real_task(task).with_model(name)
     with shown(progress, task.name) as report, ExitStack() as stack:
         if cache is None and known_file(task) is None:  # executing a file has done so already
             report(mark_routine(IMPORTING))
         with quiet():
+            # Everything that the model's builder reads is recorded, so that `recalled_program` can notice a change.
             with recorded(known_file(task)):
                 model = stack.enter_context(_prepared(task, name))
                 from edgetrain.tasks.compiler.checking import check_program
@@ -112,6 +115,8 @@ def _build(task: Task, name: str, progress: Progress | None, cache: Path | None)
             built = None if cache is None else read_entry(cache / task.name / key, task.name, name)
             if built is not None:
                 phase(CHECKING)
+                # A cached program is checked against this model too. Its own plan counts, because its build may have
+                # dropped that (`_check_or_drop_plan`).
                 spec = model.spec.model_copy(update={"plan": built.spec.plan})
                 check_program(built.files[keys.PROGRAM_FILE], spec, model.reference)
         for remark in model.remarks:
@@ -228,6 +233,8 @@ def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
 
     spec = model.spec
     halves = model.halves
+    # This is the part of the model behind its frozen layers, which `halves` separates. It is unrelated to a task's
+    # `learner`.
     learner = model.learner
     remarks = list[str]()
     progress(Detail(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)"))
@@ -372,6 +379,7 @@ def described(task: Task, model: str | None = None, progress: Progress | None = 
         return task, None if built is None else built.spec
     name = chosen_model(task, model)
     if (known := _recall(task, name, DESCRIPTION)) is not None:
+        # `known` is the pair that `_remember` has stored: the task's attributes, and its `task.json`.
         return with_attributes(task, known[0]), known[1]
     real = real_task(task)
     with shown(progress, task.name) as report, quiet(), ExitStack() as stack:
@@ -399,6 +407,7 @@ def chosen_model(task: Task, model: str | None) -> str:
     """
     names = list(models_of(task))
     is_short = isinstance(task, ShortTask)
+    # A short task has only one model, which the default name finds even if its file has named it otherwise.
     if model is None or (model == MODEL and is_short):
         return names[0]
     if model == Trees.name and model not in names:
@@ -428,12 +437,14 @@ def _frozen(model: Any, spec: TaskSpec, report: Progress) -> tuple[TaskSpec, dic
     phase(FREEZING)
     try:
         with quiet():
+            # The frozen model is the whole one: it takes examples and not features, and no weights of labels.
             template = template_of(model, spec.model_copy(update={"features": None, "weighted": False}))
     except ProgramInvalid as error:
         report(f"published versions will have no {keys.MODEL_FILE}: {error}")
         return spec, {}
     files = {keys.TEMPLATE_FILE: template.body}
     if spec.kind == "detection":
+        # The output is a map [batch, height, width, channels], so this passes its height in cells.
         files[keys.DETECTOR_FILE] = _json(detector_of(spec, model.output_shape[1]))
     return spec.model_copy(update={"frozen": template.places}), files
 

@@ -124,6 +124,7 @@ class BuiltProgram:
             DataFileInvalid: one has not.
         """
         for ids in self.ids:
+            # `values` is [examples, places]: the numbers that this embedding looks up.
             values = x[:].reshape(len(x), -1)[:, ids.places]
             wrong = values[(values < 0) | (values >= ids.rows) | (values % 1 != 0)]
             if wrong.size:
@@ -159,6 +160,7 @@ def entry_key(task: Task, model: str, fingerprint: str | None = None) -> str:
             one, because it may depend on anything. A built-in model follows from its task's source and `SETTINGS`.
     """
     task = task.with_model(model)
+    # These are Edgetrain's own sources that take part in a build, so any change in them gives new keys.
     sources = read_files(CHECKOUT, artifacts.PROGRAM)
     digests = {name: hashlib.sha256(body).hexdigest() for name, body in sources.items()}
     identity = fingerprint or [
@@ -187,6 +189,7 @@ def read_entry(entry: Path, task: str, model: str) -> BuiltProgram | None:
         architecture = files.pop(keys.ARCHITECTURE_FILE, None)
         program_id = record["program_id"]
         remarks = tuple(record["remarks"])
+        # The id is a hash of the files, so a mismatch shows that one is damaged or missing.
         if program_id != program_id_of(files):
             return None
         spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])

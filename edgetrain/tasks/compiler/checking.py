@@ -84,6 +84,7 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
         ProgramInvalid: the results differ for another reason, such as a conversion that lost weights.
     """
     spec = spec.model_copy(update={"class_weight": None})  # hosts turn it into weights of examples
+    # `dict.fromkeys` drops the second name if it is LiteRT too, as it is without a plan.
     engines = [TrainingProgram(program, spec, name) for name in dict.fromkeys(("litert", engine_of(spec)))]
     rng = np.random.default_rng(SEED)
     weights = program_weights(reference.adapted)
@@ -96,6 +97,7 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
         return
     with _blaming(reference, *_find_suspect(reference, "predict_step")):
         _check_answers(engines, reference, weights, examples, np.arange(len(x)))
+    # The full batch comes first, then one that is shorter by at least one example, if the batch has more than one.
     for count in sorted({len(x), min(FEW, max(1, len(x) - 1))}, reverse=True):
         with _blaming(reference, *_find_suspect(reference, *METHODS, is_short=count < len(x))):
             _check_steps(engines, reference, weights, examples.first(count), [np.arange(count)])
@@ -142,6 +144,7 @@ def _agrees_on_repeats(
     batch can differ here, so after a difference the caller compares a full batch.
     """
     few = examples.first(count)
+    # This has a row number of `few` for each place of the full batch, each number equally often, in random order.
     repeats = np.random.default_rng(SEED).permutation(len(examples.x)) % count
     try:
         with _blaming(reference, None, False):
@@ -163,6 +166,7 @@ def _check_answers(
         logits = engine.infer(weights, examples.x[rows])
         answers = np.asarray(keras.activations.get(reference.loss.ending)(logits))
         compare("infer of the program", {"the output": answers}, {"the output": wanted})
+    # The task's own metrics are computed by Keras and by the program from the same logits, those of the last engine.
     truth = tf.constant(labels, tf.float32)
     keras_metrics = {
         name: np.mean(reference.adapted.own_metrics[name](truth, tf.constant(logits))) for name in spec.own_metrics
@@ -200,6 +204,7 @@ def _check_steps(
 
 def rounding_of(weights: Arrays, decreases: Arrays) -> dict[str, float]:
     """Return by how much rounding alone may change each tensor of a step in which these weights fall by `decreases`."""
+    # This is the norm of the whole step, over all tensors.
     whole = _norm(np.array([*map(_norm, decreases.values())]))
     return {name: LOST * _norm(weight) + FLOOR * whole for name, weight in weights.items()}
 
@@ -247,9 +252,11 @@ def _likely_step(
 
 def _replace_unlikely_labels(spec: TaskSpec, labels: Array, probabilities: Array) -> Array:
     """Replace the labels that the model considers impossible by its own predictions (see `UNLIKELY`)."""
+    # Each label has one probability, that of being 1. An impossible label is flipped.
     if probabilities.size == labels.size:
         probabilities = probabilities.reshape(labels.shape)
         return np.where(np.abs(labels - probabilities) > 1 - UNLIKELY, 1 - labels, labels)
+    # Otherwise the probabilities are [batch, ..., classes]. This picks that of each label's class.
     label_probabilities = np.take_along_axis(probabilities, labels[..., None], -1)[..., 0]
     return (
         np.where(label_probabilities < UNLIKELY, probabilities.argmax(-1), labels)

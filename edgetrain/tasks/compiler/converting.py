@@ -70,6 +70,7 @@ def program_of(signatures: Mapping[str, Signature]) -> bytes:
     for name, signature in signatures.items():
         described = part.signature_def[name]
         graph = graphs[signature.function]
+        # A graph's inputs end with the values that it has captured, which are not arguments. So the lengths may differ.
         inputs = dict(zip((argument.name for argument in signature.arguments), graph.inputs, strict=False))
         outputs = signature.chosen(graph.structured_outputs)
         for tensors, into in ((inputs, described.inputs), (outputs, described.outputs)):
@@ -144,6 +145,7 @@ def _append(combined: Any, graph: Any, prefix: str) -> None:
     """
     definition = graph.as_graph_def()
     renamed = dict[str, str]()
+    # Only these constants have no prefix, and so no slash. Their numbering continues from that of the earlier graphs.
     constants = sum("/" not in node.name for node in combined.node)
     for number, (value, placeholder) in enumerate(graph.captures, constants):
         node = combined.node.add(name=f"Const_{number}" if number else "Const", op="Const")

@@ -39,6 +39,7 @@ def ids_of(model: Any) -> tuple[Ids, ...]:
     def recording(number: int, call: Callable[[Any], Any]) -> Callable[[Any], Any]:
         def replacement(inputs: Any) -> Any:
             received.setdefault(number, []).append(np.asarray(inputs).reshape(-1))
+            # Positions may exceed the table, so the layer itself looks up only row 0.
             return call(inputs * 0)
 
         return replacement
@@ -51,6 +52,8 @@ def ids_of(model: Any) -> tuple[Ids, ...]:
             model(x, training=False)
     ids = []
     for number, calls in received.items():
+        # The first half was received in the first call of the model. If the second half is 2 * first + 1, as the input
+        # was, the numbers were passed on unchanged, and `first` has their positions.
         first, second = np.split(np.concatenate(calls).astype(np.int64), 2)
         if (second == 2 * first + 1).all() and 0 <= first.min() <= first.max() < places.size:
             ids.append(
@@ -73,11 +76,13 @@ def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count:
     """
     x = _unscaled(model, rng.random((count, *spec.x.shape), np.float32))
     ids = ids_of(model)
+    # `rows` is a view, so writing ids into it changes `x`. If 0 marks padding, ids begin at 1.
     rows = x.reshape(count, -1)
     padding = _padding_of(model)
     for embedding in sorted(ids, key=lambda embedding: -embedding.rows):
         # The smallest table comes last, so that an id which several embeddings share fits all of them.
         rows[:, embedding.places] = rng.integers(int(padding == 0), embedding.rows, (count, len(embedding.places)))
+    # The model computes its ids from the input, so their places are unknown. All numbers become small whole ones.
     if not ids and (embeddings := _of_kind(model, layers.Embedding)):
         x = np.floor(x * np.float32(max(1, min(layer.input_dim for layer in embeddings) - 1)))
     if padding is not None:
@@ -99,6 +104,8 @@ def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt
     if spec.kind != "detection":
         count = classes if spec.kind == "classification" else 2
         return (rng.permutation(max(prod(shape), count))[: prod(shape)] % count).reshape(shape)
+    # The shape is [batch, most, 6]: class, xmin, ymin, xmax, ymax, crowd. The class -1 marks an empty place. One object
+    # lies in the upper left quarter and one in the lower right, and sorting puts each minimum before its maximum.
     objects = np.zeros(shape, np.float32)
     objects[:, :, 0] = -1
     for images, (low, high) in zip((objects[:, 0], objects[:, 1]), ((0.05, 0.45), (0.55, 0.95)), strict=True):
@@ -111,6 +118,7 @@ def centred_uniform(rng: np.random.Generator, shape: Sequence[int], deviation: f
     """Return uniform numbers with the mean 0 and this standard deviation. Normal ones take several times as long."""
     numbers = rng.random(shape, np.float32)
     numbers -= 0.5
+    # Uniform numbers in an interval of length 1 have the variance 1 / 12.
     numbers *= sqrt(12) * deviation
     return numbers
 

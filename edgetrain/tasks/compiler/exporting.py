@@ -111,11 +111,13 @@ def export_program(
     is_train_derived = network is not None and not only and is_deep(model) and not is_recurrent(model)
     if is_train_derived:
         del by_name[signatures.TRAIN]
+    # A model with a fast form keeps the exact bytes of `TFLiteConverter`, and so its id. Others take the faster way.
     convert = stored_program_of if network is None else program_of
     try:
         program = convert(by_name)
     except ConverterError as error:
         raise lacking(model, str(error)) from error
+    # `constants` counts the frozen numbers, which are stored in the file and may fit into a smaller type.
     if spec.constants:
         program = shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model, front))
     return with_train(program) if is_train_derived else program
@@ -128,6 +130,7 @@ def _list_signatures(spec: TaskSpec) -> list[str]:
         names.append(signatures.MEASURE)
     if spec.constrained:
         names.append(signatures.PROJECT)
+    # The model masks some of its outputs, such as padded steps. This signature returns which outputs count.
     if spec.masked:
         names.append(signatures.UNMASKED)
     return names
@@ -217,12 +220,14 @@ def signatures_of(
         return network or _lowered(model, spec)
 
     def step(*arguments: Tensor) -> dict[str, Tensor]:
+        # The order is that of `signatures.step_inputs`. `mask` is 1 for an example and 0 for the batch's padding.
         x, y, mask, learning_rate, *others = arguments[:first_weight]
         weights = arguments[first_weight:]
         optional = ["factors"] if spec.weighted else []
         if spec.noise:
             optional.append("noise")
         optional_arguments = dict(zip(optional, others, strict=True))
+        # The factor is 1 / variance of the labels, so the model learns as if they were standardised.
         if spec.label_scale is not None:
             learning_rate = learning_rate * spec.gradient_scale
         loss, gradients = computed().loss_and_gradients(x, y, mask, learning_rate, weights, **optional_arguments)
@@ -265,6 +270,7 @@ def _features(front: Any, spec: TaskSpec) -> Signature:
         answer, _ = front.stateless_call([*map(tf.constant, trained)], [*map(tf.constant, others)], x, training=False)
         return {signatures.FEATURES: answer}
 
+    # Recurrent layers are traced as scans, which `with_loops` turns into LiteRT's loops while the graph is copied.
     def looped(x: Tensor) -> dict[str, Tensor]:
         with for_programs(front):
             traced = Traced.of(lambda example: [*features(example).values()], arguments)

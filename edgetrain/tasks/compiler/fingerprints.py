@@ -30,6 +30,7 @@ def fingerprint(model: Any, spec: TaskSpec) -> str:
     others = model.non_trainable_variables
 
     def everything(x: Any, y: Any, *weights: Any) -> list[Any]:
+        # The graph is never run, so zeros will do. The variables' real values are hashed separately, below.
         fixed = [tf.zeros(variable.shape, variable.dtype) for variable in others]
         results = [
             variable.constraint(weight)

@@ -105,6 +105,7 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
     wanted = tf.TensorSpec([1, *spec.x.shape], tf.float32, name=INPUT)
     with without_call_stacks():
         concrete = tf.function(answer, input_signature=[wanted], autograph=False).get_concrete_function()
+    # This call on zeros only finds the outputs' names, in order.
     names = list(outputs(tf.zeros([1, *model.output_shape[1:]])))
     if concrete.captured_inputs:  # Keras's variables: the model has a fast form
         graph = convert_variables_to_constants_v2(concrete).graph

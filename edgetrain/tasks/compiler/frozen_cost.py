@@ -35,14 +35,18 @@ def find_frozen_cost(built: BuiltProgram, least: int = HEAVY) -> FrozenCost | No
         _count_multiply_adds(names[model.OperatorCodes(item.opcodeIndex).BuiltinCode()], item, shapes)
         for item in graph.operators
     )
+    # The first axis of the graph's input is the batch.
     if (per_example := total // shapes[graph.inputs[0]][0]) < max(least, 1):
         return None
+    # The memory holds the file, the unpacked constants, and the activations at four bytes a number.
     memory = len(file) + BYTES_PER_CONSTANT * built.spec.constants + 4 * _count_peak_numbers(graph, shapes)
     return FrozenCost(multiply_adds=per_example, memory_bytes=memory)
 
 
 def _count_multiply_adds(name: str, operator: Any, shapes: list[list[int]]) -> int:
     """Return the multiply-adds of a convolution or a product of matrices, and 0 for any other operator."""
+    # `terms` is the number of products in one output number. The second input is the kernel: [out, height, width, in]
+    # for a convolution, [out, in] for a dense layer, and [1, height, width, channels] for a depthwise one.
     match name:
         case "CONV_2D" | "FULLY_CONNECTED":
             terms = prod(shapes[operator.inputs[1]][1:])
@@ -67,6 +71,8 @@ def _count_peak_numbers(graph: Any, shapes: list[list[int]]) -> int:
         if operator.inputs is not None and not written_at.keys().isdisjoint(operator.inputs):
             written_at |= dict.fromkeys(operator.outputs, step)
             last_read_at |= dict.fromkeys(operator.inputs, step)
+    # `changes` has the numbers that become live at each step, less those that were last read in the step before. Its
+    # running sum is what is live. A tensor that nothing reads, such as the output, lives to the end.
     changes = [0] * (len(graph.operators) + 2)
     for tensor, step in written_at.items():
         changes[step] += prod(shapes[tensor])

@@ -83,10 +83,12 @@ def halves_of(model: Any, *, always: bool = False) -> Halves | None:
         return None
     front = Model(example, _joined(cut.features))
     head = Model(cut.inputs[0], answer, name=model.name) if len(cut.inputs) == 1 else _over_joined(cut.inputs, answer)
+    # Features that are stored once cannot stand for ones that differ in each step.
     if not is_rounded and not _is_repeatable(front):
         return None
     head.loss = model.loss
     head.own_metrics = getattr(model, "own_metrics", {})
+    # `program_variables` reads this attribute, so the head's weights keep their names and order in the whole model.
     setattr(head, NAMES, {id(variable): name for name, variable in weights.items()})
     return Halves(front, head, is_rounded)
 
@@ -131,9 +133,11 @@ class _Cut:
     def _replace_layer(self, layer: Any) -> Callable[..., Any]:
         """Return the function that replaces a layer while the graph is executed."""
         variables = getattr(layer, "variables", [])
+        # A variable that is not a float is taken for the state of a random generator, such as that of a dropout.
         changes_in_training = any(
             id(variable) in self._learned or not variable.dtype.startswith("float") for variable in variables
         )
+        # A nested model may begin with frozen layers, so the cut may lie inside it.
         if changes_in_training and _is_graph(layer):
             return self._inside(layer)
 
@@ -141,6 +145,8 @@ class _Cut:
             if id(layer) in self._modes:  # the call that sets the mode may be in the other half
                 kwargs["training"] = self._modes[id(layer)]
             tensors = [tensor for tensor in tree.flatten((args, kwargs)) if isinstance(tensor, KerasTensor)]
+            # A layer belongs to the head if it learns or is random, or if it reads a tensor of the head or rounded
+            # features.
             if changes_in_training or any(
                 id(tensor) not in self._fixed or id(tensor) in self.rounded for tensor in tensors
             ):

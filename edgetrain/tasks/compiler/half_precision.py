@@ -29,6 +29,7 @@ MIN_INT8_WEIGHTS: Final = 1 << 17
 
 def is_program_of_0_5(spec: TaskSpec, *models: Any) -> bool:
     """Return whether release 0.5 could build this program, whose id must then stay the same."""
+    # A program with an `input_kind` or with a later backbone cannot have been built by that release.
     return INPUT_KIND not in spec.preprocessing and not any(
         has_backbone_after_0_5(one) for one in models if one is not None
     )
@@ -55,6 +56,7 @@ def halve_kernels(file: bytes, operators: tuple[int, ...] = WITH_KERNELS, *, tri
     if not _has_buffer(file, _fits):
         return file
     model = schema.ModelT.InitFromPackedBuf(file, 0)
+    # This is the index that the code of DEQUANTIZE will have once it is appended, below.
     dequantize = len(model.operatorCodes)
     buffers = set[int]()
     version = HALF_VERSION
@@ -88,6 +90,7 @@ def _replace_uniform_constants(file: bytes) -> bytes:
     model = schema.ModelT.InitFromPackedBuf(file, 0)
     buffers = set[int]()
     for graph in model.subgraphs:
+        # A tensor needs its full shape if it is an output, or if any operator that reads it cannot broadcast it.
         is_needed = dict.fromkeys(graph.outputs, True)
         for operator in graph.operators:
             for side, place in enumerate(operator.inputs if operator.inputs is not None else ()):
@@ -99,6 +102,7 @@ def _replace_uniform_constants(file: bytes) -> bytes:
                 tensor.shapeSignature = None
                 tensor.buffer = len(model.buffers)
                 model.buffers.append(schema.BufferT())
+                # The new buffer has one float32. The old one may be shared with other tensors, so it is not changed.
                 model.buffers[-1].data = data[:4]
     return _pack(model, buffers, len(file)) if buffers else file
 
@@ -109,11 +113,13 @@ def _can_broadcast(model: Any, graph: Any, operator: Any, side: int) -> bool:
         return False
     other = graph.tensors[operator.inputs[1 - side]]
     result = graph.tensors[operator.outputs[0]]
+    # The other operand has to be computed, not constant, and to have the result's full shape already.
     return model.buffers[other.buffer].data is None and np.array_equal(other.shape, result.shape)
 
 
 def _is_uniform(data: Any) -> bool:
     """Return whether a buffer is large, and repeats its first four bytes."""
+    # The bytes equal themselves shifted by four exactly if all float32 numbers are the same.
     return data is not None and len(data) >= MIN_BYTES and np.array_equal(data[4:], data[:-4])
 
 
@@ -136,6 +142,7 @@ def _pack(model: Any, replaced: set[int], size: int) -> bytes:
 def operator_of(model: Any, operator: Any) -> int:
     """Return the `BuiltinOperator` of one of a model's operators."""
     code = model.operatorCodes[operator.opcodeIndex]
+    # The schema has an old field of one byte, which stops at 127, and a newer one. The larger value is the code.
     return int(max(code.builtinCode, code.deprecatedBuiltinCode))
 
 

@@ -49,6 +49,8 @@ def _looping(layer: Any) -> Callable[..., Any]:
         if not (tensors and _is_long(tensors[0]) and _may_be_traced(layer)):
             return call(*args, **kwargs)
         described = tree.map_structure(_for_any_batch, (args, kwargs))
+        # `constant_noise`, which checks use, makes functions run eagerly and random numbers constant. A trace from
+        # inside it contains these constants, so it is kept apart from other traces.
         has_constant_noise = bool(kwargs.get("training")) and tf.config.functions_run_eagerly()
         key = repr((described, has_constant_noise))
         if key not in traces:
@@ -81,6 +83,7 @@ def _trace(layer: Any, call: Callable[..., Any], described: Any) -> Any:
             trace = tf.function(function, autograph=False).get_concrete_function(*wanted)
         except (TypeError, ValueError, NotImplementedError, AttributeError):  # the eager call raises a real error again
             return None
+    # Only floats count: a random generator's state, which is whole numbers, may change.
     numbers = [variable for variable in layer.variables if variable.dtype.startswith("float")]
     return None if scope.losses or any(scope.get_current_value(one) is not None for one in numbers) else trace
 

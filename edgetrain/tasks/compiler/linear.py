@@ -45,6 +45,7 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
     solved = add_learner(spec, settings)
     remarks = []
     unused = _list_gradient_settings(task)
+    # In a file that Edgetrain has generated, the user did not write these settings, so they get only a remark.
     if unused and GENERATED in (sys.modules[type(task).__module__].__doc__ or ""):
         remarks.append(
             f"Linear takes no training steps: the generated {', '.join(unused)} are not used, and can be removed"
@@ -95,6 +96,8 @@ def _list_gradient_settings(task: Task) -> list[str]:
 
 def _gives_relative_forecast(spec: TaskSpec, head: Any) -> bool:
     """Return whether the head turns its layer's output into a forecast as that of `backbones.forecast` does."""
+    # Such a head's input ends with three references, which its layer does not get: the usual change, the last reading
+    # and the lowest forecast. The head is tried with a random kernel and the bias 1.
     features = spec.seen.size - REFERENCES
     if spec.kind != "regression" or [one.shape for one in spec.weights] != [(features, 1), (1,)]:
         return False
@@ -124,6 +127,8 @@ def _measure_rescaling(spec: TaskSpec, head: Any) -> RescaledLinear:
         answer = head.stateless_call(weights, head.non_trainable_variables, x, training=False)[0]
         return np.asarray(answer, np.float64).reshape(len(x), -1)
 
+    # The answer should be (x @ kernel + bias) * scale + offset. Without a kernel it is the same everywhere, so its
+    # first number gives the offset, and with a large bias the scale. A last call checks the whole formula.
     offset = call(0, 0)[0, 0]
     scale = (call(0, FAR)[0, 0] - offset) / FAR
     expected = (x.reshape(len(x), -1) @ kernel + 1) * scale
@@ -133,4 +138,5 @@ def _measure_rescaling(spec: TaskSpec, head: Any) -> RescaledLinear:
             "expected Dropout only just before the last Dense layer, and behind it only a softmax, "
             "a sigmoid or a Rescaling by one number; change that, or remove `learner`"
         )
+    # The scale was measured in float32, which has about seven digits.
     return RescaledLinear(scale=float(f"{scale:.7g}"), offset=float(offset))

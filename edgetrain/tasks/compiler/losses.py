@@ -48,6 +48,7 @@ def centres(objects: Tensor, answer: Tensor, name: str = "centres") -> Tensor:
         losses, gradient = of_map(by_place)
         return losses, lambda upstream: gradient * tf.reshape(upstream, [1, 1, batch, 1])
 
+    # The detectors' losses take [height, width, batch, channels], and bring their own gradient.
     return loss(tf.transpose(answer, [1, 2, 0, 3]))
 
 
@@ -102,6 +103,7 @@ class KerasLoss:
         function = getattr(keras.losses, name)
         truth = tf.reshape(self._flags(labels, logits), tf.shape(logits))
         if name in OF_LOGITS:
+            # The plain hinge losses take labels of -1 and 1, and the categorical one takes 0 and 1.
             return function(2 * truth - 1 if name != "categorical_hinge" else truth, logits)
         if "from_logits" in inspect.signature(function).parameters:
             return function(truth, logits, from_logits=True)

@@ -22,6 +22,7 @@ def fixed_modes(model: Any) -> dict[int, bool]:
 
     A layer that contains others counts only if all of them get that value too.
     """
+    # The first entry is the model itself.
     members = layers_within(model)[1:]
     if not any(map(has_own_mode, members)):
         return {}
@@ -34,6 +35,7 @@ def fixed_modes(model: Any) -> dict[int, bool]:
         for training in (True, False):
             model(example, training=training)
     modes = {id(layer): {mode for inner in layers_within(layer) for mode in received[id(inner)]} for layer in members}
+    # The model was called in both modes, so a layer that saw only one value does not follow it.
     return {layer: values.pop() for layer, values in modes.items() if len(values) == 1}
 
 

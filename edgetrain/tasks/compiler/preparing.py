@@ -74,6 +74,8 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
             spec, remarks = add_linear(task, spec, head)
         else:
             spec, remarks = check_scaling(spec, head)
+        # Keras would read these logits as probabilities. Without `compiled`, the reference learns with the task's loss,
+        # which takes logits, as the program does.
         if (
             compiled
             and compiled.wants_probabilities
@@ -96,6 +98,7 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
 def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, Halves | None]:
     """Return the `task.json` for a task's Keras model, and the model's halves if it begins with frozen layers."""
     spec = task_spec(task, name, variables.weight_specs(model), model.loss.given)
+    # `Linear` solves only the head, so with a learner the model is cut even if that saves no time.
     halves = frozen_prefix.halves_of(model, always=task.learner is not None)
     learner = model if halves is None else halves.head
     masked = is_masked(model)
@@ -103,5 +106,7 @@ def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, Halves | 
         "features": None if halves is None else halves.features,
         "constants": frozen_prefix.frozen_numbers(model),
     }
+    # Outputs that the model masks, such as padded steps, are left out of the loss by a weight of 0 for their labels. So
+    # such a program takes weights.
     spec = spec.model_copy(update={**frozen_fields, "masked": masked, "weighted": spec.weighted or masked})
     return exporting.with_layers_of(learner, spec), halves

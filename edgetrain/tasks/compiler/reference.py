@@ -143,6 +143,7 @@ class Reference:
             if self.model.trainable_variables:
                 self.model.train_on_batch(split_into_inputs(self.model, x), y, sample_weight)
             decreases = {name: before[name] - variable.numpy() for name, variable in self._variables.items()}
+            # If a user's `train_step` computes the loss several times, the first one counts.
             loss, answers = losses[0] if losses else (None, None)
             return KerasStep(loss, answers, decreases)
 
@@ -190,6 +191,7 @@ class Reference:
 class _RecordingLoss:
     """Takes the place of a model's compiled loss, and appends its values to a list, with the model's output."""
 
+    # Keras reads these attributes of a compiled loss.
     metrics = variables = ()
     built = True
 

@@ -39,6 +39,7 @@ def check_scaling(spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[str]]:
     defaults = spec.run_defaults
     if defaults is None or defaults.dp_sgd is None or not defaults.dp_sgd.scaling_rounds:
         return spec, []
+    # The layout lists the inputs and labels whose centres and scales a run would estimate.
     has_numbers = find_layout(spec).size > 0
     if has_numbers and _has_dense_ends(spec) and _keeps_answers(spec, head):
         return spec, []
@@ -51,6 +52,8 @@ def _has_dense_ends(spec: TaskSpec) -> bool:
     shapes = [tensor.shape for tensor in spec.weights]
     if len(shapes) < 2 or spec.statistics or spec.constrained or spec.kind == "detection":
         return False
+    # The first two weights have to be a kernel [inputs, units] and a bias [units]; the last two a kernel [units,
+    # labels] and a bias [labels].
     has_first = len(shapes[1]) == 1 and shapes[0] == (spec.seen.size, *shapes[1])
     has_last = shapes[-1] == shapes[-2][1:] == (spec.y[0].size,)
     return has_first and (has_last or spec.kind != "regression")
@@ -65,8 +68,10 @@ def _keeps_answers(spec: TaskSpec, head: Any) -> bool:
     trained = {one.name: rng.normal(size=one.shape).astype(np.float32) / one.shape[0] ** 0.5 for one in spec.weights}
     x = rng.normal(size=(EXAMPLES, spec.seen.size)).astype(np.float32)
     x[:, layout.places] = layout.means + layout.deviations * x[:, layout.places]
+    # These inputs mark missing values, and the trial's examples have none.
     x[:, layout.gap_marks] = 0
     x = x.reshape(EXAMPLES, *spec.seen.shape)
+    # The folded model's answers are scaled as labels are, which makes them comparable with the unfolded model's.
     scaled_x, expected = scaler.scale_examples(x, _infer(head, scaler.fold(trained), x))
     spread = (spec.label_scale or LabelScale()).deviation if layout.labels else 1.0
     return bool(np.abs(_infer(head, trained, scaled_x) - expected).max() <= TOLERANCE * spread)

@@ -32,7 +32,7 @@ from edgetrain.tasks.compiler.variables import program_variables, program_weight
 
 Weights = Mapping[str, npt.NDArray[np.float32]]
 SEED: Final = 13
-#: Field number of a buffer's bytes in LiteRT's schema.
+#: The place of a buffer's first field, its bytes, in the FlatBuffer's table of field offsets.
 DATA_FIELD: Final = 4
 #: Axes of a matrix.
 MATRIX: Final = 2
@@ -78,7 +78,9 @@ def _random(weights: Weights, rng: np.random.Generator, statistics: Collection[s
     Statistics are positive, because they include variances.
     """
     drawn = {
-        name: centred_uniform(rng, values.shape, 1 / sqrt(prod(values.shape[:-1]))) for name, values in weights.items()
+        # All axes but the last are a kernel's inputs, so this deviation keeps the variance from layer to layer.
+        name: centred_uniform(rng, values.shape, 1 / sqrt(prod(values.shape[:-1])))
+        for name, values in weights.items()
     }
     return {name: np.abs(values) + np.float32(0.5) if name in statistics else values for name, values in drawn.items()}
 
@@ -102,6 +104,8 @@ def _cut_general(model: Any, spec: TaskSpec, weights: Weights) -> Template:
     while True:
         program = freeze_general(model, spec, computed, network=network).program
         blocks = _blocks(program)
+        # `computed` names the weights that are made to depend on the input, so that the converter leaves them as they
+        # are. It grows in each pass, so the loop ends. `_cut` raises if such a weight is still not found.
         lost = {name for name, weight in weights.items() if len(_places(weight, blocks)) != 1} - computed
         if not lost:
             return _cut(program, weights)
@@ -125,6 +129,7 @@ def _blocks(program: bytes) -> dict[int, npt.NDArray[np.uint8]]:
     model = Model.GetRootAs(program, 0)
     buffers = [model.Buffers(i) for i in range(model.BuffersLength())]
     return {
+        # The generated reader has no method for a vector's position in the file, so its table is asked directly.
         buffer._tab.Vector(buffer._tab.Offset(DATA_FIELD)): buffer.DataAsNumpy()
         for buffer in buffers
         if buffer.DataLength()

@@ -28,6 +28,7 @@ def with_train(file: bytes) -> bytes:
     defined = _all(old.SignatureDefs, old.SignatureDefsLength())
     step = next(signature for signature in defined if signature.SignatureKey().decode() == signatures.GRADIENTS)
     train = schema.SignatureDefT.InitFromObj(step)
+    # `train` begins as a copy of the signature `gradients`, and this call changes its results in place.
     graph = _subtracting(front, old, train)
     train.signatureKey = signatures.TRAIN
     train.subgraphIndex = old.SubgraphsLength()
@@ -63,6 +64,7 @@ def _subtracting(front: "_Front", old: Any, signature: Any) -> int:
         operator = schema.OperatorT()
         tensor.name = f"after{place}"
         tensor.buffer = 0  # by convention the empty buffer
+        # `with_train` appends the code of SUB, so it gets this index. The new tensors follow the old ones likewise.
         operator.opcodeIndex = old.OperatorCodesLength()
         operator.builtinOptionsType = schema.BuiltinOptions.SubOptions
         operator.builtinOptions = schema.SubOptionsT()
@@ -88,6 +90,8 @@ class _Front:
     def __init__(self, file: bytes) -> None:
         self.builder = flatbuffers.Builder(len(file))
         self.builder.Prep(ALIGNMENT, len(file))
+        # A builder writes from the end towards the front, so the old file is written first, as a vector of bytes. The
+        # file itself begins behind that vector's length, which takes four bytes.
         self._begin = self.builder.CreateByteVector(file) - OFFSET_BYTES
 
     def refer_to(self, table: Any) -> int:

@@ -25,6 +25,7 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         TaskInvalid: `initial_weights` fails, or its weights cannot be trained.
     """
     all_weights, frozen = task.initial_weights(seed)
+    # Weights *travel* if they are part of the global model and of updates. Frozen ones are delivered once instead.
     travelling = {name: array for name, array in all_weights.items() if name not in frozen}
     initial = as_float32(travelling)
     file = task.code.main
@@ -36,6 +37,8 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
             raise TaskInvalid(
                 f"{file}: initial_weights returns {name} with {what}: leave it out, or name it in `frozen`"
             )
+    # Statistics are weights that training updates without a gradient, such as moving means. If the file does not name
+    # them, they are guessed.
     statistic_names = likely_statistics(all_weights) if task.statistics is None else task.statistics
     if unknown := [name for name in statistic_names if name not in all_weights]:
         raise TaskInvalid(f"{file}: statistics has {unknown[0]!r}: expected names of initial_weights")
@@ -44,6 +47,7 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
     )
     if len(statistics) == len(travelling):
         raise TaskInvalid(f"{file}: initial_weights returns only whole numbers or statistics: expected floats to learn")
+    # All weights travel as float32. Their other types are recorded, so that the trainer gets them back as it made them.
     dtypes = {name: array.dtype.name for name, array in travelling.items() if array.dtype != np.float32}
     frozen_part, delivery = FrozenWeights.among(all_weights, frozen).packed(task.code.delivery)
     trainer = TrainerSpec(

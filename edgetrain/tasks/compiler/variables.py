@@ -77,6 +77,7 @@ def constrained_of(model: Any) -> tuple[str, ...]:
 def _in_order(model: Any) -> Iterator[tuple[str, str, Variable]]:
     """Yield each variable once, with its short name and its path below the layer."""
     wanted = {id(variable) for variable in [*model.trainable_variables, *_changing(model)]}
+    # The model comes last, for variables that belong to none of its layers.
     for layer in [*_layers(model), model]:
         for variable in layer.variables:
             if id(variable) in wanted:
@@ -97,6 +98,7 @@ def _changing(model: Any) -> list[Variable]:
     """Return the model's statistics. Finding them needs a trace, so the result is cached for each model."""
     candidates = [variable for variable in model.non_trainable_variables if variable.dtype.startswith("float")]
     known = _KNOWN.get(model)
+    # The candidates change if layers are frozen or unfrozen, and the model is then traced again.
     if known is None or [*map(id, known[0])] != [*map(id, candidates)]:
         known = candidates, _changed_by_a_call(model, candidates) if candidates else []
         _KNOWN[model] = known
@@ -120,5 +122,6 @@ def _changed_by_a_call(model: Any, candidates: list[Variable]) -> list[Variable]
         return [answer]
 
     (example,) = model.inputs
+    # The graph is not needed: tracing runs `call`, which fills `changed`.
     Traced.of(call, [TensorSpec(name="x", shape=(2, *example.shape[1:]), dtype=example.dtype)])
     return changed
