@@ -95,7 +95,6 @@ def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings,
 
     strategy = get_strategy(wanted, code=code)
     client_side = None
-    # x
     if isinstance(strategy, CheckedStrategy):
         # The input records whether the file has a rule over single updates, and other checks rely on that.
         if wanted.rule != strategy.rule:

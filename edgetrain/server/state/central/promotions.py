@@ -155,7 +155,6 @@ class Promotions:
                     Metadata={} if current is None else {PREVIOUS: str(current.version)},
                     **condition,
                 )
-        # x
         except (ClientError, ObjectNotFound) as error:
             # A failed condition, or a pointer that is gone, means a concurrent change. That may have been a promotion
             # of the same version.
