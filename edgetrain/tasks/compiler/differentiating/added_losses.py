@@ -40,6 +40,7 @@ def summing(model: Any, own_layers: Sequence[Any]) -> dict[int, list[bool]]:
     if not own_layers:
         return {}
     x = np.random.default_rng(SEED).random((2, *model.inputs[0].shape[1:]), np.float32)
+    # This runs eagerly even during a trace, because the losses' values are needed.
     with tf.init_scope():
         once, twice = (_added(model, own_layers, np.concatenate([x] * times)) for times in (1, 2))
     return {
@@ -53,6 +54,7 @@ def of_examples(layer: Any, sums: Sequence[bool], examples: Tensor) -> Callable[
     """Return a replacement of the layer's `call` whose added losses are those of the examples alone."""
     call = layer.call
 
+    # In each float tensor with a batch axis, this replaces the rows whose flag is 0 by the first example.
     def changed(arguments: Any, flags: Tensor) -> Any:
         def one(value: Any) -> Any:
             is_batch = tf.is_tensor(value) and value.dtype.is_floating and value.shape[:1] == examples.shape
@@ -63,6 +65,8 @@ def of_examples(layer: Any, sums: Sequence[bool], examples: Tensor) -> Callable[
     def replacement(*args: Any, **kwargs: Any) -> Any:
         with _collected(layer) as whole:
             answer = call(*changed(args, examples), **kwargs)
+        # With all flags 0, the batch has only copies: this call gives F. Inner layers must not add their losses a
+        # second time, so `add_loss` does nothing for them.
         with _collected(layer) as copies, patch.object(Layer, "add_loss", lambda *_: None):
             call(*changed(args, tf.zeros_like(examples)), **kwargs)
         share = tf.maximum(tf.reduce_sum(examples), 1.0) / examples.shape[0]

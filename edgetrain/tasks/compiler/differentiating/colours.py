@@ -19,6 +19,8 @@ def _hsv(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  #
     red, green, blue = tf.unstack(colours, axis=-1)
     value = tf.reduce_max(colours, -1)
     spread = value - tf.reduce_min(colours, -1)
+    # The hue is a fraction of the colour circle, with red at 0, green at 2/6 and blue at 4/6. The largest channel
+    # chooses among these, and the difference of the other two moves the hue by up to 1/6. Grey has the hue 0.
     part = 1.0 / (6.0 * tf.maximum(spread, MIN_DIVISOR))
     hue = tf.where(
         tf.equal(red, value),
@@ -33,6 +35,7 @@ def _hsv(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  #
 def _rgb(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
     hue, saturation, value = tf.unstack(inputs[0], axis=-1)
     sixth = 6.0 * hue
+    # Clipped to [0, 1], these are red, green and blue of the pure hue. Less saturation mixes them with white.
     shares = (tf.abs(sixth - 3.0) - 1.0, 2.0 - tf.abs(sixth - 2.0), 2.0 - tf.abs(sixth - 4.0))
     return [
         tf.stack([(1.0 - saturation + saturation * tf.clip_by_value(share, 0.0, 1.0)) * value for share in shares], -1)

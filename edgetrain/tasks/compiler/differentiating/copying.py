@@ -53,6 +53,7 @@ def operations_for(outputs: Sequence[Tensor], known: Container[str] = ()) -> lis
         if operation.name not in needed:
             needed.add(operation.name)
             waiting += [tensor.op for tensor in operation.inputs if tensor.name not in known]
+    # A graph lists its operators in the order of their creation, in which each follows its inputs.
     return [operation for operation in outputs[0].graph.get_operations() if operation.name in needed]
 
 
@@ -74,6 +75,7 @@ def _result_of(
 
 def again(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     """Return the outputs of the same operator for other inputs."""
+    # Attributes that begin with an underscore are TensorFlow's internal notes, and not settings of the operator.
     attributes = {name: value for name, value in operation.node_def.attr.items() if not name.startswith("_")}
     copy = add_operation(
         operation.type, inputs, [output.dtype for output in operation.outputs], operation.name, attributes

@@ -37,12 +37,16 @@ class Depthwise:
         if is_constant(filters):
             return again(operation, inputs)
         row, windows = self._windows(operation, x.shape, filters.shape)
+        # The filters are [kh, kw, channels, multiplier]; let C be channels * multiplier. By rows, `seen` has kh tensors
+        # [batch, height, width, kw * C]; otherwise kh * kw tensors with C channels. `numbers` has a vector of weights
+        # for each.
         seen = windows.seen(concat(row.seen(_spread(x, filters.shape[-1]))))
         numbers = tf.unstack(tf.reshape(filters, [len(seen), -1]))
         total = sum(part * factor for part, factor in zip(seen[1:], numbers[1:], strict=True)) + seen[0] * numbers[0]
         if row.is_pointwise:
             return [total]
         shape = operation.outputs[0].shape
+        # The kw elements of a row are still side by side as channels, and are added here.
         return [tf.reshape(tf.reduce_sum(tf.reshape(total, [-1, len(row.offsets), shape[-1]]), 1), shape)]
 
     def _gradient_of_filters(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
@@ -50,6 +54,8 @@ class Depthwise:
         shape = operation.outputs[0].shape
         row, windows = self._windows(operation, x.shape, shape)
         seen = windows.seen(concat(row.seen(_spread(x, shape[-1]))))
+        # A weight's gradient is the sum, over examples and positions, of what it has multiplied times `d`. `d` is
+        # repeated to match the elements that lie side by side.
         d = concat([d] * len(row.offsets))
         return [tf.reshape(tf.stack([tf.reduce_sum(rows_of(part * d), 0) for part in seen]), shape)]
 
@@ -59,11 +65,13 @@ class Depthwise:
         row, windows = self._windows(operation, shape, filters.shape)
         numbers = tf.unstack(tf.reshape(filters, [len(windows.offsets), -1]))
         d = concat([d] * len(row.offsets))
+        # `returned` is the transpose of `seen`, so the steps of `_forward` are undone in reverse order.
         gradient = windows.returned([d * factor for factor in numbers])
         if not row.is_pointwise:
             gradient = row.returned(tf.split(gradient, len(row.offsets), -1))
         if filters.shape[-1] == 1:
             return [gradient]
+        # With a multiplier, `_spread` has repeated each channel, so the gradients of its repeats are added.
         return [tf.reduce_sum(tf.reshape(gradient, [*shape, filters.shape[-1]]), -1)]
 
     def _windows(self, operation: Operation, source: Sequence[int], filters: Sequence[int]) -> tuple[Windows, Windows]:

@@ -30,6 +30,7 @@ def at_once(call: Callable[..., Tensor]) -> Callable[..., Tensor]:
     """Return a replacement of such a layer's `call`, which passes it a single step."""
 
     def called(inputs: Tensor, training: bool | None = None, mask: Tensor | None = None) -> Tensor:
+        # [batch, steps, ...] becomes [batch * steps, 1, ...]: many sequences of a single step.
         steps, masks = (None if one is None else tf.reshape(one, [-1, 1, *one.shape[2:]]) for one in (inputs, mask))
         outputs = call(steps, training=training, mask=masks)
         return tf.reshape(outputs, [*inputs.shape[:2], *outputs.shape[2:]])
@@ -38,4 +39,5 @@ def at_once(call: Callable[..., Tensor]) -> Callable[..., Tensor]:
 
 
 def _is_plain_dropout(layer: Any) -> bool:
+    # A `noise_shape` may share one draw between examples, which would then be shared between steps too.
     return type(layer) is layers.Dropout and layer.noise_shape is None

@@ -17,6 +17,7 @@ def _relu(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  
 
 def _relu_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
     d, activation = inputs
+    # `positive` is 1 where the relu's result is above 0, and otherwise 0.
     return [d * positive(activation)]
 
 
@@ -81,12 +82,13 @@ def _slope_of_leaky_relu(operation: Operation, x: Tensor) -> Tensor:
     return tf.where(x > 0, 1.0, operation.get_attr("alpha"))
 
 
-#: SELU's slope above 0, and its lower limit.
+#: SELU's slope above 0, and the magnitude of its lower limit.
 SELU_SCALE: Final = 1.0507009873554805
 SELU_BOTTOM: Final = 1.7580993408473766
 #: The coefficients p and a1 to a5 of the approximation in `_erf_of`.
 ERF_SHARE: Final = 0.3275911
 ERF_FACTORS: Final = (0.254829592, -0.284496736, 1.421413741, -1.453152027, 1.061405429)
+# The operators whose result may come directly from a matrix product, into which the converter would fuse a relu.
 PRODUCTS: Final = {"BatchMatMulV2", "BatchMatMulV3", "Reshape", "Einsum"}
 REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     BIAS_OF_STEPS: _add_bias,
@@ -95,6 +97,7 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     "Selu": _selu,
     "Softplus": _softplus,
     "Softsign": _softsign,
+    # Below 0, the result of an ELU is exp(x) - 1, so its slope is the result plus 1. That of a SELU follows likewise.
     "Relu6Grad": _gradient(lambda _, result: positive(result) * positive(6.0 - result)),
     "LeakyReluGrad": _gradient(_slope_of_leaky_relu),
     "EluGrad": _gradient(lambda _, result: tf.minimum(result, 0.0) + 1.0),

@@ -34,6 +34,7 @@ def loss_and_derivative(
         The output reshaped into the rows that the loss takes, the masked mean of the loss, and the derivative with
             respect to these rows.
     """
+    # With weights, each label gets a row, and its weight takes the place of the mask. `share` corrects the divisor.
     if factors is not None and name in FAST_LOSSES:
         rows = tf.reshape(answer, [factors.shape.num_elements(), -1])
         weights = tf.reshape(factors, [-1])
@@ -45,11 +46,13 @@ def loss_and_derivative(
     if name in DETECTOR_LOSSES:
         batch, height, width, channels = answer.shape
         image = ImageShape(height, width, channels, batch)
+        # The detectors' losses take the layout [height, width * batch, channels].
         rows = RowsBlock(image).forward(answer, [])
         return rows, *CentreLoss(image, name)(rows, y, mask, learning_rate)
     batch = answer.shape[0]
     if name == "softmax_cross_entropy":
         rows = tf.reshape(answer, [-1, answer.shape[-1]])
+        # An example may have a class for each step or pixel. Each of these is a row, and gets its example's mask.
         steps = rows.shape[0] // batch
         if steps > 1:
             mask = tf.reshape(tf.reshape(mask, [batch, 1]) * tf.ones([1, steps]), [-1])

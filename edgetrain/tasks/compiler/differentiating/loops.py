@@ -38,6 +38,7 @@ def with_loops(replacements: Mapping[str, Replacement]) -> Mapping[str, Replacem
         step = step_of(operation)
         if step is None:
             return again(operation, inputs)
+        # These are flags: outputs and terms that nothing reads are not computed.
         _, outputs, terms = parts(map(_is_used, operation.outputs), step.states, step.outputs, step.terms)
         loop = _Loop(step, inputs, {**all_replacements, "AddN": _added})
         return loop.results([*compress(step.outputs, outputs)], [*compress(step.terms, terms)])
@@ -56,6 +57,8 @@ class _Loop:
         self._steps = sequences[0].shape[0]
         self._zero = _computed_zero(sequences[0])
         self._changing = _depending(step, [*step.states, *step.rows])
+        # `read` are the values that depend only on weights and that changing operators use. They are computed once,
+        # here.
         placeholders = [inside for _, inside in step.shared]
         of_shared = _depending(step, placeholders) - self._changing
         inside = [operation for operation in step.operations if operation.outputs[0].name in self._changing]
@@ -65,6 +68,7 @@ class _Loop:
         self._fixed |= _named(read, self._copied(read, self._fixed))
         #: Values for all steps, [steps, ...].
         self._whole = _named(step.rows, sequences)
+        # A product of a sequence's row with fixed weights does not depend on a state, so it is made for all steps now.
         for operation in inside:
             if operation.type == "MatMul" and self._source(operation.outputs[0]).name in self._whole:
                 self._for_all_steps(operation.outputs[0])
@@ -72,6 +76,8 @@ class _Loop:
     def results(self, outputs: Tensors, terms: Tensors) -> list[Tensor | None]:
         """Return the results of the scan's operator, with None in place of all outputs and terms but these."""
         step = self._step
+        # The loops add up only the terms that are not in `later`. For those, they keep the factors of all steps: the
+        # sum of a^T b over the steps is one product of the stacked a and the stacked b.
         later = self._summed_later(terms)
         factors = [self._source(factor) for term in later for factor in term.op.inputs]
         kept = {*self._whole, *(factor.name for factor in factors)}
@@ -91,6 +97,8 @@ class _Loop:
     def _run(self, terms: Tensors, wanted: Tensors) -> tuple[Tensors, dict[str, Tensor]]:
         """Add the loops, which keep `wanted` for all steps. Return the last states, and the sums of `terms`."""
         step = self._step
+        # A state before a step is the new state of the previous step. So if a new state is kept anyway, the old one is
+        # not `written` by the loops, but `shifted` by one step afterwards, beginning with its first value.
         names = {tensor.name for tensor in wanted} - self._whole.keys()
         pairs = zip(step.states, step.new_states, self._first, strict=True)
         shifted = {old.name: (new, first) for old, new, first in pairs if new.name in names - _names(step.states)}
@@ -99,6 +107,7 @@ class _Loop:
         inside = operations_for(ends, {*self._whole, *self._fixed})
         read = _names([*ends, *(tensor for operation in inside for tensor in operation.inputs)])
 
+        # The loops carry the states, followed by the running sums of the terms.
         def body(position: Tensor, carried: Tensors) -> tuple[Tensors, Tensors]:
             states, sums = parts(carried, step.states, terms)
             known = {name: _inside(value) for name, value in self._fixed.items() if name in read}
@@ -139,6 +148,8 @@ class _Loop:
             and (term.op.get_attr("transpose_a"), term.op.get_attr("transpose_b")) == (True, False)
             and _names(term.op.inputs) <= self._changing
         ]
+        # For each right factor, this counts the numbers that the loop would add to sums in each step. Keeping the
+        # factor instead pays if these are more than `KEEPING` times its own numbers.
         added = Counter[str]()
         for term in products:
             added[term.op.inputs[1].name] += term.shape.num_elements()
@@ -154,6 +165,8 @@ class _Loop:
         if operation.type not in ("MatMul", "Mul"):
             return tensor
         left, right = operation.inputs
+        # The steps can be stacked along the left operand only if a `Mul` does not broadcast it, and a `MatMul` does not
+        # transpose it.
         fits = left.shape == tensor.shape if operation.type == "Mul" else not operation.get_attr("transpose_a")
         return self._source(left) if fits and left.name in self._changing and right.name in self._fixed else tensor
 
@@ -206,6 +219,7 @@ def _depending(step: ScanStep, sources: Tensors) -> set[str]:
 def _computed_zero(tensor: Tensor) -> Tensor:
     """Return a 0 that depends on a tensor, so that the converter neither removes it nor stores blocks of it."""
     number = tf.reshape(tf.slice(tensor, [0] * tensor.shape.rank, [1] * tensor.shape.rank), [])
+    # This comparison is false for every number, also for NaN and infinity, with which a product with 0 would fail.
     return tf.cast(tf.abs(number) < 0, tf.float32)
 
 

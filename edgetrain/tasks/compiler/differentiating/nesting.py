@@ -37,16 +37,22 @@ def nested_loops(
         The last values, and the rows of all steps [steps, ...].
     """
 
+    # This runs the steps from number `begin` on, with one loop for each entry of `passes`. It returns their rows as
+    # blocks [product of passes, numbers]. Steps are numbered in the order in which they run.
     def loops(passes: Sequence[int], begin: Tensor, values: Tensors) -> tuple[Tensors, Tensors]:
         if not passes:
             values, rows = body(steps - 1 - begin if is_reversed else begin, values)
             return values, [tf.reshape(row, [1, -1]) for row in rows]
+        # This loop covers `size` steps, `span` in each pass. The last block may reach beyond `steps`, and then ends
+        # early.
         size = prod(passes)
         span = prod(passes[1:])
         end = begin + size if steps % size == 0 else tf.minimum(begin + size, steps)
 
         def one_pass(at: Tensor, values: Tensors, blocks: Tensors) -> tuple[Tensor, Tensors, Tensors]:
             values, written = loops(passes[1:], at, values)
+            # This is the row at which the pass's block goes. In reverse, blocks are filled from their end, so the rows
+            # are in the sequence's order in both cases.
             corner = tf.stack([begin + (size - span) - at if is_reversed else at - begin, 0])
             return (
                 at + span,
@@ -58,7 +64,9 @@ def nested_loops(
         _, values, blocks = tf.while_loop(lambda at, *_: at < end, one_pass, (begin, [*values], empty))
         return values, blocks
 
+    # Without rows to write, nothing large is copied, and one loop is enough.
     last, blocks = loops(passes_for(steps) if shapes else [steps], tf.constant(0), first)
+    # The rows that were never written are at the end, or in reverse at the beginning.
     if any(block.shape[0] > steps for block in blocks):
         blocks = [block[-steps:] if is_reversed else block[:steps] for block in blocks]
     return last, [tf.reshape(block, [steps, *shape]) for block, shape in zip(blocks, shapes, strict=True)]

@@ -138,12 +138,15 @@ class Differentiated:
     @cached_property
     def _step(self) -> Traced:
         def step(x: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor, *rest: Tensor) -> list[Tensor]:
+            # Only a weighted program has the labels' weights as an argument before the model's.
             factors, *weights = rest if self._spec.weighted else (None, *rest)
             with for_programs(self._model, mask):
                 answer, after, penalties = self._call(filled(x, mask), weights, training=True)
             loss_given = keras_loss_of(self._model, self._spec)
             rows, loss, d = loss_and_derivative(self._spec.loss, loss_given, answer, y, mask, learning_rate, factors)
             trained = [weights[place] for place in self._trained]
+            # `d` already includes the learning rate, and the regularizers' terms get it as their upstream gradient. So
+            # the derived gradients are the amounts to subtract. The returned loss leaves the regularizers out.
             ends = [rows, *penalties]
             upstream = [d, *([learning_rate] * len(penalties))]
             derived = tf.gradients(ends, trained, grad_ys=upstream, unconnected_gradients="zero")
@@ -151,6 +154,8 @@ class Differentiated:
             decreases |= {place: weights[place] - new for place, new in after.items()}
             return [loss, *(decreases[place] for place in range(len(weights)))]
 
+        # The trace still has TensorFlow's random operators, and so no argument `noise`. `Noise` replaces them in the
+        # copy.
         arguments = signatures.step_inputs(self._spec.model_copy(update={"noise": 0}))
         traced = Traced.of(step, arguments)
         check_operators(self._model, traced.operations)

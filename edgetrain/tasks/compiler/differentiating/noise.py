@@ -56,6 +56,7 @@ def constant_noise() -> Iterator[None]:
 
     with ExitStack() as stack:
         for kind in (*UNIFORM, *NORMAL, *WHOLE):
+            # An operator such as `RandomUniform` is called through the Python function `random_uniform`.
             name = re.sub(r"(?<!^)(?=[A-Z])", "_", kind).lower()
             module = next(one for one in RANDOM_MODULES if hasattr(one, name))
             stack.enter_context(patch.object(module, name, constant(kind, getattr(module, name))))
@@ -84,6 +85,7 @@ class Noise:
 
     def _normal(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG002
         shape = operation.outputs[0].shape
+        # Each pair of uniform numbers gives a radius and an angle, and so two normal numbers. An odd one is dropped.
         first, second = tf.split(self._next(_count(operation)), 2)
         size = tf.sqrt(-2.0 * tf.math.log(tf.maximum(first, MIN_DRAW)))
         both = tf.concat([size * tf.cos(2 * pi * second), size * tf.sin(2 * pi * second)], 0)

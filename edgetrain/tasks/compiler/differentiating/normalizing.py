@@ -58,6 +58,8 @@ def fused(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
             return _with_moving_statistics(layer, inputs)
         batch, *inner, channels = inputs.shape
         is_image = len(inputs.shape) == len(PIXELS) + 1
+        # This operator is never run: `Normalizing` replaces it. It needs four axes, and in training an empty mean and
+        # variance.
         answer, _, _, mean, variance, _ = tf.raw_ops.FusedBatchNormV3(
             x=inputs if is_image else tf.reshape(inputs, [batch, prod(inner), 1, channels]),
             scale=layer.gamma.value if layer.scale else tf.ones([channels]),
@@ -110,12 +112,15 @@ class Normalizing:
 
     def _backward(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
         """Return the gradients of the input, the scale and the offset. TensorFlow's two further results are empty."""
+        # TensorFlow passes the last three results of `_forward` on to the gradient, which is how `centred` gets here.
         d, x, scale, _, variance, centred = inputs
         inverse = tf.math.rsqrt(variance + operation.get_attr("epsilon"))
         of_offset = tf.reduce_sum(d, PIXELS)
         of_scale = tf.reduce_sum(d * centred, PIXELS) * inverse
         shares = self._shares_for(x)
         nothing = tf.constant([])
+        # With n = centred * inverse, this is scale * inverse * (d - n * mean(d * n)): the direct path, less that
+        # through the variance. Subtracting its own mean then adds the path through the mean.
         of_centred = (d - centred * (of_scale * inverse) * shares) * (scale * inverse)
         of_mean = tf.reduce_sum(of_centred, PIXELS)  # summed anew, so that the rounding of the mean cancels
         return [of_centred - of_mean * shares, of_scale, of_offset, nothing, nothing]

@@ -27,6 +27,8 @@ def _max_pool_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequen
     x, largest, d = inputs
     windows = _windows(operation, x.shape)
     parts = list[Tensor]()
+    # Once an element has taken a window's gradient, nothing is left for later equal ones. `SCALE` is so large that any
+    # real difference from the maximum makes the relu 0.
     unassigned = d
     for seen in windows.seen(x, MIN_FLOAT):
         part = unassigned * tf.nn.relu(1.0 - (largest - seen) * SCALE)  # 1 where they are equal, else 0
@@ -38,6 +40,7 @@ def _max_pool_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequen
 def _average_pool(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     (x,) = inputs
     windows = _windows(operation, x.shape)
+    # As in TensorFlow, padding does not count for the mean.
     return [tf.add_n(windows.seen(x)) / _count_inside(windows)]
 
 

@@ -46,6 +46,8 @@ def _convolution(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Ten
     if is_constant(filters):
         return again(operation, inputs)
     windows = Windows.of(operation, x.shape[1:-1], filters.shape[:-2])
+    # For each group of channels: windows [batch * positions, elements * channels] times filters [elements * channels,
+    # outputs]. `filters` is [*window, channels of a group, outputs of all groups].
     answers = [
         product(rows_of(concat(windows.seen(part))), rows_of(group_filters))
         for part, group_filters in _groups(x, filters, filters.shape[-2])
@@ -57,6 +59,7 @@ def _gradient_of_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequ
     x, _, d = inputs
     shape = operation.outputs[0].shape
     windows = Windows.of(operation, x.shape[1:-1], shape[:-2])
+    # For each group: the transposed windows [elements * channels, batch * positions] times `d` as rows.
     gradients = [
         product(rows_of(concat(windows.seen(part))), rows_of(group_d), transpose_a=True)
         for part, group_d in _groups(x, d, shape[-2])
@@ -72,6 +75,8 @@ def _gradient_of_input(operation: Operation, inputs: Sequence[Tensor], *, pads: 
     groups = shape[-1] // channels
     gradients = list[Tensor]()
     for group_d, weights in zip(tf.split(d, groups, -1), tf.split(filters, groups, -1), strict=True):
+        # This is the gradient of the windows, [batch, *positions, elements * channels]. `returned` adds each element's
+        # part to the place of the input from which it was read.
         seen = tf.reshape(
             product(rows_of(group_d), rows_of(weights), transpose_b=True), [*d.shape[:-1], prod(size) * channels]
         )

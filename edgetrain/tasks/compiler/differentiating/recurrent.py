@@ -37,6 +37,7 @@ def scanning(layer: Any) -> Callable[..., Results]:
         mask = settings.pop("mask", None)
         if settings.pop("go_backwards", False):  # unrolled, Keras would mask the wrong steps
             inputs, mask = tree.map_structure(lambda one: None if one is None else tf.reverse(one, [1]), (inputs, mask))
+        # `is_taping` is true while a `GradientTape` records, and the layer is then unrolled too.
         scanned = None if is_unrolled or is_taping() else _scanned(layer, cell, inputs, states, mask, settings)
         return scanned or keras_rnn(cell, inputs, states, mask=mask, **settings)
 
@@ -66,10 +67,13 @@ def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | No
     (output,) = step.outputs
     if mask is not None:
         is_zeroed = settings["zero_output_for_mask"]
+        # Unless a masked step's output is zero, it repeats the previous one, which a further state has to carry.
         first = first if is_zeroed else [*first, tf.zeros(output.shape)]
         sequences.append(_swapped(tf.cast(tf.cast(mask, tf.bool), tf.float32)))
         step = ScanStep.of(partial(_masked, called, count), first, sequences)
     last, (outputs,), _ = scan(step, first, sequences)
+    # If the output is also a state, as in an LSTM, its last value is taken from there. The loops then need not keep the
+    # outputs of all steps for it.
     same = [final for final, new in zip(last, step.new_states, strict=True) if new is step.outputs[0]]
     last_output = same[0] if same else outputs[-1]
     every = _swapped(outputs) if settings["return_all_outputs"] else last_output[:, tf.newaxis]
@@ -90,6 +94,7 @@ def _masked(
     def chosen(new: Tensor, old: Tensor) -> Tensor:
         return tf.where(tf.reshape(is_kept, [*is_kept.shape, *[1] * (new.shape.rank - is_kept.shape.rank)]), new, old)
 
+    # `map` stops at the end of `before`, so the output becomes a state only if there is one for it.
     states = [*map(chosen, [*after, output], before)]
     return states, states[count:] or [chosen(output, tf.zeros_like(output))]
 

@@ -13,6 +13,7 @@ from edgetrain.tasks.compiler.lowering import title_of
 SCOPE: Final = "layer-"
 #: The converter's message about an operator that LiteRT lacks, with its location.
 LACKING: Final = re.compile(r"""\"([^"]*)"\]?\)+: (?:error: )?'tf\.(\w+)' op is neither""")
+# The following texts are the reasons and remedies in the errors for refused layers.
 SHAPES: Final = "LiteRT does not support it: use other layers, such as RandomRotation, RandomZoom and RandomShear"
 COLOURS: Final = (
     "LiteRT does not support it: use other layers, such as RandomContrast, AutoContrast and RandomColorJitter"
@@ -51,6 +52,7 @@ def lacking(model: Any, message: str) -> LayerNotSupported:
     # An operator inside a layer's scope is preferred, because the error can then name that layer.
     lacking_operators = [(name, kind) for name, kind in refused if SCOPE in name] or refused
     if lacking_operators:
+        # The first in alphabetical order is reported, so the order of the converter's messages does not matter.
         name, kind = min(lacking_operators)
         if re.search(rf"\btf\.{kind}\b.*f64>", message):
             return _of_scope(model, name, f"it computes {kind} in float64, {DOUBLES}")

@@ -16,6 +16,7 @@ def _gradient(resize: Callable[..., Tensor]) -> Replacement:
         rows, columns = (
             _matrix(resize, before, after, settings) for before, after in ((height, d.shape[1]), (width, d.shape[2]))
         )
+        # h and w are the axes of the resized image, and i and j those of the original.
         return [tf.einsum("bhwc,hi,wj->bijc", d, rows, columns)]
 
     return gradient
@@ -24,6 +25,8 @@ def _gradient(resize: Callable[..., Tensor]) -> Replacement:
 def _matrix(resize: Callable[..., Tensor], before: int, after: int, settings: Mapping[str, Any]) -> Any:
     """Return the matrix [after, before] that resizes an axis."""
     with tf.init_scope():
+        # This is an image of one column whose channel i is 1 only in row i. Resizing it shows the weight of each old
+        # row in each new one, by TensorFlow's own rule.
         places = tf.reshape(tf.eye(before), [1, before, 1, before])
         return resize(images=places, size=[after, 1], **settings).numpy().reshape(after, before)
 

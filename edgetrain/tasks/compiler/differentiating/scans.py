@@ -75,6 +75,7 @@ class ScanStep:
 def scan(step: ScanStep, states: Tensors, sequences: Tensors) -> list[list[Tensor]]:
     """Return the last states, the outputs [steps, ...], and the sums of the terms."""
     kept = replace(step, outputs=[*step.outputs, *step.states])  # for the gradient
+    # The operator's results are: the last states, the outputs of all steps, the states before each step, and the sums.
     shapes = [
         *(state.shape for state in states),
         *([sequences[0].shape[0], *output.shape] for output in kept.outputs),
@@ -87,6 +88,7 @@ def scan(step: ScanStep, states: Tensors, sequences: Tensors) -> list[list[Tenso
         )
     for result, shape in zip(results, shapes, strict=True):
         result.set_shape(shape)
+    # The step is attached to the operator as a Python attribute, where `step_of` and `_gradient` find it.
     results[0].op.step = kept
     last, outputs, _, sums = parts(results, states, step.outputs, states, step.terms)
     return [last, outputs, sums]
@@ -111,10 +113,12 @@ def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
     on as its own states, and its `terms` add up the gradients of the shared weights over the steps.
     """
     step: ScanStep = operation.step
+    # `step` is the one that `scan` has attached, so its outputs end with the states.
     of_last, of_outputs, of_sums = parts(map(tf.convert_to_tensor, upstream), step.states, step.outputs, step.terms)
     used = [(output, d) for output, d in zip(step.outputs, of_outputs, strict=True) if d.op.type != NO_GRADIENT]
     of_used = [d for _, d in used]
     float_shared = [inside for _, inside in step.shared if inside.dtype == tf.float32]
+    # The gradient of one step is added to the step's own graph, so it can use all of the forward operators.
     with step.graph.as_default():
         of_states = _placeholders_like(step.states)
         of_rows = _placeholders_like(of_used, first_axis=1)
@@ -124,11 +128,15 @@ def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
             ends, [*step.states, *step.rows, *float_shared], upstream_of_step, unconnected_gradients="zero"
         )
         earlier, outputs, terms = parts(map(tf.convert_to_tensor, derived), step.states, step.rows, float_shared)
+    # The backward scan reads three kinds of sequences: the stored states, the forward inputs, and the outputs'
+    # gradients.
     rows = [*step.states, *step.rows, *of_rows]
     back = ScanStep(step.graph, of_states, rows, earlier, outputs, terms, is_reversed=not step.is_reversed)
     _, sequences = parts(operation.inputs, step.states, step.rows)
+    # Only the length of the middle list matters: it skips the step's real outputs, to reach the stored states.
     _, _, states = parts(operation.outputs, step.states, step.outputs[len(step.states) :], step.states)
     of_first, of_sequences, of_numbers = scan(back, of_last, [*states, *sequences, *of_used])
+    # Shared tensors that are not float32, such as indices, have no gradient.
     of_shared = [of_numbers.pop(0) if inside.dtype == tf.float32 else None for _, inside in step.shared]
     return [*of_first, *of_sequences, *of_shared]
 

@@ -45,8 +45,10 @@ def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
             if getattr(layer, "activity_regularizer", None) is not None and examples is not None:
                 penalty = _of_examples(layer.activity_regularizer, examples)
                 stack.enter_context(_set(layer, "activity_regularizer", penalty))
+        # `fused` wraps the masked call, which it uses only as a fallback. Otherwise `Normalizing` excludes the padding.
         for layer in fused_layers(model):
             stack.enter_context(_set(layer, "call", fused(layer, layer.call)))
+        # `refusals` finds the layer of an unsupported operator by this scope in the operator's name.
         for place, layer in enumerate(model.layers):
             stack.enter_context(_set(layer, "call", _scoped(layer.call, f"{SCOPE}{place}")))
         yield

@@ -10,6 +10,8 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 
 
 def _gradient_of_slice(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    # The first four inputs are constants that describe the slice, and the fifth is its gradient. That is reshaped to
+    # the rank of the original, which undoes dropped and new axes.
     shape, begin, end, strides = (np.asarray(tf.get_static_value(tensor)).tolist() for tensor in inputs[:4])
     axes = _axes(operation, shape, begin, end, strides)
     d = tf.reshape(inputs[4], [len(places) for places in axes])
@@ -22,6 +24,8 @@ def _axes(
     operation: Operation, shape: Sequence[int], begin: Sequence[int], end: Sequence[int], strides: Sequence[int]
 ) -> list[range]:
     """Return the positions that the slice took on each axis."""
+    # Bit i of a mask describes entry i of the index: its start or its end is left out, or it is `...`, `None`, or a
+    # single number (`shrink_axis`).
     masks = {
         name: int(operation.get_attr(f"{name}_mask"))
         for name in ("begin", "end", "ellipsis", "new_axis", "shrink_axis")
@@ -34,6 +38,7 @@ def _axes(
     taken = list[range]()
     positions = [position for position in range(len(begin)) if not has("new_axis", position)]
     for position in positions:
+        # An ellipsis stands for all the axes that the other entries leave over.
         if has("ellipsis", position):
             taken += whole[len(taken) : len(taken) + len(shape) - len(positions) + 1]
             continue
@@ -54,6 +59,8 @@ def _put(d: Tensor, axis: int, places: range, extent: int) -> Tensor:
         places = places[::-1]
     pads = [[0, 0] for _ in d.shape]
     if places.step > 1 and len(places) > 1:
+        # Each row gets step - 1 zeros behind it, on a new axis that is then merged. Those behind the last row are cut
+        # off.
         apart = [*d.shape[: axis + 1], 1, *d.shape[axis + 1 :]]
         between = [*pads[: axis + 1], [0, places.step - 1], *pads[axis + 1 :]]
         spread = tf.pad(tf.reshape(d, apart), between)

@@ -26,6 +26,7 @@ class Traced:
         with functions_inside():
             graph = traced_graph(function, specs_of(arguments))
         constants = {placeholder.op.name: outside for outside, placeholder in graph.captures}
+        # The graph's further inputs are the placeholders of the captured values.
         return cls(graph.inputs[: len(arguments)], graph.outputs, constants)
 
     @property

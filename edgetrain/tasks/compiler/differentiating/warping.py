@@ -23,9 +23,12 @@ def _projected(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tenso
     full_shape = tf.zeros([batch, rows, columns])
     at_x = move_inside((a * x + b * y + c) / depth + full_shape, width)
     at_y = move_inside((d * x + e * y + f) / depth + full_shape, height)
+    # The pixels of all images form one table, and `first` is the row at which each image begins.
     pixels = tf.reshape(images, [batch * height * width, channels])
     first = tf.reshape(tf.range(batch) * (height * width), [batch, 1, 1])
 
+    # This maps whole coordinates [batch, rows, columns] to pixels [batch, rows, columns, channels]. A place that
+    # clipping changes is outside the image, and gets the fill value.
     def read(row: Tensor, column: Tensor) -> Tensor:
         near_row = tf.clip_by_value(row, 0.0, height - 1.0)
         near_column = tf.clip_by_value(column, 0.0, width - 1.0)

@@ -37,10 +37,12 @@ class Windows:
     @classmethod
     def of(cls, operation: Operation, source: Sequence[int], size: Sequence[int]) -> Self:
         """Read an operator's strides, dilations and padding."""
+        # The attributes also have entries for the batch and the channels, which are cut off.
         strides = tuple(operation.get_attr("strides")[1:-1])
         known = operation.node_def.attr
         dilations = tuple(known["dilations"].list.i[1:-1]) if "dilations" in known else (1,) * len(strides)
         padding = operation.get_attr("padding").decode()
+        # A span is the extent that a dilated window covers. `-(-a // b)` divides and rounds up.
         spans = [(length - 1) * apart + 1 for length, apart in zip(size, dilations, strict=True)]
         if padding == "SAME":
             stops = [-(-extent // stride) for extent, stride in zip(source, strides, strict=True)]
@@ -49,6 +51,7 @@ class Windows:
                 for stop, stride, span, extent in zip(stops, strides, spans, source, strict=True)
             ]
         else:
+            # The list has the padding before and after each axis in turn.
             pads = operation.get_attr("explicit_paddings")[2:-2] if padding == "EXPLICIT" else [0] * 2 * len(spans)
             before = pads[::2]
             stops = [
@@ -91,6 +94,7 @@ class Windows:
         """
         if self.is_pointwise:
             return [x]
+        # The tensor is padded once, as far as any element reaches beyond it, and each element is then a slice of that.
         lows = [-min(offset[axis] for offset in self.offsets) for axis in range(len(self.source))]
         ends = [
             max(offset[axis] for offset in self.offsets) + (self.stops[axis] - 1) * self.strides[axis] + 1
@@ -137,9 +141,12 @@ class Windows:
         phases = list[Tensor]()
         for phase in range(stride):
             in_phase = [(offset, part) for offset, part in parts if offset[axis] % stride == phase]
+            # Elements with the same offset on this axis are first joined along the later axes, and then moved together.
             groups = {
                 offset[axis]: [entry for entry in in_phase if entry[0][axis] == offset[axis]] for offset, _ in in_phase
             }
+            # Output position p has read position p * stride + place, which is entry p + place // stride of its phase.
+            # `window` makes this shift: it cuts or pads with zeros to `length`. The tensor's axis 0 is the batch.
             moved = [
                 window(self._woven(group, axis + 1, pads), axis + 1, -(place // stride), length)
                 for place, group in groups.items()
@@ -148,6 +155,8 @@ class Windows:
         some = next(phase for phase in phases if phase is not None)
         if stride == 1:
             return some
+        # Both branches put the phases on a new axis of length `stride`, behind this one. Merging the two interleaves
+        # them.
         if pads and any(phase is None for phase in phases):
             rows = [prod(some.shape[: axis + 2]), 1, -1]
             read = {place: tf.reshape(phase, rows) for place, phase in enumerate(phases) if phase is not None}

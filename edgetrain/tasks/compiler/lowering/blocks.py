@@ -58,9 +58,9 @@ class RowsBlock:
     weight_names: tuple[str, ...] = ()
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
-        """See `Block`."""
+        """Return the input in the layout of rows, in which the examples of one pixel are next to each other."""
         return tf.reshape(tf.transpose(x, [1, 2, 0, 3]), self.shape.rows)
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """See `Block`."""
+        """Return no gradients: the input needs none, and the block has no weights."""
         return None, []

@@ -69,13 +69,17 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
     cell, the box of the first counts.
     """
     batch, most = objects.shape[:2]
+    # Each of the six numbers becomes a row [1, most * batch], in which object i of all images is at i * batch.
     numbers = tf.reshape(tf.transpose(objects, [2, 1, 0]), [OBJECT_NUMBERS, most * batch])
     label, xmin, ymin, xmax, ymax, crowd = (tf.slice(numbers, [i, 0], [1, most * batch]) for i in range(OBJECT_NUMBERS))
+    # An empty place has the class -1. `single` is 1 for an object that is not a crowd.
     is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
     single = is_object * (1.0 - crowd)
     crowd = is_object * crowd
     down = axis_of(ymin, ymax, height)
     right = axis_of(xmin, xmax, width)
+    # A box is encoded as its centre's offsets in the cell (down, right), and the logarithms of its height and width
+    # relative to `OBJECT_SIZE`.
     sizes = [tf.math.log(tf.maximum(extent, MIN_EXTENT) * (1 / OBJECT_SIZE)) for extent in (ymax - ymin, xmax - xmin)]
     boxes = tf.transpose(concat([down.offsets, right.offsets, *sizes], 0))  # [objects * batch, 4]
     names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
@@ -92,6 +96,8 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
 
     cells = down.cells * single
     crowds = down.inside * crowd
+    # These broadcast to [height, width, batch, ...]. An object's map is the product of its row and column profiles, and
+    # `free` is its centre's cell unless an earlier object has taken that.
     heat, box_map, centres, crowded = (tf.zeros([1, 1, 1, 1]),) * 4
     for i in range(most):
         bump = of(down.bumps, i, rows) * of(right.bumps, i, columns)
@@ -109,6 +115,7 @@ def axis_of(low: Tensor, high: Tensor, extent: int, least_spread: float = 0.0) -
     `least_spread` of a bump is in cells.
     """
     cells = tf.constant(np.arange(extent, dtype=np.float32).reshape(extent, 1))
+    # `middle` is in cells. The bump is centred on the cell that contains it, so it is exactly 1 there.
     middle = (low + high) * (extent / 2)
     cell = tf.minimum(tf.floor(middle), extent - 1.0)
     apart = cells - cell
@@ -143,10 +150,12 @@ def losses_and_gradient(z: Tensor, targets: Targets) -> tuple[Tensor, Tensor]:
     minus_log_p = tf.nn.relu(-logits) + softplus_tail
     minus_log_q = tf.nn.relu(logits) + softplus_tail
     away = 1.0 - targets.heat
+    # `peak` is 1 where Y = 1. `share` is (1 - Y)^4 outside crowds, which is 0 at a peak.
     peak = 1.0 - is_positive(away)
     share = away * away
     share = share * share * targets.counted
     heat = peak * q * q * minus_log_p + share * p * p * minus_log_q
+    # This follows from dp/dz = p q, d(-log p)/dz = -q and d(-log q)/dz = p.
     d_heat = share * p * p * (p + 2.0 * q * minus_log_q) - peak * q * q * (q + 2.0 * p * minus_log_p)
     side = sign_of(box_errors)
     weight = targets.centres * BOX_WEIGHT
@@ -156,4 +165,5 @@ def losses_and_gradient(z: Tensor, targets: Targets) -> tuple[Tensor, Tensor]:
 
 def sign_of(apart: Tensor) -> Tensor:
     """Return the gradient of the absolute value."""
+    # `SCALE` is so large that clamping gives -1, 0 or 1, without a comparison, which LiteRT's fast backend lacks.
     return tf.minimum(tf.maximum(apart * SCALE, -1.0), 1.0)

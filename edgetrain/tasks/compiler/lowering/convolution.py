@@ -59,14 +59,16 @@ class ConvBlock:
     saved: dict[str, Tensor] = field(default_factory=dict)
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
-        """See `Block`."""
+        """Return the activation for `x` [H, W B, cin], in the same layout of rows."""
         k = self.kernel
         out = self.kernel.out
         scale = SCALE if self.pool else 1.0
+        # The examples of a pixel are next to each other, so a shift by one column is one by B positions.
         columns = [(j - k.left) * out.batch for j in range(k.width)]
         gathered = shift_concat(x, 1, columns, out.width * out.batch)
         matrix = tf.reshape(tf.transpose(weights[0], [1, 2, 0, 3]), [k.width * k.source.channels, -1]) * scale
         rows = [i - k.top for i in range(k.height)]
+        # With one output channel or one row, the converter would turn a plain `matmul` into a slow FULLY_CONNECTED.
         product = matmul if out.channels > 1 and k.source.height > 1 else matmul_apart
         z = shift_sum(product(gathered, matrix), 0, rows, out.height, out.channels)
         return self._finish(z, weights, {"gathered": gathered})
@@ -99,6 +101,8 @@ class ConvBlock:
         out = self.kernel.out
         d, bias = self._begin(d, weights)
         gathered = shift_concat(d, 0, [k.top - i for i in range(k.height)], source.height)  # [H, W' B, kh cout]
+        # Each image row gives [kw cin, kh cout]. Their sum is the gradient of K, which is turned back to Keras's [kh,
+        # kw, cin, cout].
         product = tf.reduce_sum(matmul(self.saved["gathered"], gathered, adjoint_a=True), 0)
         product = tf.reshape(product, [k.width, source.channels, k.height, out.channels])
         gradients = [tf.transpose(product, [2, 0, 1, 3]), *bias]
@@ -133,10 +137,13 @@ class FirstConvBlock(ConvBlock):
         k = self.kernel
         source = self.kernel.source
         out = self.kernel.out
+        # `step` is the pool's window, `size` the patch of the input that one pooled pixel depends on, `at` the shape
+        # after pooling, and `hop` the distance between patches.
         step = (self.pool.height, self.pool.width) if self.pool else (1, 1)
         size = (k.height + step[0] - 1, k.width + step[1] - 1)
         at = ImageShape(out.height // step[0], out.width // step[1], out.channels, out.batch)
         hop = (step[0] * self.strides[0], step[1] * self.strides[1])
+        # `window` pads with zeros or cuts, so that exactly `count` patches fit along each axis.
         for axis, before, count, stride, extent in (
             (1, k.top, at.height, hop[0], size[0]),
             (2, k.left, at.width, hop[1], size[1]),
@@ -147,16 +154,19 @@ class FirstConvBlock(ConvBlock):
         cut = tf.nn.conv2d(x, filters, hop, "VALID")
         taps = filters.shape[-1]
         places = step[0] * step[1]
+        # [B, pixels, taps] becomes [pixels B, taps], the order of the layout of rows. `taps` counts a patch's numbers.
         cut = tf.reshape(tf.transpose(tf.reshape(cut, [source.batch, -1, taps]), [1, 0, 2]), [-1, taps])
         scale = SCALE if self.pool else 1.0
         flat = tf.reshape(weights[0], [-1, out.channels]) * scale
         if places > 1:
             flat = tf.reshape(matmul(tf.constant(self._spread(size, step)), flat), [taps, places * out.channels])
         product = matmul if at.height * at.width > 1 else matmul_apart
+        # This is [pixels B, places, cout]: axis 1 has the candidates of each pool.
         z = tf.reshape(product(cut, flat), [-1, places, out.channels])
         saved: dict[str, Any] = {"cut": cut}
         if self.pool:
             peak = tf.reduce_max(z, 1, keepdims=True)
+            # Because of `SCALE`, this is 1 at a maximum and 0 elsewhere. Equal maxima share the gradient.
             mask = tf.exp(z - peak)
             saved |= {"mask": mask, "share": 1.0 / tf.reduce_sum(mask, 1, keepdims=True)}
             z = peak * (1 / SCALE)
@@ -192,6 +202,7 @@ class FirstConvBlock(ConvBlock):
         k = self.kernel
         channels = self.kernel.source.channels
         spread = np.zeros((*size, channels, *step, k.height, k.width, channels), np.float32)
+        # For the candidate at (p, q) of the pool, the kernel's element (i, j) reads the patch at (i + p, j + q).
         for p, q, i, j, c in np.ndindex(*step, k.height, k.width, channels):
             spread[i + p, j + q, c, p, q, i, j, c] = 1
         return spread.reshape(-1, k.height * k.width * channels)

@@ -20,7 +20,7 @@ class DenseBlock:
     saved: dict[str, Tensor] = field(default_factory=dict)
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
-        """See `Block`."""
+        """Return the activation [batch, out]. `weights` are the kernel and, if there is one, the bias."""
         a = (matmul_apart if self.pixel else matmul)(x, weights[0])
         if len(weights) > 1:
             a = a + weights[1]
@@ -50,11 +50,11 @@ class FlattenInputBlock:
     weight_names: tuple[str, ...] = ()
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
-        """See `Block`."""
+        """Return each example as one vector."""
         return tf.reshape(x, [self.batch, -1])
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """See `Block`."""
+        """Return no gradients: the input needs none, and the block has no weights."""
         return None, []
 
 
@@ -66,14 +66,14 @@ class FlattenBlock:
     weight_names: tuple[str, ...] = ()
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
-        """See `Block`."""
+        """Move the batch to the front, and return each example as one vector."""
         s = self.shape
         return tf.reshape(
             tf.transpose(tf.reshape(x, [s.height * s.width, s.batch, s.channels]), [1, 0, 2]), [s.batch, -1]
         )
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """See `Block`."""
+        """Return the gradient `d` [batch, elements] in the layout of rows."""
         s = self.shape
         d = tf.reshape(d, [s.batch, s.height * s.width, s.channels])
         return tf.reshape(tf.transpose(d, [1, 0, 2]), s.rows), []
@@ -95,11 +95,11 @@ class FlattenDenseBlock:
         return self.dense.weight_names
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
-        """See `Block`."""
+        """Return the dense layer's activation for an image in the layout of rows."""
         return self.dense.forward(FlattenBlock(self.shape).forward(x, []), weights)
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
-        """See `Block`."""
+        """Return the input's gradient in the layout of rows, if it is needed, and those of kernel and bias."""
         s = self.shape
         d = self.dense.before_relu(d)
         gradients = self.dense.gradients(d, weights)
@@ -118,10 +118,10 @@ class ReluBlock:
     saved: Any = None
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
-        """See `Block`."""
+        """Return max(x, 0), and keep it for `backward`."""
         self.saved = relu(x, of_sum=False)
         return self.saved
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """See `Block`."""
+        """Return `d` where the activation was positive, and 0 elsewhere."""
         return d * positive(self.saved), []

@@ -39,6 +39,7 @@ def softmax_cross_entropy(answer: Tensor, y: Tensor, mask: Tensor, learning_rate
     hot = m * tf.nn.relu(1.0 - tf.abs(tf.reshape(y, [batch, 1]) - numbers))
     share = 1.0 / tf.maximum(tf.reduce_sum(mask), 1.0)
     loss = tf.reduce_sum(hot * (tf.math.log(total) - z)) * share
+    # The gradient is softmax - one-hot. Both include the mask, so padding gets none.
     return loss, (e * (m / total) - hot) * (learning_rate * share)
 
 
@@ -52,7 +53,7 @@ class NumberLoss:
         self._parts = parts
 
     def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
-        """See `Loss`."""
+        """Return the mean over all numbers of the unpadded examples, and `learning_rate` times its gradient."""
         batch, count = answer.shape
         losses, derivatives = self._parts(answer, tf.reshape(y, [batch, count]))
         share = 1.0 / (count * tf.maximum(tf.reduce_sum(mask), 1.0))
@@ -72,6 +73,7 @@ def _squared_error(z: Tensor, y: Tensor) -> tuple[Tensor, Tensor]:
 
 def _absolute_error(z: Tensor, y: Tensor) -> tuple[Tensor, Tensor]:
     error = z - y
+    # `SCALE` is so large that clipping gives the error's sign.
     return tf.abs(error), _clipped(error * SCALE)
 
 
@@ -128,7 +130,7 @@ class CentreLoss:
         self._loss_for = DETECTOR_LOSSES[name]
 
     def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
-        """See `Loss`."""
+        """Return the mean loss of the unpadded images, and `learning_rate` times its gradient, as rows."""
         s = self._shape
         loss = self._loss_for(y, s.height, s.width, s.channels - BOX_NUMBERS)
         losses, gradient = loss(tf.reshape(answer, [s.height, s.width, s.batch, s.channels]))

@@ -106,6 +106,7 @@ def window(t: Tensor, axis: int, begin: int, length: int, channels: tuple[int, i
 
 def shift_concat(t: Tensor, axis: int, begins: Sequence[int], length: int) -> Tensor:
     """Return windows of `t` along `axis`, concatenated on the channels: [.., length, ..., len(begins) * channels]."""
+    # `low` and `high` enclose all the windows and the tensor itself.
     low = min(*begins, 0)
     high = max(max(begins) + length, t.shape[axis])
     padded = window(t, axis, low, high - low)  # padded once, then only sliced

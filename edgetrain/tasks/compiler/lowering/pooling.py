@@ -30,6 +30,7 @@ def pool_max(z: Tensor, shape: ImageShape, pool: Pool) -> tuple[Tensor, Tensor, 
     both with a window's elements on axes 1 and 3.
     """
     out = pool.out(shape)
+    # This cuts off the rows and columns that fill no whole window.
     z = window(window(z, 0, 0, out.height * pool.height), 1, 0, out.width * pool.width * shape.batch)
     z = tf.reshape(z, [out.height, pool.height, out.width, pool.width, shape.batch * shape.channels])
     peak = tf.reduce_max(z, [1, 3], keepdims=True)
@@ -40,7 +41,7 @@ def pool_max(z: Tensor, shape: ImageShape, pool: Pool) -> tuple[Tensor, Tensor, 
 
 
 def pool_gradient(d: Tensor, mask: Tensor, share: Tensor, shape: ImageShape, pool: Pool) -> Tensor:
-    """Return the gradient of the pooled activation, given that of the maxima."""
+    """Return the gradient of the pool's input, given that of the maxima. A dropped remainder gets zeros."""
     d = mask * (tf.reshape(d, share.shape) * share)
     out = pool.out(shape)
     d = tf.reshape(d, [out.height * pool.height, out.width * pool.width * shape.batch, shape.channels])
@@ -57,11 +58,11 @@ class PoolBlock:
     saved: dict[str, Tensor] = field(default_factory=dict)
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
-        """See `Block`."""
+        """Return the maxima. Scaling by a power of two and back is exact, and gives `pool_max` its mask."""
         peak, mask, share = pool_max(x * SCALE, self.shape, self.pool)
         self.saved = {"mask": mask, "share": share}
         return peak * (1 / SCALE)
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """See `Block`."""
+        """Return the input's gradient: each window's goes to its maxima."""
         return pool_gradient(d, self.saved["mask"], self.saved["share"], self.shape, self.pool), []

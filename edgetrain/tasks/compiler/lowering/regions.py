@@ -50,10 +50,12 @@ class Regions:
         label, xmin, ymin, xmax, ymax, crowd = (
             tf.slice(numbers, [i, 0], [1, batch * most]) for i in range(OBJECT_NUMBERS)
         )
+        # Each of the six numbers is a row [1, batch * most]. An empty place has the class -1.
         is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
         down = axis_of(ymin, ymax, height, MIN_SPREAD)
         right = axis_of(xmin, xmax, width, MIN_SPREAD)
 
+        # A bump is the product of a profile down and one to the right. Empty places and crowds get none.
         rows = tf.reshape(down.bumps * (is_object * (1.0 - crowd)), [height, 1, batch * most])
         bumps = tf.reshape(rows * tf.reshape(right.bumps, [1, width, batch * most]), [height * width, batch, most])
         names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
@@ -64,10 +66,14 @@ class Regions:
 
         extents = [tf.maximum(ymax - ymin, MIN_EXTENT), tf.maximum(xmax - xmin, MIN_EXTENT)]
         middles = [(ymin + ymax) * (height / 2), (xmin + xmax) * (width / 2)]
+        # This is [4, batch * most]: the centre's row and column in cells, and the logarithms of height and width.
         boxes = concat([*middles, *(tf.math.log(extent * (1 / OBJECT_SIZE)) for extent in extents)], 0)
+        # The sum of a bump over all cells is the product of the sums of its two profiles.
         self.share = box_weight / (
             tf.reduce_sum(down.bumps, 0, keepdims=True) * tf.reduce_sum(right.bumps, 0, keepdims=True)
         )
+        # Half of an object is extent * cells / 2 cells long. Its centre's error is divided by that, or by 1 if it is
+        # less.
         of_centre = [
             self.share * tf.minimum((2 / cells) / extent, 1.0) for extent, cells in zip(extents, self._map, strict=True)
         ]
@@ -77,9 +83,12 @@ class Regions:
         cell_middles = np.zeros((height, width, 1, 4), np.float32)
         cell_middles[:, :, 0, :2] = np.moveaxis(np.mgrid[:height, :width], 0, -1) + 0.5
 
+        # This is [batch, height, width]: the number of crowds that cover each cell.
         crowds = matmul(self.by_image(down.inside * (is_object * crowd)), self.by_image(right.inside), adjoint_b=True)
         self.targets = Targets(
             heat=tf.reshape(heat, [height, width, batch, classes]),
+            # The product with `owned` gives each cell its object's numbers. The centre then becomes relative to the
+            # cell.
             boxes=self.by_place(matmul(self.owned, self.by_image(boxes), adjoint_b=True)) - cell_middles,
             centres=self.by_place(matmul(self.owned * self.bumps, self.by_image(weights), adjoint_b=True)),
             counted=self.by_place(1.0 - tf.minimum(crowds, 1.0)),

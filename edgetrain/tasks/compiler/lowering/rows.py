@@ -56,6 +56,7 @@ def rows_of(model: Any) -> list[Row]:
         raise NoFastForm(f"model {model.name!r} has no layers")
     uses = _uses(inputs[0], outputs[0])
     rows = list[Row]()
+    # Tensors by identity -> the number of the row that ends in each.
     ends = {id(inputs[0]): INPUT}
 
     def end_of(tensor: Any) -> int:
@@ -63,6 +64,8 @@ def rows_of(model: Any) -> list[Row]:
         if id(tensor) not in ends:
             members = list[Any]()
             current = tensor
+            # Layers are collected backwards, up to a layer that joins several tensors, a tensor that several layers
+            # use, or the end of a known row.
             while True:
                 layer, sources = _made_by(current)
                 if len(sources) > 1:
@@ -119,6 +122,7 @@ def title_of(layer: Any) -> str:
 
 def _place_of(layer: Any) -> int:
     """Return the position of a layer, not counting the input: 1 for the first."""
+    # The position is the number of layers that this one depends on, including itself. An input has no input tensors.
     counted = {id(layer)}
     waiting = [layer]
     while waiting:

@@ -61,6 +61,7 @@ def kernel_of(layer: Any, source: ImageShape, filters: int) -> Kernel:
     height, width = extents(layer.kernel_size)
     down, right = extents(layer.strides)
     if layer.padding == "same":
+        # This divides and rounds up. The padding is what the last window reaches beyond the image, half of it in front.
         rows = -(-source.height // down)
         columns = -(-source.width // right)
         top = max((rows - 1) * down + height - source.height, 0) // 2

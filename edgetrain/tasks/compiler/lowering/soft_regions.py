@@ -41,14 +41,17 @@ def losses_and_gradient(z: Tensor, regions: Regions) -> tuple[Tensor, Tensor]:
     height, width, batch, channels = z.shape
     classes = channels - BOX_NUMBERS
     targets = regions.targets
+    # This is 1 / S for each object, [batch, 1, most].
     per_bump = regions.by_image(regions.share * (1 / BOX_WEIGHT))
 
+    # This adds values [batch, cells, most] up by the objects' classes, into [height, width, batch, classes].
     def by_class(cells: Tensor) -> Tensor:
         return regions.by_place(matmul(cells, regions.is_of_class, adjoint_b=True))
 
     in_region = by_class(regions.owned)
     evened = by_class(regions.owned * tf.minimum(per_bump * FULL_CELLS, 1.0))
     logits = tf.slice(z, [0, 0, 0, 0], [height, width, batch, classes])
+    # The last argument is w: `evened` for an object's class in its region, and `counted` elsewhere.
     scores, d_scores = _quality_focal(logits, targets.heat, targets.counted - targets.counted * in_region + evened)
     class_losses, d_classes = _cross_entropy(logits, by_class(regions.owned * regions.bumps * per_bump))
     box_errors = tf.slice(z, [0, 0, 0, classes], [height, width, batch, BOX_NUMBERS]) - targets.boxes
@@ -60,6 +63,8 @@ def losses_and_gradient(z: Tensor, regions: Regions) -> tuple[Tensor, Tensor]:
 
 def _quality_focal(logits: Tensor, wanted: Tensor, weights: Tensor) -> tuple[Tensor, Tensor]:
     p = tf.sigmoid(logits)
+    # The loss is weight * error^2 * entropy. This is the binary cross-entropy, in a form that cannot overflow. Its
+    # derivative is `error`, and that of `error` is p - p^2.
     entropy = tf.nn.relu(logits) - wanted * logits + tf.math.log(1.0 + tf.exp(-tf.abs(logits)))
     error = p - wanted
     weighted = weights * error

@@ -35,10 +35,12 @@ class StridedConvBlock(ConvBlock):
     strides: tuple[int, int] = (1, 1)
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
-        """See `Block`."""
+        """Return the activation for `x` [H, W B, cin], in the same layout of rows."""
         k = self.kernel
         out = self.kernel.out
         kernel = weights[0] * SCALE if self.pool else weights[0]
+        # The kernel's column j reads the phase (j - left) mod sw, shifted by (j - left) // sw pixels. `gathered` has
+        # these side by side, [H, W' B, kw cin]. `window` pads with zeros.
         columns = _split_phases(x, 1, self.strides[1], out.batch)
         gathered = concat(
             [
@@ -52,6 +54,8 @@ class StridedConvBlock(ConvBlock):
             ]
         )
         rows = _split_phases(gathered, 0, self.strides[0], 1)
+        # Each phase of rows is multiplied by the kernel's rows that read it, its *taps*, as a matrix [kw cin, taps
+        # cout]. The taps' results are shifted and added, as in `ConvBlock`.
         z = None
         for phase, taps in self._taps_of_rows().items():
             matrix = tf.reshape(
@@ -70,6 +74,7 @@ class StridedConvBlock(ConvBlock):
         kernel = weights[0]
         d, bias = self._begin(d, weights)
         rows: list[Tensor] = self.saved["rows"]
+        # `of_rows` has the gradient of each phase of rows, and `of_kernel` that of each kernel row, [kw cin, cout].
         of_rows: dict[int, Tensor] = {}
         of_kernel: dict[int, Tensor] = {}
         for phase, taps in self._taps_of_rows().items():
@@ -86,6 +91,8 @@ class StridedConvBlock(ConvBlock):
         gradients = [tf.transpose(joined, [2, 0, 1, 3]), *bias]
         if not need_input:
             return None, gradients
+        # This is the gradient of the gathered columns, [H, W' B, kw cin]. Each kernel column's channels are then
+        # shifted back and added to their phase of the input.
         spread = window(_join_phases(of_rows, 0, self.strides[0], 1), 0, 0, source.height)
         columns: dict[int, Tensor] = {}
         length = -(-source.width // self.strides[1]) * source.batch

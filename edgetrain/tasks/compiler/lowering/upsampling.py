@@ -11,7 +11,10 @@ from edgetrain.tasks.compiler.lowering.ops import Tensor
 
 @dataclass
 class UpsampleBlock:
-    """[H, W B, C] -> [fh H, fw W B, C]."""
+    """[H, W B, C] -> [fh H, fw W B, C], for a batch of B images of `shape`.
+
+    `height` and `width` are the factors fh and fw.
+    """
 
     shape: ImageShape
     height: int
@@ -19,14 +22,14 @@ class UpsampleBlock:
     weight_names: tuple[str, ...] = ()
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
-        """See `Block`."""
+        """Return the enlarged images. A product with ones repeats each pixel along two new axes."""
         s = self.shape
         ones = tf.constant(np.ones((1, self.height, 1, self.width, 1), np.float32))
         spread = tf.reshape(x, [s.height, 1, s.width, 1, s.batch * s.channels]) * ones
         return tf.reshape(spread, [s.height * self.height, s.width * self.width * s.batch, s.channels])
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """See `Block`."""
+        """Return the input's gradient: the sum of `d` over each pixel's window."""
         s = self.shape
         windows = tf.reshape(d, [s.height, self.height, s.width, self.width, s.batch * s.channels])
         return tf.reshape(tf.reduce_sum(windows, [1, 3]), s.rows), []

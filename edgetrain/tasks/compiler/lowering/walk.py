@@ -68,6 +68,7 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> L
         walk = _Walk(row.layers, seen, batch, is_last=row is rows[-1])
         parts.append(Part(row.sources, Chain(walk.blocks())))
         ends.append(walk.seen)
+    # This is a list, because the last row may have no block: it may consist only of a sum.
     last = parts[-1].chain.blocks[-1:]
     image = ends[-1].image
     if loss in DETECTOR_LOSSES:
@@ -153,6 +154,7 @@ class _Walk:
             block = rule(layer)
             if block is not None:
                 self.result.append(block)
+        # Later rows expect images in the layout of rows, also if this one has only passed the input on.
         if not self.is_last and self.image is not None:
             self._rows(self.image)
         return self.result
@@ -170,6 +172,7 @@ class _Walk:
         kernel = kernel_of(layer, image, int(layer.filters))
         strides = extents(layer.strides)
         has_stride_one = strides == (1, 1)
+        # `FirstConvBlock` reads the input in its original layout. It supports strides or a pool, but not both.
         is_first = self._at_input() and (has_stride_one or pool is None) and taps_of(kernel, pool) <= MAX_TAPS
         if not is_first:
             self._rows(image)
@@ -206,6 +209,7 @@ class _Walk:
         self.pixel = image is not None and image.height * image.width == 1
         was_flat = self.flat
         self.flat = True
+        # A vector needs no block. Only the model's input can be neither a vector nor an image.
         if was_flat:
             return None
         if image is None or self._at_input():
@@ -242,6 +246,7 @@ class _Walk:
 
     def _at_input(self) -> bool:
         """Return whether the next block gets the input in its original layout."""
+        # A rescaling works on each number by itself, so it leaves the layout as it is.
         return self.raw and all(isinstance(block, RescaleBlock) for block in self.result)
 
     def _needs_image(self, layer: Any, what: str) -> ImageShape:

@@ -18,6 +18,8 @@ from edgetrain.tasks.compiler.lowering.convolution import ConvBlock, Kernel
 from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, matmul
 
 Matrix = npt.NDArray[np.float32]
+# A tile's side in the input, and after the transform: one number for each interpolation point, and one for infinity.
+# The shapes below call it `points`.
 TILE: Final = len(POINTS) + 1
 MIN_CHANNELS: Final = 8
 #: Positions of the result: for a smaller image the transforms are too small to be efficient.
@@ -31,7 +33,7 @@ class Axis:
     """The matrices along one axis of an image.
 
     `cut` [points * tiles, extent] turns the image into transformed tiles, `join` turns the tiles into the result, and
-    `filters` [points, extent] transforms the kernel.
+    `filters` [points, kernel's extent] transforms the kernel.
     """
 
     tiles: int
@@ -50,6 +52,8 @@ def is_worth_it(kernel: Kernel) -> bool:
     if out.height * out.width < MIN_PLACES:
         return False
     tiles = _tiles(out.height, size) * _tiles(out.width, size)
+    # For each pair of channels, tiles take TILE^2 multiplications each, and the plain form size^2 for each result.
+    # Tiles have to save at least a third.
     return channels * out.channels <= MAX_FILTERS and 3 * TILE**2 * tiles <= 2 * size**2 * out.height * out.width
 
 
@@ -61,10 +65,12 @@ class WinogradConvBlock(ConvBlock):
     """
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
-        """See `Block`."""
+        """Return the activation for `x` [H, W B, cin], in the same layout of rows."""
         k = self.kernel
         out = k.out
         down, right = self._axes()
+        # [H, W, B cin] becomes [points * tiles, points * tiles, B cin]. The kernel's axis of length 1 broadcasts over
+        # the tiles down.
         tiles = _transform_both_axes(down.cut, right.cut, tf.reshape(x, [k.source.height, k.source.width, -1]))
         tiles = tf.reshape(tiles, [TILE, down.tiles, TILE, right.tiles * out.batch, k.source.channels])
         filters = self._filters(weights[0] * (SCALE if self.pool else 1.0))
@@ -81,6 +87,8 @@ class WinogradConvBlock(ConvBlock):
         d, bias = self._begin(d, weights)
         d = _transform_both_axes(down.join.T, right.join.T, tf.reshape(d, [out.height, out.width, -1]))
         d = tf.reshape(d, [TILE, down.tiles, TILE, right.tiles * out.batch, out.channels])
+        # The product sums over the batch and the tiles to the right, and the sum over those down: [points, points, cin,
+        # cout].
         product = tf.reduce_sum(matmul(self.saved["tiles"], d, adjoint_a=True), 1)
         kernel = _transform_both_axes(down.filters.T, right.filters.T, tf.reshape(product, [TILE, TILE, -1]))
         gradients = [tf.reshape(kernel, weights[0].shape), *bias]
@@ -107,12 +115,15 @@ class WinogradConvBlock(ConvBlock):
 
 
 def _tiles(extent: int, kernel: int) -> int:
+    # A tile gives TILE + 1 - kernel results along an axis. The division rounds up.
     return -(-extent // (TILE + 1 - kernel))
 
 
 @lru_cache
 def _axis(source: int, out: int, kernel: int, before: int) -> Axis:
     """Make the matrices for an axis with `before` zeros in front of the image."""
+    # These are Winograd's A [TILE, step], G [TILE, kernel] and B [TILE, TILE]. For a tile d and a kernel g, the results
+    # are A^T ((G g) * (B d)). Places outside the image are left out of `cut`, which is the same as zeros.
     results, filters, images = (np.array(matrix, np.float64) for matrix in minimal_filtering(kernel, TILE))
     tiles = _tiles(out, kernel)
     step = TILE + 1 - kernel

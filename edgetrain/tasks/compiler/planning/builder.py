@@ -90,6 +90,7 @@ class Builder:
     def reshaped(self, tensor: Tensor, shape: Sequence[int], *, as_batch: bool = True) -> Tensor:
         """Return a tensor with another shape for each example, in which one extent may be -1. It adds no step."""
         number = self._numbers[id(tensor)][1]
+        # NumPy resolves the -1 and checks the size, on an array that takes no memory.
         whole = np.broadcast_to(0, self.images[number].size).reshape(shape).shape
         return self._tensor(number, (None, *whole) if as_batch else whole)
 
@@ -101,6 +102,7 @@ class Builder:
         if isinstance(value, Variable) and id(value) in self._places:
             return self._tensor(self._step("parameter", [], [value], shape=image), (None, *shape))
         numbers = np.ravel(np.asarray(value, np.float32))
+        # A constant step may have one value that stands for all.
         if (numbers == numbers[0]).all():
             numbers = numbers[:1]
         if len(numbers) > MAX_VALUES or not np.isfinite(numbers).all():
@@ -145,6 +147,7 @@ class Builder:
         )
         images = [self.images[source] for source in sources]
         shapes = [tuple(variable.shape) for variable in weights]
+        # The engine's own rule for this operator gives the result's shape.
         self.images.append(Image(*KINDS[operator].shapes(step, images, shapes).result))
         self.steps.append(step)
         return len(self.steps)

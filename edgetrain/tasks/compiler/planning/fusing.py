@@ -17,6 +17,7 @@ def fused(steps: Sequence[PlanStep], images: Sequence[Image]) -> tuple[PlanStep,
     `images` has each result's shape.
     """
     kept = dict(enumerate(steps, 1))
+    # There are three passes: count each result's readers and drop unread steps, join steps, and number them anew.
     readers = Counter[int]()
     for number in reversed(list(kept)):
         if readers[number] or number == len(steps):
@@ -28,6 +29,7 @@ def fused(steps: Sequence[PlanStep], images: Sequence[Image]) -> tuple[PlanStep,
         has_equal_shapes = len({images[source] for source in step.sources}) == 1
         for source in sorted(step.sources, reverse=True):
             if source and readers[source] == 1 and has_equal_shapes and (joined := _joined(kept[source], step, source)):
+                # The joined step takes the later place, where all of its sources are computed.
                 kept[number] = joined
                 del kept[source]
                 break
@@ -39,8 +41,10 @@ def fused(steps: Sequence[PlanStep], images: Sequence[Image]) -> tuple[PlanStep,
 
 def _joined(first: PlanStep, second: PlanStep, number: int) -> PlanStep | None:
     """Return one step that does both, or None. `number` is that of the first."""
+    # `is_linear`: the first step can end in an activation, and has none yet. A convolution's `size` is its pool.
     is_linear = "relu" in KINDS[first.operator].settings and not (first.relu or first.activation)
     is_pooled = first.size != (1, 1)
+    # A relu never decreases, so it commutes with a max-pool, and may join a pooled step. Other activations may not.
     if second.operator == "relu" and is_linear:
         return first.model_copy(update={"relu": True, "leak": second.leak, "cap": second.cap})
     if second.operator == "activation" and is_linear and not is_pooled:
@@ -48,6 +52,7 @@ def _joined(first: PlanStep, second: PlanStep, number: int) -> PlanStep | None:
     if second.operator == "max_pooling" and second.padding == "valid" and second.pool_strides is None:
         can_pool = first.operator in ("convolution", "depthwise") and not (is_pooled or first.activation)
         return first.model_copy(update={"size": second.size}) if can_pool else None
+    # A normalisation can add one further source to its result, as a residual connection does.
     others = [source for source in second.sources if source != number]
     if (
         second.operator == "add"

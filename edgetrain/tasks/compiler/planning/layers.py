@@ -30,12 +30,14 @@ def _add_convolution(plan: Builder, layer: Any, x: Tensor, operator: PlannedOper
     """Add the step of a convolution or a depthwise one, without its activation."""
     padding = layer.padding
     *pixels, channels = shape_of(x)
+    # The engine has no groups, but one group for each channel is the same as a depthwise convolution.
     if getattr(layer, "groups", 1) > 1:
         expect(layer, groups=channels)
         operator = "depthwise"
     if operator == "depthwise" and (times := prod(kernel.shape[-2:]) // channels) > 1:
         # A depthwise step has one filter for each channel, so a depth multiplier repeats the channels first.
         x = plan.reshaped(plan.add("upsampling", [plan.reshaped(x, (-1, 1))], size=(1, times)), (*pixels, -1))
+    # Causal padding is zeros before the series, as many as the dilated kernel reaches back.
     if padding == "causal":
         x = bordered(plan, x, [(layer.dilation_rate[0] * (layer.kernel_size[0] - 1), 0)])
         padding = "valid"
@@ -75,6 +77,7 @@ def _global(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor
     pooled = partial(reduced, plan, operator, axis=range(1, len(shape_of(inputs))), keepdims=layer.keepdims)
     if mask is None:
         return pooled(inputs)
+    # The mean over the unmasked steps is mean(inputs * mask) / mean(mask), with the mask as [steps, 1].
     counted = plan.reshaped(all_of(plan, [mask], inputs.shape[1]), (-1, 1))
     return pooled(inputs * counted) / pooled(counted)
 
@@ -89,6 +92,7 @@ def _dropout(plan: Builder, layer: Any, inputs: Tensor, spatial: tuple[int | Non
     if batch is not None:
         raise NoPlan("its noise_shape has a number for the batch's axis: expected None")
     shape = tuple(noise_extent or extent for noise_extent, extent in zip(extents, shape_of(inputs), strict=True))
+    # A dropout of ones in the noise's shape gives the factors, which are broadcast along its axes of length 1.
     return combined(plan, "multiply", [inputs, plan.add("dropout", [plan.repeated(1, shape)], rate=layer.rate)])
 
 
@@ -122,6 +126,7 @@ def _attention(plan: Builder, layer: Any, query: Tensor, value: Tensor, key: Ten
     for _, x in pairs:
         set_keras_mask(x, None)  # as the layer does
     sources = [projected(*pair) for pair in pairs]
+    # The step's sources are queries, keys and values, and optionally both masks. A missing one is all ones.
     if query_mask is not None or key_masks:
         sources += [all_of(plan, [query_mask], query.shape[1]), all_of(plan, key_masks, value.shape[1])]
     heads = plan.add(
@@ -146,6 +151,7 @@ def _masks_of_keys(plan: Builder, settings: Mapping[str, Any]) -> list[Tensor]:
 def _embedding(plan: Builder, layer: Any, inputs: Any) -> Tensor:
     shape = shape_of(inputs) if is_batch(inputs) else tuple(np.shape(inputs))
     ids = inputs if is_batch(inputs) else plan.repeated(inputs, shape)
+    # The ids become one row. Constant ids, such as positions, give a result that is the same for all examples.
     rows = plan.add("embedding", [plan.reshaped(ids, (1, prod(shape)))], [layer.embeddings])
     return plan.reshaped(rows, (*shape, layer.output_dim), as_batch=is_batch(inputs))
 
@@ -170,6 +176,7 @@ def _upsampling(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 
 def _borders(sign: int, setting: str, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    # `sign` is 1 for padding and -1 for cropping. `setting` names the layer's attribute with (before, after) by axis.
     return bordered(plan, inputs, (sign * np.reshape(getattr(layer, setting), (-1, 2))).tolist())
 
 
@@ -196,6 +203,7 @@ def _time_distributed(plan: Builder, layer: Any, inputs: Tensor, mask: Tensor = 
 
 
 def _repeated(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    # The vector becomes a series of one step, which is upsampled to n steps.
     return plan.add("upsampling", [plan.reshaped(inputs, (1, -1))], size=(1, layer.n))
 
 

@@ -25,6 +25,8 @@ def fill_in_masks(call: BoundArguments) -> Any:
         if any(isinstance(part, KerasTensor) for part in tree.flatten(value))
     }
     for name, value in tensors.items():
+        # This is Keras's rule: a single tensor argument fills `mask`, and each of several fills one such as
+        # `query_mask`.
         argument = "mask" if len(tensors) == 1 else f"{name}_mask"
         if argument in call.signature.parameters and call.arguments.get(argument) is None:
             call.arguments[argument] = tree.map_structure(get_keras_mask, value)

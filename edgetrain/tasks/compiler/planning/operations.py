@@ -56,6 +56,7 @@ def _pair(plan: Builder, operator: PlannedOperator, first: Any, second: Any) -> 
         scale, offset = (1.0, float(second)) if operator == "add" else (float(second), 0.0)
         return plan.add("rescaling", [first], scale=scale, offset=offset)
     second_shape = tuple(second.shape if hasattr(second, "shape") else np.shape(second))
+    # As in NumPy, missing leading axes have length 1. A weight or a constant must not extend along the batch.
     batch, *example_shape = (1,) * (1 + len(shape) - len(second_shape)) + second_shape
     if batch != (None if is_batch(second) else 1) or len(example_shape) != len(shape):
         raise NoPlan(f"it joins the shapes {list(first.shape)} and {list(second_shape)}")
@@ -63,6 +64,7 @@ def _pair(plan: Builder, operator: PlannedOperator, first: Any, second: Any) -> 
 
 
 def _subtract(plan: Builder, _: Any, x1: Any, x2: Any) -> Tensor:
+    # `_pair` can negate only a batch, so a weight is subtracted as -(-x1 + x2).
     if isinstance(x2, Variable) or (isinstance(x2, KerasTensor) and not is_batch(x2)):
         return _pair(plan, "multiply", _pair(plan, "add", _pair(plan, "multiply", x1, -1), x2), -1)
     return _pair(plan, "add", x1, _pair(plan, "multiply", x2, -1) if is_batch(x2) else -np.asarray(x2, np.float32))
@@ -76,6 +78,7 @@ def _divide(plan: Builder, _: Any, x1: Any, x2: Any) -> Tensor:
 
 def _axes(x: Tensor, axis: int | Sequence[int] | None) -> list[int]:
     """Return axes of a batch as axes of an example."""
+    # The batch's axis becomes -1, and is refused. So is None, which means all axes, including the batch's.
     axes = sorted(one % (1 + len(shape_of(x))) - 1 for one in ([0] if axis is None else np.ravel(axis).tolist()))
     if axes[0] < 0:
         raise NoPlan("it works along the batch's axis")
@@ -102,6 +105,8 @@ def reduced(plan: Builder, operator: PlannedOperator, x: Tensor, axis: Any, *, k
     end = axes[-1] + 1
     if len(axes) != end - first:
         raise NoPlan("its axes are not neighbours")
+    # Reducing all axes but the channels is a pool over the whole image. Otherwise the example becomes an image [before,
+    # reduced, after], which is pooled along its width.
     if first == 0 and end == len(shape) - 1 < RANK_OF_IMAGE:
         pooled = plan.add(operator, [x], size=image_of(shape)[:2])
     else:
@@ -118,6 +123,7 @@ def _sum(plan: Builder, operation: Any, x: Tensor) -> Tensor:
 def bordered(plan: Builder, x: Tensor, borders: Sequence[Sequence[int]]) -> Tensor:
     """Add zeros before and after the first axes of an example, or remove numbers where a border is negative."""
     shape = shape_of(x)
+    # The borders are extended to the engine's three axes. A crop reads zeros outside its source, so it also pads.
     whole = [*[(0, 0)] * (RANK_OF_IMAGE - len(shape)), *borders, *[(0, 0)] * (len(shape) - len(borders))]
     if not any(map(any, whole)):
         return x
@@ -133,6 +139,7 @@ def _get_item(plan: Builder, _: Any, x: Tensor, key: Any) -> Tensor:
         raise NoPlan("its index is computed")
     ellipsis_at = keys.index(...) if ... in keys else len(keys)
     indexed_axes = sum(index is not None and index is not ... for index in keys)
+    # The ellipsis, or else the end, is filled with whole slices, so each axis has a key. `keys[0]` is the batch's.
     keys[ellipsis_at : ellipsis_at + 1] = [slice(None)] * (1 + len(shape) - indexed_axes)
     ranges = [
         range(extent)[index]
@@ -142,6 +149,7 @@ def _get_item(plan: Builder, _: Any, x: Tensor, key: Any) -> Tensor:
     if keys[0] != slice(None) or any(span.step != 1 for span in spans):
         raise NoPlan("it takes a part of the batch, or a slice with a step")
     cut = bordered(plan, x, [(-span.start, span.stop - extent) for span, extent in zip(spans, shape, strict=True)])
+    # The crop keeps all axes. NumPy works out the final shape, with dropped and new axes, on an array without memory.
     return plan.reshaped(cut, np.broadcast_to(0, shape)[tuple(keys[1:])].shape)
 
 
@@ -153,6 +161,7 @@ def _reshape(plan: Builder, operation: Any, x: Tensor) -> Tensor:
 
 
 def _expand(plan: Builder, operation: Any, x: Tensor) -> Tensor:
+    # The batch's unknown length is written as 0, which shows whether that axis is still the first afterwards.
     shape = np.expand_dims(np.broadcast_to(0, [extent or 0 for extent in x.shape]), operation.axis).shape
     if is_batch(x) and shape[0]:
         raise NoPlan("it changes the batch's axis")

@@ -37,6 +37,7 @@ def recurrent(
         raise NoPlan("it is called with initial_state")
     steps, inputs = shape_of(sequences)
     planned = PlannedCell(
+        # Only a GRU has `reset_after`. Without it, its reset gate applies before the product with the recurrent kernel.
         kind=CELLS[type(cell)] if getattr(cell, "reset_after", True) else "gru_reset_before",
         activation=_name_of(cell.activation),
         gate_activation=_name_of(cell.recurrent_activation) if hasattr(cell, "recurrent_activation") else "sigmoid",
@@ -46,6 +47,7 @@ def recurrent(
         zeroed=layer.zero_output_for_mask and mask is not None,
     )
     factors = _factors(plan, cell, cell.dropout, inputs), _factors(plan, cell, cell.recurrent_dropout, cell.units)
+    # The step always has these four sources. A missing mask and the factors without dropout are all ones.
     sources = [sequences, all_of(plan, [mask], steps), *factors]
     outputs = plan.add("recurrent", sources, [cell.kernel, cell.recurrent_kernel, cell.bias], cell=planned)
     return outputs if layer.return_sequences else plan.reshaped(outputs, (cell.units,))

@@ -51,6 +51,7 @@ def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanS
     if spec.loss not in LOSSES:
         raise NoPlan("it has a loss that the engine lacks" if spec.loss == OWN else f"the loss {spec.loss}")
     modes = fixed_modes(model)
+    # The engine uses one plan for training and for inference, so the model has to give the same steps in both.
     steps, in_inference = (
         _Walk(spec, variables, modes, training=training).through(model) for training in (True, False)
     )
@@ -58,9 +59,11 @@ def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanS
         raise NoPlan("it uses other layers in training than in inference")
     if unused := set(range(len(variables))) - {weight for step in steps for weight in step.weights}:
         raise NoPlan(f"weight {spec.weights[min(unused)].name} is not used by a layer, a sum or a product")
+    # The last step carries the factor by which the engine multiplies the gradients, as the LiteRT program does.
     if steps and spec.label_scale is not None:
         steps = (*steps[:-1], steps[-1].model_copy(update={"gradient_scale": spec.gradient_scale}))
     try:
+        # The result is not needed: laying the plan out validates it as the engine will.
         laid_out(spec.model_copy(update={"plan": steps}))
     except ProgramInvalid as error:
         raise NoPlan(str(error)) from error
@@ -105,6 +108,7 @@ class _Walk:
         ):
             answer = model(self._plan.input)
         last = self._plan.number(answer)
+        # A plan's last step is its output, so any steps after the answer's are dropped.
         return fused(self._plan.steps[:last], self._plan.images)
 
     def _operation(self, operation: Any, /, *args: Any, **kwargs: Any) -> Tensor:
@@ -165,6 +169,7 @@ class _Walk:
         self._trainings[-1] = training
         if kind in LAYERS:
             self._refuse_outside_recurrent(kind)
+            # A dropout that is always called with training=False does nothing.
             if isinstance(layer, Dropout) and self._modes.get(id(layer)) is False:
                 return call.args[0]
             if differs_in_training(layer) and bool(training) != self._mode:
@@ -200,6 +205,7 @@ class _Walk:
             raise NoPlan(f"it converts computed numbers to {wanted.dtype}")
         if len(x.shape) == len(wanted.shape):
             return x
+        # A 1 is appended and the shape is cut to the wanted rank, which either adds that axis or removes the last one.
         return self._plan.reshaped(x, (*shape_of(x), 1)[: len(wanted.shape) - 1])
 
     def _in_graph(self, operation: Any) -> Callable[..., Any]:
