@@ -108,8 +108,8 @@ class Promotions:
     def point(self, manifest: Manifest, models: ObjectStore, before: str | None) -> None:
         """Make the manifest's version the live one, on condition that the pointer's content is still `before`.
 
-        `before` is an earlier result of `standing`, and None if there was no pointer.
         It then waits until the containers' cached copies of the pointer have expired.
+        `before` is an earlier result of `standing`, and None if there was no pointer.
 
         Raises:
             PromotionFailed: another promotion is in progress.
