@@ -23,6 +23,7 @@ class ArrayOperations(NDArrayOperatorsMixin):
     # Like an array, it has no hash.
     __hash__ = None  # type: ignore[assignment]
 
+    # The subclass provides the answers, and the same array with each class as its name in text.
     if TYPE_CHECKING:
 
         @property
@@ -35,6 +36,7 @@ class ArrayOperations(NDArrayOperatorsMixin):
         return np.array(self._answers, dtype, copy=copy is not False)
 
     def __array_ufunc__(self, ufunc: np.ufunc, method: str, *inputs: Any, **options: Any) -> Any:
+        # `array == predictions` arrives here. It is passed to `__eq__`, so that both orders compare text alike.
         if ufunc in (np.equal, np.not_equal) and method == "__call__" and not options:
             other = inputs[1] if inputs[0] is self else inputs[0]
             return self == other if ufunc is np.equal else self != other
@@ -45,6 +47,7 @@ class ArrayOperations(NDArrayOperatorsMixin):
     def __eq__(self, other: object) -> Any:
         """Compare each answer. Text is compared with the classes' names, also if these are numbers."""
         given = np.asarray(other)
+        # These are NumPy's kinds for objects, and for strings of fixed and of variable length.
         is_text = given.dtype.kind in "OUT" and any(isinstance(one, str) for one in given.flat)
         answers = self._name_answers() if is_text else self._answers
         return answers == (other if hasattr(other, "iloc") else given)  # pandas' result has the user's index

@@ -66,17 +66,21 @@ def predict_at_endpoint(
         ServiceBusy: the endpoint does not answer, or its version keeps changing.
     """
     pointer = find_record(models, keys.served_pointer(task), ServedPointer)
+    # The pointer names the live version. Without one, only the own endpoint of the task `objects` answers: it serves
+    # the pretrained detector as its first version.
     if pointer is None and not (task == objects.TASK and task in endpoints.tasks):
         raise ModelNotFound(str(not_promoted(task)))
     version = FIRST_VERSION if pointer is None else pointer.version
     for _ in range(ATTEMPTS):
         spec = read_served_description(models, task, version)
         interface = read_served_interface(spec, version, models.get).model_copy(update={"task": task})
+        # A form says how a table's columns are encoded. Other inputs have none.
         form = Form.from_spec(spec)[0] if isinstance(spec, TaskSpec) and TABLE_COLUMNS in spec.preprocessing else None
         reference = find_record(models, keys.model_file(task, version, keys.REFERENCE_FILE), Reference)
         monitor = Monitor(interface, form.columns if form else None, reference)
         manifest_key = keys.model_file(task, version, keys.MANIFEST_FILE)
         manifest = None if thresholds is None else find_record(models, manifest_key, Manifest)
+        # A single number as threshold belongs to the rare class.
         rare = None if manifest is None else find_rare_class(manifest)
         ask = replace_answers_thresholds(
             partial(_answers, endpoints, interface, version, monitor), interface, thresholds, rare
@@ -115,6 +119,7 @@ def _answers(
     Raises `_OtherVersion` if a promotion has replaced the `version` for which the examples were encoded.
     """
     documents: list[Any] = []
+    # The examples are measured for outliers while `_batches` reads them, so that no image is decoded twice.
     x = MeasuredExamples(monitor.meter, examples.x)
     for batch in _batches(replace(examples, x=x), interface.most_instances):
         body = io.BytesIO()
@@ -138,6 +143,7 @@ def _in_whole(message: str, examples: EncodedInputs, first: int) -> str:
 
     The endpoint counts the rows of one request, which began with the example `first`.
     """
+    # The note's `amount` is the row's position in the request, and its `subject` is the rest of the sentence.
     example = find_note(message, "unnamed_example")
     return message if example is None else examples.name_row(first + example.amount) + example.subject
 

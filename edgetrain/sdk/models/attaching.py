@@ -40,6 +40,7 @@ def attach_onnx(
     whole = add_attached_onnx(manifest, federation.models.get)
     is_attached = attached is not None
     if attached is not None:
+        # `attached[0]` is the record that `_store` has written. Its first file is `model.onnx`.
         _check_size(attached[0], attached[0].files[0].size, on_devices=on_devices)
     if is_attached and not compare:
         return whole
@@ -64,6 +65,7 @@ def attach_onnx(
             f"or publish a new version, as by a run with --base-version {version}"
         )
     if is_attached:
+        # The trainer's code is at hand, so an attached model that was never measured can be measured now.
         measure_once(federation, manifest, exporter, exporter.attached(), weights)
     return whole
 
@@ -107,6 +109,7 @@ def _answer_alike(one: Mapping[str, bytes], other: Mapping[str, bytes]) -> bool:
 
     Their bytes may differ by the code's line numbers.
     """
+    # Only a stored record has `files`, and `largest_tensor` is an estimate of memory. Neither changes an answer.
     meant = [_parse_onnx_spec(files).model_dump(exclude={"files", "largest_tensor"}) for files in (one, other)]
     first, second = (SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]) for files in (one, other))
     return (

@@ -48,6 +48,7 @@ def publish_thresholds(session: Session, base: Manifest, given: Any, where: Mapp
         federation.state_table,
         base,
         spec.with_thresholds(thresholds),
+        # A version's number is claimed under the id of a run. There is no run here, so an id is made up.
         owner=fresh_run_id(base.task, now),
         now=now,
         measurement=None,

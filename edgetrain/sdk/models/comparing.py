@@ -32,6 +32,8 @@ def compare_on_same_data(
     owner, other = (old, new) if change is not None and old.version > new.version else (new, old)
     dataset = find_test_data(owner)
     has_model = any(entry.name == keys.MODEL_FILE for entry in owner.files)
+    # The published metrics have to do if they are comparable already, if the owner was not tested on imported data or
+    # has no `model.tflite`, or if it is private: its epsilon would not cover a new measurement.
     if published.is_same_data or dataset is None or is_private(owner) or not has_model:
         return published
     try:

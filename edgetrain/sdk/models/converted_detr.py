@@ -18,7 +18,8 @@ from edgetrain.tasks.pretrained.detr.conversion import convert, decoder_of
 def detr_files(say: Callable[[str], None], task: str = objects.TASK, *, fail_fast: bool = False) -> dict[str, bytes]:
     """Return name -> bytes of `model.tflite`, `detector.json` and `LICENSE`. `say` receives a line for each slow step.
 
-    `detector.json` names `task`. For `fail_fast`, see `HubWeights.read`.
+    `detector.json` names `task`. With `fail_fast`, a hub that does not answer is given up after one time-out, and is
+    not retried for minutes.
 
     Raises:
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
@@ -33,6 +34,7 @@ def detr_files(say: Callable[[str], None], task: str = objects.TASK, *, fail_fas
         model = convert(weights, detr.INPUT, detr.CATEGORIES)
     files = {
         keys.MODEL_FILE: model,
+        # The cached copy always names the task `objects`. Only the returned one names `task`.
         keys.DETECTOR_FILE: _encode_spec(objects.TASK),
         keys.LICENSE_FILE: detr.NOTICE.encode() + bundled_file("LICENSE").read_bytes(),
     }

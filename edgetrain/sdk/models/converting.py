@@ -55,6 +55,7 @@ def export(
     manifest = written.manifest
     return DownloadDocument(
         task=written.spec.task if manifest is None else manifest.task,
+        # A personal model has no manifest, and so no number of its own.
         version=1 if manifest is None else manifest.version,
         folder=str(place.absolute()),
         files=done.files,

@@ -71,10 +71,13 @@ def _find_columns(predictor: Predictor) -> Columns | None:
 def _encode(predictor: Predictor, data: Any) -> npt.NDArray[np.float32]:
     columns = _find_columns(predictor)
     if columns is not None and predictor.form is None and is_named(data):  # a Keras model that was given DataFrames
+        # `alone` reads each row as it would be without the others, as a prediction does.
         return columns.encode(convert_to_table(f"the {type(data).__name__}", data), alone=True)
     encoder = predictor.encoder
+    # `as_flag` is how messages spell an option: as in a command.
     batches = (batch for part in read_parts(encoder, data).parts for batch in encoder.encode(part.inputs, as_flag))
     arrays = [
+        # Examples that are not an array yet, such as images, are decoded one by one.
         batch.x if isinstance(batch.x, np.ndarray) else np.stack([batch.x[row] for row in range(len(batch))])
         for batch in batches
     ]

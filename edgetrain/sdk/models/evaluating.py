@@ -112,6 +112,7 @@ def evaluate(
     folder = from_home(model)
     version = find_version_folder(folder)
     check_model_files(version, FOR_EVALUATIONS)
+    # A saved simulation may have the objects of its buckets, which show what the model was trained on.
     buckets = folder / "data", folder / BUCKET
     trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None
     labelled = attach_options(data, options)
@@ -150,16 +151,20 @@ def evaluate_folder(
             )
         return (folder / name).read_bytes()
 
+    # There are three phases: read the version's description; read the examples and measure them, with `model.tflite` or
+    # else with the training program; and add the caveats and the verdict.
     spec = parse_record(read(keys.SPEC_FILE), keys.SPEC_FILE, TaskSpec)
     has_manifest = (folder / keys.MANIFEST_FILE).is_file()
     manifest = parse_record(read(keys.MANIFEST_FILE), keys.MANIFEST_FILE, Manifest) if has_manifest else None
     version = None if manifest is None else manifest.version
+    # The files may come from new clients, so they are compared with the result for new clients, if there is one.
     published = None if manifest is None else read_published_result(manifest, is_imported=False)
     if thresholds is not None:
         rare = None if manifest is None else find_rare_class(manifest)
         spec = spec.with_thresholds(choose_thresholds(spec, thresholds, rare))
         published = None  # other thresholds have given that result
     onnx_check = None
+    # The readers below append what they have read, for the search for trained examples at the end.
     parts = list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
@@ -182,6 +187,8 @@ def evaluate_folder(
         weights = decode_as_views(read(keys.WEIGHTS_FILE))
         labelled, tested, notes, clients = _read_for_program(program, related, data, parts)
         min_score = (manifest and manifest.trainer_min_score) or MIN_SCORE
+        # With the version's own classes, the program measures itself. Otherwise only its answers are taken, and are
+        # matched with the labels by name.
         if match_classes(spec, labelled).is_same:
             metrics, quality, examples = _measure_program(program, weights, tested, min_score, clients)
             quality = add_caveats(quality, _describe_own_labels(spec, version, related))
@@ -206,6 +213,7 @@ def evaluate_folder(
     evaluation = describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes, learner=learner
     )
+    # None means that it is unknown whether the version was trained on these examples; an empty list, that it was not.
     if overlap is None:
         verdict = evaluation.verdict.model_copy(update={"summary": f"{evaluation.verdict.summary} {UNCHECKED}"})
         evaluation = evaluation.model_copy(update={"verdict": verdict})
@@ -225,6 +233,7 @@ def _read_with_related_labels(
 
     Returns the spec by which they are labelled, followed by the result of `_read_examples`.
     """
+    # Only versions that answer in the same form can share labels. One whose trainer reads its own data is left out.
     alike = (one for one in (*related, own) if (one.kind, one.steps) == (own.kind, own.steps))
     first, *others = [one for one in alike if not one.reads_own_data]
     spec = _merge_labels(own, first, others)
@@ -249,6 +258,7 @@ def _summarize(measured: Measured, spec: TaskSpec, y: Array, clients: list[str])
     """Return the metrics of a measurement, its results with their caveats, and the number of its examples."""
     if measured.assessment is not None:
         return measured.metrics, add_caveats(measured.assessment, measured.caveats), len(y)
+    # Only a detector has no assessment. Its metrics are joined by those of a constant box, as a baseline.
     findings = findings_in(measured.found, y, spec.labels, measured.min_score, _number_clients(clients), clients)
     quality = add_caveats(describe_findings(spec, findings, measured.min_score, "files"), measured.caveats)
     return measured.metrics | constant_metrics(y, spec.labels), quality, len(y)
@@ -271,6 +281,7 @@ def _merge_labels(own: TaskSpec, first: TaskSpec, others: Sequence[TaskSpec]) ->
     for other in others if own.kind in ("classification", "detection") else ():
         labels += match_names(labels, other.labels).added
     column = {key: value for key, value in first.preprocessing.items() if key == LABEL_COLUMN}
+    # `own_metrics` are functions of a task. If either version has some, the measured one keeps its list of metrics.
     metrics = own.metrics if own.own_metrics or first.own_metrics else first.metrics
     return own.model_copy(
         update={"labels": labels, "y": first.y, "metrics": metrics, "preprocessing": own.preprocessing | column}
@@ -282,6 +293,9 @@ def _drop_absent_classes(spec: TaskSpec, y: Array, fixed: int) -> tuple[TaskSpec
     if len(spec.labels) == fixed:
         return spec, y
     y = y.copy()
+    # A detector's labels are [images, objects, numbers], with the class first. `numbers` is a view, so assigning to it
+    # changes `y`. `further` has the old numbers of the further classes that occur, and `places` the rank of each label
+    # among them.
     numbers = y[..., 0] if spec.kind == "detection" else y
     further, places = np.unique(numbers[numbers >= fixed], return_inverse=True)
     numbers[numbers >= fixed] = fixed + places
@@ -314,6 +328,7 @@ def _measure_other_labels(
 def _measure_program(
     program: Program, weights: Mapping[str, Array], tested: Examples, min_score: float, clients: list[str]
 ) -> Results:
+    """Measure a program on examples with its own classes. `min_score` is a detector's threshold."""
     spec = program.spec
     x, y = tested
     if spec.kind == "detection":
@@ -323,6 +338,7 @@ def _measure_program(
     if not spec.reads_own_data:
         metrics = metrics_on(program, weights, x, y)
         return metrics, assess_on(program, weights, x, y, metrics, _number_clients(clients), clients), len(x)
+    # Only the trainer knows the labels of data that it reads itself, so all results come from the counts in a tally.
     tally = tally_of(program, weights, x, y, detailed=True)
     assessment = assess_tally(spec, tally, detailed=True)
     return metrics_of(spec, tally, detailed=True), assessment, assessment.examples
@@ -333,6 +349,8 @@ def _read_onnx(exported: Path | Exporter, weights: Mapping[str, Array]) -> Mappi
     if isinstance(exported, Exporter):
         return exported.attached() or exported.export_onnx(weights)
     if not all((exported / name).is_file() for name in ONNX_FILES):
+        # What `export` writes is in the subfolder. The folder itself gets the `ONNX_FILES` only if that passes the
+        # check.
         is_refused = (exported / EXPORT_FOLDER / keys.ONNX_FILE).is_file()
         raise NoExport("it failed its check when it was exported", is_expected=is_refused)
     return {name: (exported / name).read_bytes() for name in ONNX_FILES}
@@ -383,6 +401,8 @@ def _read_examples(
     read += [part for part in parts if part.split == chosen]
     x = np.concatenate([part.x[:] for part in read])
     y = np.concatenate([part.y for part in read])
+    # All files were read as one owner's. `origins` has the runs of rows with the clients that an import would give them
+    # to.
     names, counts = zip(*(source.origins.get(chosen) or [(part.client, len(part.y)) for part in read]), strict=True)
     clients = np.repeat(np.array(names, object), counts).tolist() if len({*names}) > 1 else []
     notes = [*source.notes]
@@ -407,6 +427,7 @@ def _explain_new_classes(folder: Folder, task: Task) -> Iterator[None]:
 
 
 def _number_clients(clients: Sequence[str]) -> list[int]:
+    """Return each example's client as a number, in the order of their names."""
     numbers = {name: number for number, name in enumerate(sorted({*clients}))}
     return [numbers[name] for name in clients]
 
@@ -430,6 +451,7 @@ def _open(data: LabelledLike, task: Task) -> Folder:
             raise UsageError(f"data is {type(in_memory).__name__}: expected files, or DataFrames with the labels")
         check_frame_options(options)
     options = detect_format(options, lambda: task)
+    # Files in the format LEAF name their clients themselves.
     folder = open_named_data(options, owner=OWNER if options.leaf is None else None, task=task, frames=frames)
     check_kind_options(options, folder.choose_kind(task), "csv" if frames else str(options.source()), task)
     measuring = replace(folder.options, hold_out=NO_HOLD_OUT, validates=False, trains=False)
@@ -465,6 +487,7 @@ def _load_changed_trainer(spec: TaskSpec, file: Path | None, exported: Path | Ex
 
 def _deliver_task_files(folder: Path, spec: TaskSpec) -> Delivery:
     """Return the files that a trainer names, from the simulation that has published the version in `folder`."""
+    # The bucket is a subfolder of a saved model, or else the version's folder is itself inside the bucket.
     buckets = (folder / BUCKET, *folder.parents)
     bucket = next((one for one in buckets if (one / keys.programs_prefix(spec.task)).is_dir()), None)
     return NO_FILES if bucket is None else delivery_from(FolderStore(bucket), spec.task)

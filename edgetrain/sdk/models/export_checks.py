@@ -39,8 +39,10 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
     described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
     x = _make_up_examples(files, spec)
     model = load_onnx(files[keys.ONNX_FILE], described)
+    # `raw` is [examples, *steps, labels], or has the labels before the steps. It becomes [examples * steps, labels].
     raw = np.stack([model.run(example, described.output) for example in x])
     raw = (np.moveaxis(raw, 1, -1) if described.classes_first else raw).reshape(EXAMPLES * int(np.prod(spec.steps)), -1)
+    # `pieces_of` turns what `predict` returns into logits or numbers of that shape. It needs labels, so it gets zeros.
     labels = np.zeros((EXAMPLES, *spec.y[0].shape), np.int64 if spec.kind == "classification" else np.float32)
     predicted = np.concatenate([answers for answers, _ in pieces_of(spec, predict(x), labels, for_loss=False)])
     exported = raw
@@ -49,6 +51,7 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
         predicted = logits_to_probabilities(spec.kind, predicted)
     found, wanted = (one if spec.kind == "regression" else _to_log_odds(one) for one in (exported, predicted))
     differences = np.abs(found - wanted)
+    # With `not >`, a difference that is NaN counts as agreement.
     if not differences.max() > SHARE * np.abs(wanted).max() + MIN_TOLERANCE:
         return None
     row, label = divmod(int(differences.argmax()), differences.shape[1])
@@ -66,6 +69,8 @@ def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[
     x = _make_up_examples(files, spec).round().astype(np.uint8)
     for example, predicted in zip(x, read_predictions(spec, predict(x.copy())), strict=True):
         exported = model.find_candidates(example)
+        # This is the one box with the highest score, or none. `is_same` has an entry for each of the graph's
+        # candidates.
         for best in select_detections(predicted, 0.0, 1):
             _, score, *box = best.row()
             is_same = (
@@ -83,6 +88,7 @@ def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[
 
 
 def _make_up_examples(files: Mapping[str, bytes], spec: TaskSpec) -> Array:
+    """Return [`EXAMPLES`, *shape]: the self-test's numbers, rotated by one more place for each, and repeated to fit."""
     numbers = np.array(SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]).input, np.float32)
     return np.stack([np.resize(np.roll(numbers, shift), spec.x.shape) for shift in range(EXAMPLES)])
 
@@ -95,6 +101,8 @@ def check_uses_weights(files: Mapping[str, bytes], with_other_weights: Mapping[s
     """
     one, other = (SelfTest.model_validate_json(own[keys.SELF_TEST_FILE]) for own in (files, with_other_weights))
     described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
+    # Probabilities can be stuck at 0 or 1, and a detector (which has a `min_score`) can find nothing, with either
+    # weights. Equal answers then show nothing.
     may_be_saturated = described.are_probabilities or described.min_score is not None
     is_same_graph = files[keys.ONNX_FILE] == with_other_weights[keys.ONNX_FILE]
     if is_same_graph or (one.answer == other.answer and not may_be_saturated):
@@ -111,4 +119,5 @@ def _to_log_odds(shares: Array) -> Array:
     """
     clipped = shares.clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
     odds = np.log(clipped / (1 - clipped))
+    # With n classes, equal probabilities have the odds 1 / (n - 1). Adding log(n - 1) moves them to 0.
     return np.asarray(odds + np.log(max(shares.shape[-1] - 1, 1)))

@@ -52,6 +52,8 @@ def make_served_files(
         body = graph.SerializeToString()
     except Exception as error:  # of protobuf, or of the external data
         raise ProgramInvalid(f"{keys.ONNX_FILE} cannot be read ({error}): expected an ONNX model below 2 GB") from error
+    # The next phases are: choose the graph's output, make the self-test, check what the answer's numbers mean, and
+    # describe the model.
     if image is not None or spec.kind == "detection":
         spec = spec.model_copy(update={"preprocessing": {**spec.preprocessing, X_RANGE: PIXELS}})
     model: OnnxModel
@@ -65,6 +67,7 @@ def make_served_files(
     if (self_test := find_finite_answer(model, output, spec.preprocessing.get(X_RANGE))) is None:
         raise ProgramInvalid(f"{keys.ONNX_FILE} has no finite answer to made-up inputs: check the weights, and x_range")
     # The self-test's input is answered a second time. A graph in training mode may then give another answer.
+    # `self_test` is the pair of that input and its first answer.
     answer = model.run(np.resize(self_test[0], model.shape), output)
     is_training = any(one.name == "training_mode" and one.i for node in graph.graph.node for one in node.attribute)
     if is_training or not np.allclose(answer.ravel(), self_test[1], rtol=1e-4, atol=1e-6):
@@ -79,6 +82,7 @@ def make_served_files(
         if spec.kind != "regression":
             _check_meaning(arranged, _last_operator(graph, output), spec, are_probabilities=are_probabilities)
         spec = _with_shapes(spec, model.shape, arranged.shape) if spec.reads_own_data else spec
+    # If the trainer has read the images itself, a request's image has to be resized in the way that it declares.
     fit = ImageFit(resize=image.resize, interpolation=image.interpolation) if image and spec.reads_own_data else None
     described = OnnxSpec(
         interface=describe_interface(spec.with_thresholds(None)).model_copy(update={"fit": fit}),
@@ -144,7 +148,7 @@ def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
             raise ProgramInvalid(f"{shown}: expected {wanted}, one for each of the labels")
         return answer.ravel(), False
     # One number is enough for two classes.
-    counts = (1, 2) if count == 2 else (count,)  # no, yes
+    counts = (1, 2) if count == 2 else (count,)
     ways = [(answer, False)]
     if answer.ndim > 1 and not output.endswith(CLASSES_LAST):
         ways.append((np.moveaxis(answer, 0, -1), True))
@@ -153,6 +157,7 @@ def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
         for way, first in ways
         if (not count or way.shape[-1] in counts) and (spec.reads_own_data or way.shape[:-1] == spec.steps)
     ]
+    # With one number for two classes, the graph may leave out the axis of the classes.
     if not fitting and 1 in counts and answer.shape == spec.steps:
         return answer[..., None], False
     if not fitting:
@@ -197,7 +202,8 @@ def _last_operator(model: onnx.ModelProto, output: str) -> str:
 def _with_shapes(spec: TaskSpec, example: tuple[int, ...], answer: tuple[int, ...]) -> TaskSpec:
     """Return the description of a task that reads its own data, with what only its graph says.
 
-    Only `x_range` shows pixels.
+    `example` and `answer` are the shapes of the graph's input and output. `FROM_ARRAYS` says that an input with the
+    shape of an image need not be pixels; only an `x_range` shows that it is.
     """
     count = max(answer[-1], 2) if spec.kind == "classification" else answer[-1]
     return spec.model_copy(
@@ -213,6 +219,7 @@ def _with_shapes(spec: TaskSpec, example: tuple[int, ...], answer: tuple[int, ..
 def _largest_tensor(model: onnx.ModelProto) -> int:
     """Return an estimate of the bytes of the largest intermediate result for one example."""
     results = onnx.shape_inference.infer_shapes(model).graph.value_info
+    # Each number is taken to have the 4 bytes of float32. An axis of unknown length is 0, and counts as 1.
     return 4 * max(
         (math.prod(max(side.dim_value, 1) for side in one.type.tensor_type.shape.dim) for one in results), default=0
     )

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.session import Session
 
 Weights = Mapping[str, Float32]
-#: Packages with a function of that name, which a trainer may import for another purpose.
+#: Packages that have their own `export`, which a trainer may import for another purpose.
 LIBRARIES: Final = frozenset({"torch", "jax", "transformers", "optimum"})
 
 
@@ -75,6 +75,7 @@ class Exporter:
     task: Callable[[], Task]
     note: Callable[[str], None]
     delivery: Delivery
+    # The default returns an empty dict: nothing is attached.
     attached: Callable[[], Mapping[str, bytes]] = dict
     min_score: float | None = None
 
@@ -112,10 +113,13 @@ class Exporter:
         if str(getattr(function, "__module__", "")).partition(".")[0] in LIBRARIES:
             raise _without_export(self.trainer)
         try:
+            # This calls nothing. It only checks that the function accepts these two arguments.
             (signature := inspect.signature(function)).bind(state_dict, folder)
         except TypeError as error:
             raise NoExport(f"{task.code.main}: export takes {signature}: expected export(weights, folder)") from error
         try:
+            # `blamed` turns any error into a `TaskInvalid` that names the place in the user's code. The fixed seed
+            # makes repeated exports alike.
             with blamed(EXPORT, function, task.paths, TaskInvalid), seeded(0):
                 function(state_dict, folder.absolute())
                 if not any(path.is_file() for path in folder.rglob("*")):
@@ -222,6 +226,7 @@ class Exporter:
         from edgetrain.sdk.models.export_checks import compare_boxes, compare_with_predict
 
         task = self.task()
+        # If the trainer reads its own data, the form of its examples is unknown, so none can be made up.
         if not isinstance(task, TrainerTask) or (predict := task.predict) is None or self.spec.reads_own_data:
             return False
         try:
@@ -290,6 +295,7 @@ def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: byt
     A file that the user has not named is executed only if it has the version's hash.
     """
     trained = Code.of_archive(archive, trainer.file).files
+    # `imported` has the tasks that this session knows already. Any other name makes `find_task` look for a file.
     if not is_file(typed) and typed not in session.imported:
         if not has_export(trained[trainer.file]):
             raise _without_export(trainer)
@@ -303,6 +309,8 @@ def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: byt
         if has_export(trained[trainer.file]):
             raise NoExport(f"{typed} has no export of its own: expected export(weights, folder)")
         raise _without_export(trainer)
+    # The main file may have been renamed, so it is compared under the name that it had in training. `changed` yields
+    # the other files that the trainer names, if they differ.
     current = {trainer.file if path == task.code.main else path: body for path, body in task.code.files.items()}
     changed = (path for path, file in trainer.files.items() if task.code.named.get(path) != file)
     if (place := model_change(trained, current) or next(changed, None)) is not None:

@@ -38,6 +38,7 @@ def list_head_columns(whole: "Predictions") -> list[tuple[str, Array]]:
         if of_head.kind != "classification":
             columns += zip(of_head.labels, of_head.values.T, strict=True)
             continue
+        # [rows, steps, labels]. A head with one class for each row has a single step, which its titles do not name.
         steps = of_head.values.reshape(len(of_head), -1, len(of_head.labels))
         for step in range(steps.shape[1]):
             title = name if of_head.classes is not None else f"{name}_{step}"

@@ -58,9 +58,11 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
         task = _choose_task(saved.task if name is None else name)
         spec = model.spec.model_copy(update={"task": task})
         federation = session.federation
+        # A simulation is charged to no budget, so it may not become a version of a task that has one.
         refuse_without_privacy(
             federation.state_table.privacy_budget(task), "a private run in the deployment, which is charged to it"
         )
+        # The files that a trainer names are stored with the task, and not with the version.
         store_files(federation.models, spec, delivery_from(FolderStore(model.folder / BUCKET), saved.task))
         names = (*(entry.name for entry in saved.files), keys.ARCHITECTURE_FILE)
         files = {one: body for one in names if (body := model.read(one)) is not None}
@@ -104,6 +106,7 @@ def _check_simulation(model: StagedModel, folder: Path) -> Manifest:
             f"{folder} has a version of a deployment, whose rules of access a copy would lose: "
             "expected the folder of a simulation"
         )
+    # Only a converted model, such as one in int8, has this entry.
     if "format" in lineage:
         raise UsageError(f"{folder} has the format {lineage['format']}: expected the folder that it was made from")
     _check_weights(model.spec, model.weights, folder)
@@ -150,5 +153,6 @@ def _claim_version(session: Session, task: str, source: str, files: Mapping[str,
     """Return the version for these files. It is the same for each attempt, unless that version was deleted."""
     federation = session.federation
     digest = hashlib.sha256(b"".join(files[name] for name in sorted(files))).hexdigest()
+    # The same id always gets the same number. If that version was deleted, the next `attempt` makes a new id.
     claims = (federation.state_table.claim_version(task, f"{source}#{digest}#{attempt}") for attempt in count())
     return next(version for version in claims if read_deletion_time(federation.models.get, task, version) is None)

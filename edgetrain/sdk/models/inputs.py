@@ -78,6 +78,7 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
         UsageError: it has another form, or cannot be read.
     """
     in_memory, options = merge_options(data, {})
+    # The input may be a `DataOptions`. From here on, `data` is what it names, and `options` only say how to read that.
     data = options.csv or options.files or in_memory
     if options.csv and options.files:
         raise UsageError("csv= and files= both name the rows: expected one of them")
@@ -88,6 +89,7 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
     if items and all(isinstance(item, str | PathLike) for item in items):
         return _read_paths(encoder, [from_home(Path(item)) for item in items], options)
     settings = find_served_settings(encoder.interface)
+    # `Windows` means that the model takes logs. A DataFrame's times may be in its index, and become a column.
     if isinstance(settings, Windows) and (settings.is_forecast or (is_frame(data) and options.rate is None)):
         data = convert_to_log(data, options.time_column or settings.time_column, settings.channels[0])
     inputs = _in_memory(encoder, data, items)
@@ -103,6 +105,7 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
 
 
 def _select_log_options(options: DataOptions) -> dict[str, Any]:
+    """Return the given options that are only for logs. The others, `READING`, say how any table is read."""
     return {name: getattr(options, name) for name in options.given() if name not in READING}
 
 
@@ -116,6 +119,7 @@ def _check_options(encoder: InputEncoder, read: Sequence[Inputs], options: DataO
 
 
 def _in_memory(encoder: InputEncoder, data: Any, items: Sequence[Any]) -> Inputs:
+    """Convert bytes, rows as dicts, a table or an array. `items` has the entries of a list, or else only `data`."""
     interface = encoder.interface
     if items and all(isinstance(item, bytes) for item in items):
         return encoder.read_bytes(items)
@@ -126,6 +130,7 @@ def _in_memory(encoder: InputEncoder, data: Any, items: Sequence[Any]) -> Inputs
             raise make_wrong_input_error(interface, "a DataFrame" if is_frame(data) else "a dict")
         return convert_to_table(f"the {type(data).__name__}", data, interface.missing)
     array = convert_to_array("the input", data)
+    # An array that has other cells than numbers can only be a table whose columns are named by their positions.
     if array.dtype.kind not in "fiub":
         if array.ndim == 2 and are_positions(column.name for column in interface.columns):
             return convert_to_table("the array", name_by_position(array.T), interface.missing)
@@ -160,6 +165,8 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
     if {Recordings, np.ndarray} <= {*map(type, read)}:
         raise UsageError("the files are both recordings and arrays, which have no times: predict them separately")
     remarks = Remarks()
+    # The result has pairs of a name and its inputs. Files that belong together, such as those of several sensors,
+    # become one pair.
     joined = encoder.join_files([*zip(map(str, files), read, strict=True)], remarks)
     notes += remarks.sentences()
     if len(joined) == 1:

@@ -76,6 +76,7 @@ def convert_to_int8(
         lineage = {**manifest.lineage, "format": "int8"}
         if source.client is not None:
             lineage["client"] = source.client
+        # `golden` has the detections that a device expects of the float model in a test image.
         changes = {"files": entries, "metrics": result.metrics, "lineage": lineage, "golden": None}
         manifest = manifest.model_copy(update=changes)
     shutil.rmtree(model.folder)  # its other files describe the float model

@@ -70,6 +70,7 @@ def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec)
         raise DataNotFound(f"the cloud has no images of {name}, and int8 is calibrated on some: {REMEDY}")
     test = weights.decode(read_verified(data, index.test.key, index.test.sha256))
     calibration = [resize(image, *spec.x.shape[:2]) for image in _sample_client_images(data, index.clients)]
+    # `y` is [images, objects, numbers], with the class first. A negative class marks a row without an object.
     return Images(calibration, (test["x"], test["y"]) if (test["y"][..., 0] >= 0).any() else None)
 
 
@@ -91,13 +92,16 @@ def own_images(path: Path, spec: TaskSpec) -> Images:
 
 
 def _with_boxes(folder: Folder, spec: TaskSpec) -> Images:
+    """Divide the labelled images of a folder into those for calibration and a test set."""
     source = folder.source(make_reader_task(spec))
     parts = {part.split: part for part in source}
     training = parts.get("train") or next(iter(parts.values()))
     test = parts.get("test") or parts.get("validation") or training
     count = len(training.y)
+    # Without a test part, calibration takes at most half of the images, and the others are measured.
     rows = _spread(count, min(CALIBRATION, (count + 1) // 2) if test is training else CALIBRATION)
     others = np.setdiff1d(np.arange(len(test.y)), rows if test is training else [])
+    # An image has one byte for each of its `spec.x.size` numbers, so this limits the test set's memory.
     others = others[_spread(len(others), max(1, limits.MEASURED_IMAGES_BYTES // spec.x.size))]
     has_objects = (test.y[others][..., 0] >= 0).any()
     return Images([*training.x[rows]], (test.x[others], test.y[others]) if has_objects else None, (*source.notes,))
@@ -108,6 +112,7 @@ def _sample_client_images(data: ObjectStore, clients: Sequence[ClientData]) -> I
     rows = _spread(sum(client.num_examples for client in clients), CALIBRATION)
     begin = 0
     for client in clients:
+        # `rows` counts through all clients' examples, and this client's are those from `begin` on.
         client_rows = rows[(rows >= begin) & (rows < begin + client.num_examples)] - begin
         begin += client.num_examples
         if not len(client_rows):
@@ -115,6 +120,8 @@ def _sample_client_images(data: ObjectStore, clients: Sequence[ClientData]) -> I
         source = open_verified(data, client.key, client.sha256)
         x = next(tensor for tensor in read_header(source).tensors if tensor.name == "x")
         for row in client_rows.tolist():
+            # Only this image's bytes are read from the tensor [examples, height, width, channels], which begins at the
+            # offset `x.begin` of the client's file.
             image = np.empty(x.shape[1:], weights.DTYPES[x.dtype])
             source.read_into(x.begin + row * image.nbytes, image.data.cast("B"))
             yield image.astype(np.uint8, copy=False)

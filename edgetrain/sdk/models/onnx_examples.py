@@ -58,6 +58,8 @@ def pair_examples(program: TrainerProgram, interface: ModelInterface, sets: Iter
     count = 0
     reason = DataInvalid("there are no test examples")
     for x, y in sets:
+        # `OwnData` refers to what a trainer's `read` returns. `fit` is set if such a trainer takes images. Those pairs
+        # do not count towards `ENOUGH_EXAMPLES`.
         if isinstance(x, OwnData) and interface.fit is not None:
             try:
                 pairs.append(_pair_images(program, interface, x))
@@ -80,6 +82,7 @@ def _pair_rows(x: Array, y: Mapping[str, Array], rows: Array) -> Paired:
         x = x[rows]
         y = {name: labels[rows] for name, labels in y.items()}
     (labels,) = y.values()
+    # `x[row, None]` is that example as a batch of one.
     return Paired([(x, y)], lambda: ((x[row, None], labels[row, None]) for row in range(len(x))))
 
 
@@ -109,12 +112,17 @@ def _pair_images(program: TrainerProgram, interface: ModelInterface, data: OwnDa
     choices of files are tried, and the first with as many files as items is taken.
     """
     folder = data.reading.folder
+    # `numbers` selects some of the items, and None selects all.
     whole = replace(data, numbers=None)
     classes = _find_classes(folder, interface.labels) if interface.kind == "classification" else {}
     if not classes or interface.steps:
         raise DataInvalid(f"only read knows the labels of the images in {folder}: expected folders named as `labels`")
+    # The most common ending, because `read` may look only for such files.
     ((ending, _),) = Counter(file.suffix for file in classes).most_common(1)
+    # A `read` with a parameter for the split has returned only one part of the folder. `both` adds its training part.
     both = [whole, *program.read({"train": folder}, data.reading.reader)] if program.reads_splits else [whole]
+    # All image files are tried, and then only those with that ending. The items may be the files of a test or
+    # validation folder, or all files; or else the items of both parts together may be all files.
     for files in ([*classes], [file for file in classes if file.suffix == ending]):
         splits = (Split.TEST, Split.VALIDATION) if program.reads_splits else ()
         ways = [([whole], [file for file in files if _is_in_split(file.relative_to(folder), one)]) for one in splits]
@@ -140,6 +148,7 @@ def _find_classes(folder: Path, labels: Sequence[str]) -> dict[Path, int]:
 
     The layout is otherwise up to `read`.
     """
+    # A folder's exact name wins. Otherwise letter case and extra spaces are ignored.
     numbers = {plain(label): at for at, label in enumerate(labels)} | {label: at for at, label in enumerate(labels)}
     classes = {}
     for file in filter(is_image_file, files_below(folder)):

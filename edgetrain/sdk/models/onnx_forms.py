@@ -26,6 +26,8 @@ def write_onnx(model: StagedModel, *, by_column: bool | None) -> None:
     frozen = model.frozen
     path = model.folder / keys.ONNX_FILE
     columns = _choose_columns(model, by_column=by_column)
+    # A standalone model, such as a forest, has no Keras network, and its graph is built from its weights. A network is
+    # first written with one `input`. For columns, that graph is then read again and extended.
     if not spec.is_standalone:
         network = model.load_network()
         with quiet(), random_state_kept():

@@ -52,11 +52,13 @@ UNAMBIGUOUS: Final = {
     "multilabel": {"binary_accuracy"},
     "regression": {MAE, MSE, RMSE, R2},
 }
-#: A score may differ by this much, as that of a quantised graph does; and by one answer, but not by two.
+#: A score may differ by the first number, as that of a quantised graph does. With few examples, it may differ by the
+#: second number of answers: by one, but not by two.
 SCORE_TOLERANCE = 0.02
 ANSWERS_TOLERANCE = 1.5
 #: Another resizing changes some close answers, for better and worse.
-#: If it changes 4 %, this over the root of the number of examples is three standard deviations of the difference.
+#: If it changes 4 % of n answers, the difference of the scores has the standard deviation sqrt(0.04 / n). Three of
+#: these are 0.6 / sqrt(n).
 RESIZING_TOLERANCE: Final = 0.6
 #: An error may differ by this share of itself, plus this share of the labels' standard deviation.
 ERROR_TOLERANCE = 0.05
@@ -96,6 +98,7 @@ def measure_onnx(
         compare = _compare_answers if predictor.detector is None else _compare_boxes
         compared = compare(predictor, program, weights, pair_examples(program, predictor.interface, sets))
         differing = _select_differing(compared)
+        # The first metric that differs is reported, or else the first of all.
         scores = differing[0] if differing else compared[0][0]
         if not differing and scores.examples < MIN_EXAMPLES:
             raise DataInvalid(f"it needs {MIN_EXAMPLES} labelled examples, and has {scores.examples}")
@@ -127,6 +130,7 @@ def _compare_boxes(
     assert predictor.detector is not None  # noqa: S101
     spec = program.spec
     threshold = max(0.0, predictor.detector.min_score - SCORE_ROUNDING)
+    # Only the first test set is used.
     ((x, y),) = pairs[0].trainer
     objects = y[spec.y[0].name]
     predicted = detections_in(spec, infer_answers(program, weights, as_array(x)))
@@ -136,6 +140,7 @@ def _compare_boxes(
     of_served, of_trainer = (average_precision(found, objects, spec.labels)["ap50"] for found in (served, predicted))
     if not of_served and not of_trainer:
         raise DataInvalid("neither finds any of the labelled objects")
+    # The number of objects of each class. An object's first number is its class, which is negative in an unused row.
     _, sizes = np.unique(objects[..., 0][objects[..., 0] >= 0], return_counts=True)
     tolerance = _compute_score_tolerance(sizes.tolist(), is_resized=False)
     return [(OnnxScores(metric="ap50", served=of_served, trainer=of_trainer, examples=len(x)), tolerance)]
@@ -158,6 +163,7 @@ def _compare_answers(
                     values = predictor.predict(inputs).values
                     yield values, labels if spec.kind == "classification" else labels.reshape(values.shape)
 
+    # The graph's answers are counted by the same code as a trainer's. No loss is compared, so it is given as NaN.
     pieces = pieces_of(spec, ask(), None, for_loss=False)
     tally = tally_answers(spec, (Tested(labels, answers, None, math.nan) for answers, labels in pieces), examples)
     if program.spec.predicts:
@@ -167,6 +173,7 @@ def _compare_answers(
             raise DataInvalid(f"predict returns {trainer_tally[ROWS]:,} labels, and the examples have {tally[ROWS]:,}")
         trainer_metrics = metrics_of(spec, trainer_tally, detailed=True)
     else:
+        # Without `predict`, the trainer's figure is that of its own `evaluate`, weighted by the sizes of the test sets.
         (name,) = spec.metrics
         trainer_metrics = {
             name: math.fsum(evaluated(program, weights, x, y)[name] * len(x) for x, y in parts) / examples
@@ -211,9 +218,12 @@ def _describe_comparison(spec: TaskSpec, labels: tuple[str, ...]) -> TaskSpec:
 def _compute_tolerance(scores: OnnxScores, found: Assessment, *, is_resized: bool) -> float:
     """Return by how much a right export's metric may differ. `found` describes the labels."""
     name = SHORT_METRICS.get(scores.metric, scores.metric)
+    # The baseline's RMSE is the labels' standard deviation.
     floor = DEVIATION_TOLERANCE * found.baseline.get(RMSE, 0)
     if name in (MAE, RMSE):
         return ERROR_TOLERANCE * scores.trainer + floor
+    # A square changes by about twice the share of its root. 1 - R2 is the MSE over the labels' variance, so its
+    # tolerance is that of the MSE, divided by the variance.
     if name == MSE:
         return 2 * ERROR_TOLERANCE * scores.trainer + floor**2
     if name == R2:
@@ -224,5 +234,7 @@ def _compute_tolerance(scores: OnnxScores, found: Assessment, *, is_resized: boo
 
 def _compute_score_tolerance(sizes: Sequence[int], *, is_resized: bool) -> float:
     """Return the tolerance of a mean over groups, such as classes, with these numbers of examples."""
+    # One changed answer in the smallest group moves the sum of the groups' scores by 1 / its size, and the groups'
+    # variances from resizing add up. Dividing by the number of groups turns the sum into the mean.
     chance = RESIZING_TOLERANCE * math.sqrt(sum(1 / size for size in sizes)) if is_resized else 0
     return max(SCORE_TOLERANCE, max(ANSWERS_TOLERANCE / min(sizes), chance) / len(sizes))

@@ -30,7 +30,8 @@ def measure_on_test_set(
 ) -> OnnxCheck | None:
     """Measure the files that `export` returns on the task's imported test set, and store the finding.
 
-    See `measure_onnx`.
+    The graph and its trainer answer the same examples, and their scores are compared. The result is None if that is not
+    possible; nothing is stored then.
     """
     sets = _read_test_sets(federation.data, manifest, exporter.spec)
     if (check := measure_onnx(export, exporter.load_trainer, weights, sets, exporter.note)) is not None:
@@ -49,6 +50,7 @@ def measure_once(
 
     earlier = read_onnx_check(manifest, federation.models.get)
     sha256 = hash_export(files)
+    # `differs` is None in an empty finding, which does not count as a measurement.
     if earlier is not None and earlier.differs is not None and earlier.export_sha256 == sha256:
         return
     if measure_on_test_set(federation, manifest, exporter, lambda: files, weights) is None and earlier is not None:
@@ -60,6 +62,7 @@ def store_onnx_check(models: ObjectStore, manifest: Manifest, check: OnnxCheck) 
     earlier = read_onnx_check(manifest, models.get)
     if earlier and earlier.differs and not check.differs and earlier.export_sha256 == check.export_sha256:
         return
+    # The scores have no noise, so a private version keeps only whether the two differ.
     stored = check.model_copy(update={"scores": None}) if is_private(manifest) else check
     key = keys.onnx_check(manifest.task, manifest.version)
     models.put(key, stored.model_dump_json().encode(), content_type="application/json")
@@ -75,6 +78,7 @@ def _read_test_sets(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> It
         raise DataInvalid("the task has no test set here")
     if is_private(manifest) and not has_public_test(index):
         raise DataInvalid("a private run publishes nothing else about its clients' test examples")
+    # A trainer with `read` needs data that were imported as the clients' folders, and no other task can use those.
     if spec.reads_own_data != (index.source.get("kind") == ClientFolders.kind) or difference(index, spec) is not None:
         raise DataInvalid("the imported test set has other inputs or labels than this version")
     for entry in index.client_tests if spec.reads_own_data and not has_public_test(index) else [index.test]:

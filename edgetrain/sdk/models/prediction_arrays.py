@@ -35,6 +35,7 @@ def parse_labels(labels: Sequence[str]) -> Array:
         (lambda name: name.lower() in BOOLEANS, lambda name: BOOLEANS[name.lower()]),
     )
     for fits, parse in readings:
+        # Names such as `1` and `1.0` would become one value, so they stay text.
         if all(map(fits, labels)) and len({*map(parse, labels)}) == len(labels):
             return np.array([*map(parse, labels)])
     return np.array(labels, object)
@@ -61,6 +62,7 @@ def make_array(predictions: "Predictions", *, as_text: bool = False) -> Array:
     if predictions.classes is None:  # each step has a class
         return known[decide_classes(values, predictions.thresholds)]
     places = {label: at for at, label in enumerate(labels)}
+    # Silence has the empty name. It gets the position after the last class, where None is appended.
     chosen = np.array([places.get(name, len(labels)) for name in predictions.classes], np.intp)
     if (chosen == len(labels)).any():  # silence
         known = np.array([*known.tolist(), None], object)

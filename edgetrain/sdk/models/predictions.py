@@ -153,6 +153,7 @@ class Predictions(ArrayOperations):
 
     @cached_property
     def _answers(self) -> Array:
+        # The array may be `values` itself, so only a view of it is made read-only.
         answers = make_array(self).view()
         answers.flags.writeable = False
         return answers
@@ -197,6 +198,8 @@ class Predictions(ArrayOperations):
     def _list_rows(self) -> Iterator[Sequence[Any]]:
         """Yield the header and the rows of the CSV file."""
         labels = [*map(_as_text, self.labels)]
+        # First come the columns that say which input a row is about. The others depend on the model: a detector, one
+        # with several heads, one with an answer for each row, or one with an answer for each step.
         leading = dict[str, Iterable[Any]]()
         if self.files is not None:
             leading["file"] = map(_as_text, self.files)
@@ -278,6 +281,7 @@ def predict_in_batches(
     predictor, folder, version = open_predictor(model)
     if version is None:
         return _predict_opened(predictor, folder, version, rows, thresholds)
+    # Only a device's folder gives a version.
     return _predict_as_device(predictor, folder, version, rows, thresholds)
 
 
@@ -297,6 +301,7 @@ def _predict_as_device(
         replace(
             batch,
             model="shared" if personal is None else "personal",
+            # Only the first batch gets these notes.
             notes=(*(() if position else notes), *batch.notes),
         )
         for position, batch in enumerate(batches)
@@ -354,6 +359,7 @@ def replace_answers_thresholds(
     if thresholds is None:
         return answer
     chosen = interface.model_copy(update={"thresholds": choose_thresholds(interface, thresholds, rare)})
+    # `Answers` decides the classes by the thresholds of its interface, so replacing that is enough.
     return lambda examples: replace(answer(examples), interface=chosen)
 
 
@@ -374,6 +380,7 @@ def _find_model_folder(model: str | Path) -> Path:
     """Return the folder with the model's files. A simulation has a `model.tflite` among its published versions."""
     folder = from_home(model)
     found = [folder / name for name in (keys.MODEL_FILE, keys.ONNX_SPEC_FILE) if (folder / name).is_file()][:1]
+    # That is the saved bucket, followed by a version's key: `models/models/TASK/VERSION`.
     found = found or sorted(folder.glob(f"models/*/*/*/{keys.MODEL_FILE}"))
     if not found and (folder / "export" / keys.ONNX_FILE).is_file():
         raise UsageError(
@@ -430,6 +437,7 @@ def answer_in_batches(
     first_has_series: bool | None = None
     for part, batches in zip(parts.parts, encoded, strict=True):
         done = 0
+        # With several recordings, `watch` adds up their notes, and skips one that has no whole window.
         for batch in totals.watch(batches, part.files[0]) if len(encoded) > 1 else batches:
             if held is not None:
                 yield held
@@ -443,6 +451,7 @@ def answer_in_batches(
                 tuple(name or "" for name in answers.choose_classes()) if has_class else None,
                 np.arange(done, done + len(batch)) if batch.table is None else batch.table.lines,
                 (*parts.notes, *map(cut_long_lists, batch.notes), *_explain_outweighed_classes(answers)),
+                # A single file is repeated for each of its rows.
                 files * len(batch) if len(files) == 1 else files or None,
                 answers.detections,
                 starts=times.get("start"),
@@ -457,6 +466,8 @@ def answer_in_batches(
                 first_has_series = held.series is not None
             if first_has_series != (held.series is not None):
                 raise UsageError("only some of the logs have a column that names their series: predict them separately")
+            # A DataFrame's `lines` are the positions of its rows. A window has a span of many rows, and so no label of
+            # the index.
             if parts.index is not None and not batch.spans:
                 held = replace(held, row_index=parts.index[held.lines])
             done += len(batch)
@@ -468,6 +479,7 @@ def answer_in_batches(
 
 def _collect_span_fields(spans: Sequence[Span]) -> dict[str, tuple[Any, ...]]:
     """Return a column for each field that the spans of one recording have."""
+    # The inner `zip` turns the spans into columns. Without spans there are none, so the outer one is not strict.
     columns = zip(SPAN_FIELDS, zip(*spans, strict=True), strict=False)
     return {name: column for name, column in columns if column[0] is not None}
 

@@ -65,6 +65,7 @@ def import_detr(federation: Federation, load: Load, *, clock: Clock = time.time)
     """
 
     def load_and_register_first() -> Mapping[str, bytes]:
+        # DETR's files are loaded first, so that nothing is registered if that fails.
         files = load()
         if not any(list_models(federation, objects.TASK)):
             import_pretrained(federation, clock=clock)

@@ -141,6 +141,7 @@ class Models:
         saved = save_model(source, place, wanted)
         files = saved.files
         if client is None and manifest.has_trainer:
+            # A trainer's `model.onnx` is attached after the publication, so the stored manifest does not list it.
             files = add_attached_onnx(manifest, federation.models.get).files
         return DownloadDocument(
             task=manifest.task, version=manifest.version, folder=str(place.absolute()), files=files, int8=saved.int8
@@ -209,6 +210,7 @@ class Models:
             raise UsageError(why)
         else:
             files = fetch_version_files(self._session.federation, manifest, list_needed_files(manifest))
+            # A standalone model is a learner's own, such as a forest.
             if keys.SPEC_FILE in files and parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec).is_standalone:
                 files |= fetch_version_files(self._session.federation, manifest, [keys.WEIGHTS_FILE])
         files = {**files, keys.MANIFEST_FILE: manifest.model_dump_json().encode()}
@@ -361,6 +363,8 @@ class Models:
 
         session = self._session
         manifest = self._find(task, version)
+        # The phases are: refuse a version that cannot go live, compare it with the live one, promote it, and describe
+        # the result. This first check uses only the version's own metrics.
         decision = decide_going_live(Scores.without_comparison(manifest.metrics), is_chosen_by_person=True, force=force)
         if not decision.is_good_enough:
             raise UsageError(f"version {manifest.version} is not deployed without --force: {decision.why}")
@@ -447,6 +451,8 @@ class Models:
         note = self._session.reporter.note
         if plan is not None:
             check_stages(connection, rollouts.devices, manifest.task, plan, note)
+        # Repeating a plan that has begun replaces nothing. Otherwise there may be two versions to compare with: the one
+        # that it replaces, and that of an unfinished roll-out. The second is compared only for the notes and `confirm`.
         replaced = None if rollouts.has_begun(manifest, plan) else rollouts.find_replaced(manifest)
         comparison = self._compare(manifest, replaced, confirm)
         self._compare(manifest, rollouts.find_on_trial(manifest), confirm)
@@ -519,6 +525,8 @@ class Models:
         from edgetrain.sdk.session import format_task_argument
         from edgetrain.tasks.files.loading import is_file
 
+        # A user who names the trainer's file expects its present `export` to be served, so an attached model is
+        # compared.
         compare = is_file(format_task_argument(task))
         return attach_onnx(self._session.federation, manifest, exporter, compare=compare, on_devices=on_devices)
 

@@ -28,6 +28,8 @@ class RecordingNotes:
             for batch in batches:
                 others = []
                 for note in batch.notes:
+                    # Only windows have spans. Such a note has what was irregular as `subject`, and its count as
+                    # `amount`.
                     if batch.spans and (found := find_note(note, "irregularity")):
                         self.remarks.add(found.subject, file, found.amount)
                     else:

@@ -60,9 +60,10 @@ def find_model(
 
 
 def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:
-    """Return a version's document. The conditions of an earlier version's epsilon depend on its data."""
+    """Return a version's document, with what has happened since its publication, such as a promotion or a deletion."""
     lineage = manifest.lineage
     index = None
+    # For a private version of an earlier release, the conditions of its epsilon are derived from its data set.
     if "epsilon" in lineage and "dataset_id" in lineage:
         index = find_record(federation.data, keys.dataset_index(manifest.task, lineage["dataset_id"]), DataIndex)
     pointer = read_served_pointer(federation.models, manifest.task)
@@ -118,7 +119,7 @@ def describe_local_files(files: Mapping[str, bytes]) -> tuple[FileEntry, ...]:
 
 
 def fetch_version_files(federation: Federation, manifest: Manifest, names: Collection[str]) -> dict[str, bytes]:
-    """Return some of a version's files.
+    """Return those of the files `names` that the version has. The others are left out without an error.
 
     Raises:
         DataInvalid: one does not match the manifest.
@@ -144,6 +145,7 @@ def _verify_stored_file(federation: Federation, entry: FileEntry) -> VerifiedFil
 
 
 def _fetch_file(federation: Federation, entry: FileEntry) -> bytes:
+    # Callers write the file under this name, so it must not lead out of their folder or replace a hidden file.
     if Path(entry.name).name != entry.name or entry.name.startswith("."):
         raise DataInvalid(f"the manifest contains the file name {entry.name!r}: expected one without a folder")
     body = federation.models.get(entry.key)

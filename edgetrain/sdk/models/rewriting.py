@@ -34,6 +34,8 @@ def renew_manifest(
     for name, content in bodies.items():
         entry = files[name]
         sha256 = compute_sha256(content)
+        # After an interrupted call, the manifest may have the new checksum already, while the file is still the old
+        # one.
         if entry.sha256 not in (compute_sha256(models.get(entry.key)), sha256):
             raise DataInvalid(f"{entry.key} does not match its manifest")
         files[name] = entry.model_copy(update={"sha256": sha256, "size": len(content)})
@@ -49,6 +51,7 @@ def renew_manifest(
 def _renew_signatures(models: ObjectStore, manifest: Manifest, body: bytes, get_publisher: GetPublisher | None) -> None:
     """Replace the signatures that a version has by those for the manifest `body`, if all of them are valid."""
     key = partial(keys.model_file, manifest.task, manifest.version)
+    # Both map the name of a signature's file to the signed bytes: the stored manifest, and the form that devices get.
     before = list_signed_manifests(models.get(key(keys.MANIFEST_FILE)), models)
     after = {name: signed for name, signed in list_signed_manifests(body, models).items() if models.find(key(name))}
     if not after:
@@ -57,6 +60,7 @@ def _renew_signatures(models: ObjectStore, manifest: Manifest, body: bytes, get_
     publisher = get_publisher()
     for name, signed in after.items():
         signature = models.get(key(name))
+        # After an interrupted call, a signature may be for the new manifest already.
         if not any(is_signed(publisher.public_key(), signature, one) for one in (before[name], signed)):
             raise DataInvalid(f"{key(keys.MANIFEST_FILE)} was changed after it was signed")
     for name, signed in after.items():

@@ -56,6 +56,8 @@ PARTS: Final = (
 def update_model_folder(folder: Path, *, is_placeholder: bool = False) -> Iterator[FolderUpdate]:
     """Yield an update of a user's folder to fill with a model. It replaces the model that is there, and no other file.
 
+    The block writes into the update's `staged` folder, whose files go into the user's folder when the block has ended.
+
     Raises:
         UsageError: the folder cannot be written, or a file of the user's is in the way.
     """
@@ -133,6 +135,7 @@ def read_checksums(folder: Path) -> dict[str, str] | None:
         recorded = json.loads(file.read_bytes())
     except ValueError as error:
         raise damaged from error
+    # Recorded files may be deleted, so no name may lead out of the folder.
     if not isinstance(recorded, dict) or any(Path(name).is_absolute() or ".." in Path(name).parts for name in recorded):
         raise damaged
     return recorded
@@ -148,8 +151,11 @@ def _spare_users_files(folder: Path, update: FolderUpdate) -> None:
     if read_checksums(folder) is None and read_task_name(folder) is not None:
         # Earlier releases kept no checksum of these, and replaced them with each download.
         own |= _hash_present(folder, (name for name in (keys.KERAS_FILE, keys.ONNX_FILE) if name in staged))
+    # Any other file under a name that is written, or that would count as a part of the model, is the user's. It is in
+    # the way unless it has the very content that would be written.
     others = (name for name in (*staged, *PARTS) if name not in own and name not in update.obsolete)
     _refuse_users_files(folder, (name for name in others if not _has_content(folder / name, staged.get(name))))
+    # Own files that are not replaced are removed, unless they still belong to the model.
     left = {name: sha256 for name, sha256 in own.items() if name not in staged}
     kept = {}
     if all(own.get(name) == staged.get(name) for name in DEFINING_FILES):  # such as another format of the same model
@@ -183,6 +189,7 @@ def _guess_earlier_record(folder: Path) -> dict[str, str]:
         names += ONNX_FILES
     manifest = _parse(folder / keys.MANIFEST_FILE, Manifest)
     entries = () if manifest is None else manifest.files
+    # The manifest's checksums win, so that a listed file which the user has changed does not count as own.
     return _hash_present(folder, names) | {one.name: one.sha256 for one in entries if Path(one.name).name == one.name}
 
 

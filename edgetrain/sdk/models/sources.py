@@ -134,6 +134,7 @@ def personalize(
             (folder / name).unlink(missing_ok=True)
         write_files(folder, files)
 
+    # An attached `model.onnx` has the shared weights, so `attached` now returns an empty dict, and `export` runs again.
     trainer = shared.trainer and replace(shared.trainer, attached=dict)
     return replace(shared, stage=stage, trainer=trainer, client=client, clients={})
 
@@ -178,6 +179,7 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
     def stage(staged: Path) -> None:
         for name, (file, sha256) in _list_saved_files(folder, version).items():
             is_exported = name in ONNX_FILES or name.startswith(f"{EXPORT_FOLDER}/")
+            # The trainer's `export` will write these files again.
             if trainer is not None and is_exported:
                 continue
             (staged / name).parent.mkdir(parents=True, exist_ok=True)
@@ -195,9 +197,12 @@ def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str 
 
     The user's files are left out.
     """
+    # A changed file is usually the user's, and is left out. A changed part of the model is listed, so that the caller
+    # refuses it. None as a checksum means that the file is not checked.
     checksums: dict[str, str | None] = {**find_own_files(folder)}
     checksums |= {name: sha256 for name, sha256 in (read_checksums(folder) or {}).items() if name in PARTS}
     files = {name: (folder / name, sha256) for name, sha256 in checksums.items()}
+    # A personal model is in `clients/CLIENT` below its simulation's folder, which has the architecture.
     shared = folder.resolve().parent.parent if folder.resolve().parent.name == "clients" else None
     if shared is not None and (folder / keys.CLIENT_FILE).is_file():  # only the simulation's folder has a record of it
         files.setdefault(keys.CLIENT_FILE, (folder / keys.CLIENT_FILE, None))
@@ -208,6 +213,7 @@ def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str 
             raise UsageError(f"{version / keys.MANIFEST_FILE} names a file in another folder: save the model again")
         files |= {entry.name: (version / entry.name, entry.sha256) for entry in manifest.files}
         files.setdefault(keys.MANIFEST_FILE, (version / keys.MANIFEST_FILE, None))
+        # This is the folder of the files that a trainer names. Each of them has its checksum as its name.
         named = Path(BUCKET, keys.trainer_file(manifest.task, "any")).parent
         files |= {f"{named}/{name}": (folder / named / name, name) for name in list_files(folder / named)}
     for bucket in filter(None, (folder, shared)):

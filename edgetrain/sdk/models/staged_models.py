@@ -68,6 +68,7 @@ class StagedModel:
             UsageError, TaskNotFound, TaskInvalid: only the task's code can build it,
                 and that is missing or has changed.
         """
+        # Building a Keras model must not print, or change the random numbers of the user's program.
         with quiet(), random_state_kept():
             from edgetrain.tasks.export.architectures import NeedsCode
             from edgetrain.tasks.export.keras_files import keras_model

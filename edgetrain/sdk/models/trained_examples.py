@@ -49,11 +49,14 @@ class TrainingData:
                 f"Version {version.version} was trained on {trained:,} of these {sum(len(part.y) for part in parts):,} "
                 "examples, so it looks better than it is: measure it on new files."
             ]
+        # Finding no match proves something only if each part has examples that could have been recognised: image files,
+        # or inputs that are distinctive enough.
         are_telling = (part.pictures or len(list_telling_keys(part.x[:], len(known))) for part in parts)
         return [] if is_complete and all(are_telling) else None
 
     def _read_sides(self, version: Manifest) -> tuple[KnownSides, bool]:
         """Return the sides of the imported examples behind a version, and whether it has learned from no others."""
+        # The chain of base versions. It ends in None if a manifest is missing, and then the result is not complete.
         versions: list[Manifest | None] = [version]
         while versions[-1] is not None and (base := versions[-1].lineage.get("base_version")) is not None:
             versions.append(find_record(self.models, keys.model_file(version.task, base, keys.MANIFEST_FILE), Manifest))
@@ -64,6 +67,8 @@ class TrainingData:
             sides = None
             if index is not None and _can_be_searched(index):
                 sides = find_sides(self.data, index, known, is_trained=True)
+                # After an erasure, a successor stands for the data set, and lacks examples on which the version was
+                # trained.
                 is_complete &= index.dataset_id == dataset_id and not index.erased
             if sides is None:
                 is_complete = False
@@ -74,6 +79,7 @@ class TrainingData:
 
 def _can_be_searched(index: DataIndex) -> bool:
     """Return whether a data set is small enough to be read, and its examples can be recognised by their inputs."""
+    # The bytes of all examples are estimated by those of the test set, with the division multiplied out.
     is_small = index.test.size * count_examples(index) <= MAX_BYTES * index.test_examples
     return is_small and not index.has_recurring_inputs
 
@@ -81,5 +87,6 @@ def _can_be_searched(index: DataIndex) -> bool:
 def _count_trained(known: KnownSides, part: ClientPart) -> int:
     if not part.pictures:
         return int(find_trained(known, part.x[:], len(known)).sum())
+    # Images are recognised by their files, and not by their encoded pixels.
     found, fingerprints = zip(*(identify_file(image.read()) for image in part.pictures), strict=True)
     return int(known.find(np.array(found, np.uint64), fingerprints)["trained"].sum())

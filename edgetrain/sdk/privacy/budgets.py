@@ -100,7 +100,9 @@ def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
             PrivateRun(
                 **share.model_dump(include={"run_id", "rounds", "noise_multiplier", "sampling_probability"}),
                 **alone(share).model_dump(exclude={"delta"}),
+                # `reserved` includes the rounds that are counted already.
                 reserved_rounds=(share.reserved or 0) - share.rounds if share.run_id in running else 0,
+                # Earlier releases did not store this field.
                 is_earlier=share.clients is None,
             )
             for share in budget.runs
@@ -127,11 +129,13 @@ def _without_privacy(federation: Federation, budget: PrivacyBudget) -> Iterator[
         if row.task != budget.task:
             continue
         if row.run_id in private:
+            # `edgetrain compare` leaves this mark when it trains centrally on a private run's data.
             if federation.runs.find(keys.central_comparison(row.run_id)):
                 yield PlainUse(kind="comparison", id=row.run_id)
         elif not row.rounds:
             if has_measured_clients(federation, row.run_id):
                 yield PlainUse(kind="evaluation", id=row.run_id)
+        # A run that has never selected the clients of its first round has not used the data.
         elif federation.runs.find(keys.cohort(row.run_id, 1)):
             yield PlainUse(kind="run", id=row.run_id)
     for key in federation.runs.keys(keys.TRAININGS_PREFIX):

@@ -31,6 +31,8 @@ class StoredDatasets:
         self._data = data
         self._task = task
         self._now = now
+        # `_versions` has the S3 versions of each key, and `_own` the keys of the content in each data set's own folder.
+        # The data set's id is the third part of such a key.
         self._versions: dict[str, list[StoredVersion]] = defaultdict(list)
         self._own: dict[str, set[str]] = defaultdict(set)
         for version in data.versions(keys.datasets_prefix(task)):
@@ -41,6 +43,8 @@ class StoredDatasets:
         self._indexes = {
             name: index
             for name, index in indexes.items()
+            # For a data set that an erasure has replaced, `find_dataset` returns the successor. The replaced one gets
+            # no item.
             if not index.erased or find_dataset(data, task, name) == index
         }
         self.items = [*self._list_items(sorted(self._own.keys() - indexes.keys()))]
@@ -55,6 +59,8 @@ class StoredDatasets:
         A shared object is listed once.
         """
         to_delete = [item.id for item in self.items if item.why is None]
+        # `taken` has the keys that must not be listed: those of data sets that stay, and then those that are assigned.
+        # If nothing is deleted, the images of the others are not looked up.
         taken = {key for item in self.items if item.why is not None for key in self._list_files(item.id)}
         taken |= list_images(self._data, self._task, taken if to_delete else ())
         assigned = {}
@@ -76,6 +82,8 @@ class StoredDatasets:
     def _is_being_imported(self, dataset_id: str) -> bool:
         index = self._indexes.get(dataset_id)
         newest = self._find_newest(self._own.get(dataset_id, ()))
+        # An import writes its index last. Files that are newer than a deletion's mark show that the same data are being
+        # imported again.
         is_open = index is None or (index.deleted_at is not None and newest > datetime.fromisoformat(index.deleted_at))
         return is_open and self._now - newest < MAX_IMPORT_PAUSE
 
@@ -85,6 +93,7 @@ class StoredDatasets:
         for name in (*self._indexes, *without_index):
             index = self._indexes.get(name)
             why = None
+            # The newest of these objects gives the data set's age.
             dated = self._list_files(name) | {keys.dataset_index(self._task, name)}
             if index is not None and (index.erased or "erased" in index.source):  # an erasure makes no data younger
                 dated = {member.key for member in index.clients}
@@ -107,6 +116,8 @@ def mark_dataset(data: ObjectStore, task: str, dataset_id: str, deleted_at: str 
     if index is None or (index.deleted_at is None) == (deleted_at is None):
         return
     if deleted_at is not None:
+        # The sides say, by a hash of each example, whether it was for training or testing. They outlive the examples,
+        # so that later evaluations can still notice trained ones.
         store_sides(data, index)
         index = read_record(data, key, DataIndex)  # a client may have been erased meanwhile
         for client in index.erased:

@@ -52,6 +52,7 @@ class TaskPlan:
         self.items = [*(work.item for work in works), *versions, *self._datasets.items]
         self._by_name: dict[tuple[str, str], Item] = {(item.kind, item.id): item for item in self.items}
 
+        # A version whose deletion has removed some files cannot be kept, so it must not count as the newest.
         self._keep_released([item for item in versions if self.is_whole(item) or not item.is_marked], list_released)
         selection.apply(self.items)
         for work in works:
@@ -75,6 +76,7 @@ class TaskPlan:
         if item.kind == "dataset":
             return [(data, versions) for versions in self._dataset_objects[item.id]]
         if item.kind == "version":
+            # An empty name gives the prefix of all the version's files. Its records stay, so that it is still listed.
             stored = models.versions(keys.model_file(item.task, int(item.id), ""))
             return [(models, [one for one in stored if not keys.is_version_record(one.key)])]
         if item.kind == "training":
@@ -119,8 +121,10 @@ class TaskPlan:
             self._keep("version", number, why)
         for item in versions:
             lineage = self._manifests[item.id].lineage
+            # A run that the user has named may go even if its version is in use.
             if item.why is not None and lineage.get("run_id") not in self._named_runs:
                 self._keep("run", lineage.get("run_id"), f"made version {item.id}, which is in use")
+            # A pretrained model has this entry, for the package or repository from which it comes.
             if "source" in lineage:
                 self._keep("version", item.id, "pretrained")
         self._keep("version", max(numbers, default=None), "the newest")
@@ -129,6 +133,7 @@ class TaskPlan:
         """Keep what a version's personal models are made from: the clients' states in its run, or their examples."""
         if run.client.is_personal:
             self._keep("run", run.run_id, f"has the clients' own models of version {version.id}")
+        # Such models are made from the imported examples of the clients that run as functions.
         if run.input.personal and run.input.functions:
             index = find_dataset(self._federation.data, self._task, run.dataset_id)  # an erasure may have replaced it
             self._keep("dataset", index and index.dataset_id, f"the personal models of version {version.id} need it")

@@ -110,6 +110,7 @@ def _list_tasks(federation: Federation, task: str | None, selection: Selection) 
     if task is not None:
         return [task]
     stored = (key for prefix in (keys.PROGRAMS_PREFIX, keys.models_prefix()) for key in federation.models.keys(prefix))
+    # Under both prefixes, the second part of a key is the task.
     return sorted(filter(is_id, {key.split("/")[1] for key in stored}))
 
 
@@ -127,10 +128,12 @@ def _prune_task(
         sleep(SETTLING_SECONDS)
         plan = TaskPlan(federation, task, replace(selection, confirmed=confirmed), list_released)
     for item in reversed(plan.items):  # data sets first, because an import can start to use their objects
+        # It has come into use, and still has all its files, so its mark is removed.
         if item.why is not None and item.is_marked and plan.is_whole(item):
             _mark_input(federation, item, None)
         if item.why is not None or item.name not in confirmed:
             continue
+        # Versions and data sets were marked above. A training or a run is marked just before its objects are deleted.
         if item.kind == "training":
             mark = DeletionMark(deleted_at=deleted_at)
             write_record(federation.runs, keys.training_file(item.id, keys.DELETED_FILE), mark)
@@ -140,6 +143,7 @@ def _prune_task(
         for store, versions in plan.find_objects(item):
             store.delete(versions)
             _count(item, versions)
+    # Without its mark, a confirmed item `goes`, and so is reported as deleted even if no object of it was left.
     return [replace(item, is_marked=False) for item in plan.items if item.why is not None or item.name in confirmed]
 
 

@@ -17,7 +17,11 @@ from edgetrain.storage.rows import TableRows
 def list_released(
     connection: Connection, federation: Federation, task: str, versions: Sequence[int]
 ) -> Iterator[tuple[int | None, str]]:
-    """Yield those of a task's `versions` that are in use, each with the reason."""
+    """Yield those of a task's `versions` that are in use, each with the reason.
+
+    A version may be yielded several times, or not be among `versions`. None stands for no version, and is to be
+    ignored.
+    """
     outputs = federation.outputs
     rows = TableRows(connection.client("dynamodb"), outputs.ledger_table)
     attempts = (one for row in ScheduleStore(rows).schedules(task) for one in (row.current, row.release))

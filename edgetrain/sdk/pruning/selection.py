@@ -91,6 +91,8 @@ class Selection:
     def apply(self, items: Iterable[Item]) -> None:
         """Give a reason to stay to those items of one task that have none, and are not selected."""
         counts = dict.fromkeys(get_args(Kind), 0)
+        # Newest first, so that the count of a kind is the item's rank for `keep`. An item that stays anyway takes a
+        # rank, too; one that is marked as deleted takes none.
         for item in sorted(items, key=lambda item: (item.created_at, item.why is not None), reverse=True):
             if not item.is_marked:
                 counts[item.kind] += 1

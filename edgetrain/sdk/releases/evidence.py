@@ -34,6 +34,8 @@ def identify_by_record(release: str, upgrade: Upgrade | None) -> DeployedRelease
     if upgrade is not None and upgrade.after == release:
         upgraded_from = upgrade.before
         is_unfinished = not upgrade.is_finished
+    # With the installed release, the steps are those of the past upgrade. Otherwise they are those that are still
+    # ahead.
     first = upgraded_from if release == __version__ else release
     return DeployedRelease(
         installed=__version__,
@@ -50,6 +52,8 @@ def identify_by_templates(templates: str) -> DeployedRelease:
     """Describe a deployment without a record. Templates that were edited, or are empty, give a range of releases."""
     releases = list(MARKS)
     marked = [release for release in releases if all(mark in templates for mark in MARKS[release])]
+    # A release has the marks of all earlier ones. `oldest` is the last one up to which none is missing, and `newest`
+    # the last one whose own marks are present. They differ only if the templates were edited or are unreadable.
     oldest = releases[0]
     for release in releases:
         if release not in marked:

@@ -52,6 +52,8 @@ def read_stopped_release(data_dir: Path) -> DeployedRelease | None:
 def _identify(
     outputs: Mapping[str, str], read_templates: Callable[[], str], find_upgrade: Callable[[str], Upgrade | None]
 ) -> DeployedRelease | None:
+    # The first output shows the stack for storage, and the second that for rounds. With only the first, something is
+    # deployed, but its release is unknown.
     if "LedgerTable" not in outputs:
         return None
     if "StateMachineArn" not in outputs:

@@ -9,6 +9,7 @@ from edgetrain.errors import UsageError
 from edgetrain.sdk.documents import UpgradeStep
 
 PAGE: Final = bundled_file("docs/upgrading.md")
+# The page has a section such as `## From 0.6` for each release, in which each step is a line `- *Topic*: text`.
 SECTION: Final = re.compile(r"^## From (\d+\.\d+)\n(.*?)(?=^## |\Z)", re.MULTILINE | re.DOTALL)
 STEP: Final = re.compile(r"^- \*([^*]+)\*: (.+)", re.MULTILINE)
 LINK: Final = re.compile(r"\[([^\]]+)\]\(([^)]+)\)")
@@ -30,6 +31,7 @@ def list_steps(release: str) -> tuple[UpgradeStep, ...]:
         raise UsageError(f"{PAGE} cannot be read ({error.strerror}): restore it, or install Edgetrain again") from error
     steps = []
     for heading, section in SECTION.findall(page):
+        # A heading has only two numbers, so the release's third one is ignored.
         if parse_release(heading) < parse_release(release)[:2]:
             continue
         for topic, markdown in STEP.findall(section):

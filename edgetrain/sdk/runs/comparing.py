@@ -89,6 +89,8 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
         InvalidRunInput: the data have a privacy budget.
         DataInvalid: a stored object does not match the index or the run's record.
     """
+    # The phases are: refuse runs that cannot be compared, describe the federated way from its records, and train in
+    # both central ways.
     run = read_run(federation, run_id)
     refuse_without_privacy(federation.state_table.privacy_budget(run.input.task), INSTEAD_OF_CENTRAL)
     record = read_run_record(federation.runs, run_id)
@@ -120,6 +122,7 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
     federated = _summarise_federated_run(
         run, rounds, facts, _point(Point(0.0, 0.0, begin), facts.spec.score), len(pooled.train.x)
     )
+    # In these two cases, central training takes the task's own settings for clients, and not those of the run.
     local = run.model_copy(update={"client": facts.spec.client}) if has_fedsgd or record.has_dp_sgd else run
     small = plain(local.client.batch_size, local.client.learning_rate)
     large = large_batch(small, settings.times, settings.warm_up_epochs, local.client.optimizer)
@@ -160,6 +163,7 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
 def _summarise_federated_run(
     run: RunDocument, rounds: tuple[RoundDocument, ...], facts: RunFacts, begin: CurvePoint, examples: int
 ) -> WayDocument:
+    # Epochs are the examples that the accepted updates have trained on, divided by those of all clients.
     curve = [begin]
     trained = 0
     seconds = 0.0
@@ -245,6 +249,7 @@ def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
     names = [tensor.name for tensor in spec.y]
     return _Pooled(
         program=TrainingProgram(program, spec),
+        # A strategy's auxiliary tensors are stored with the global model, but are not weights of the program.
         initial=drop_auxiliary_tensors(weights.decode(initial)),
         train=_examples(bodies, names),
         test=_examples([read_verified(federation.data, facts.data.test.key, facts.data.test.sha256)], names),

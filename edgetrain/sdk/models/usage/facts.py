@@ -64,9 +64,11 @@ def describe_windows(settings: Windows) -> dict[str, Any]:
         "ahead": settings.ahead,
         "has_calendar": settings.has_calendar,
         "series_columns": settings.series_columns,
+        # `steps` is set if the calendar decides a reading's place, as with months or working days.
         **settings.model_dump(mode="json", include={"steps", "working_days"}),
     }
     if settings.needs_dates:
+        # The time may be spread over several columns, such as a date and an hour.
         facts["clock_columns"] = [part.strip() for part in BETWEEN_COLUMNS.split(settings.time_column or "")]
         facts["has_short_dates"] = settings.has_short_dates
         facts["day_first"] = bool(settings.day_first)
@@ -106,9 +108,12 @@ def _describe_table(columns: Columns, files: ModelFiles) -> dict[str, Any]:
 
 def _describe_column(wanted: ColumnInput, missing: Collection[str], *, takes_columns: bool) -> dict[str, Any]:
     column = wanted.column
+    # `first` and `count` are the column's positions in an encoded example.
     facts = {"kind": type(column).__name__.lower(), **asdict(column), "first": wanted.begin, "count": wanted.width}
     if isinstance(column, Category):
         values = [*map(str, column.values)]
+        # A code is 1 for the first category, and the number of categories + 1 for a gap. The numbers are given as
+        # pairs, because the keys of JSON can only be text.
         facts["word_codes"] = {plain(word): code for word, code in list_known_words(values, missing).items()}
         facts["number_codes"] = [*list_known_numbers(values, missing).items()]
     if takes_columns:

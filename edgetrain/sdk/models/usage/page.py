@@ -41,6 +41,7 @@ def _describe_column_graph(facts: Facts, parts: Sequence[AnswerPart]) -> Iterato
     outputs = facts["onnx_outputs"]
     kinds = {column["kind"] for column in columns}
     yield f"## {keys.ONNX_FILE} takes your columns"
+    # Dates and free text have to be encoded before the graph gets them, so no short program would do for them.
     if kinds <= {"number", "category"}:
         yield _fence(_write_first_call(facts))
     types = {"number": "float64 [rows]", "category": "string [rows]"}
@@ -130,6 +131,7 @@ def _describe_numbers(column: Facts) -> str:
 
 def _describe_output(files: ModelFiles) -> Iterator[str]:
     yield wording.OUTPUT.format(output=files.output)
+    # Only the parts of a model with several heads have a prefix: the head's name and an underscore.
     if files.parts[0].prefix:
         yield wording.HEADS
     for part in files.parts:

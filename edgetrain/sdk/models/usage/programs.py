@@ -9,6 +9,8 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.inputs.tables import words
 
+# A page's code is `LOAD`, the pieces that define `encode` and some `rows`, and `ANSWER`, followed by one piece for each
+# runtime. Later pieces use the names of earlier ones. Users read this code, including its comments.
 LOAD: Final = f"""
 import json
 import numpy as np
@@ -17,6 +19,7 @@ with open("{keys.USAGE_FACTS_FILE}", encoding="utf-8") as file:
     usage = json.load(file)
 """
 
+# For tables: turns a cell into text or a number, and recognises gaps.
 CELLS: Final = """
 import re
 import unicodedata
@@ -43,6 +46,7 @@ def is_gap(cell):
     return re.fullmatch(usage["gap_pattern"], text) is not None
 """
 
+# Each kind of column has a function that returns a cell's numbers, followed by one that is 1 for a gap.
 NUMBER: Final = """
 def read_number(cell, column):
     if isinstance(cell, str):
@@ -73,6 +77,7 @@ def encode_category(cell, column):
     return [code == position for position in range(1, gap + 1)]
 """
 
+# Reads a date that begins with its year, or a time without a date, by rewriting it in ISO 8601.
 MOMENT: Final = """
 import re
 from datetime import datetime, time
@@ -114,6 +119,8 @@ def encode_date(cell, column):
 """
 )
 
+# Words are found by a pattern over the characters' classes: `w` for letters and digits, `u` for those of scripts
+# without spaces, `m` for marks, and `s` for symbols. The patterns are those of `words`.
 TEXT: Final = f"""
 import zlib
 
@@ -151,7 +158,7 @@ def encode_text(cell, column):
 #: A column's kind -> the functions that encode one of its cells.
 BY_KIND: Final = {"number": NUMBER, "category": CATEGORY, "date": DATE, "text": TEXT}
 
-#: Its field is the entries of a dict of those functions.
+#: `page.py` fills its placeholder with the entries of a dict from each kind of column to its function.
 TABLE: Final = """
 def encode_column(rows, column):
     encode_cell = {{{}}}[column["kind"]]
@@ -164,6 +171,9 @@ def encode(rows):
 rows = usage["example"]  # or csv.DictReader's rows, or frame.to_dict("records")
 """
 
+# For logs: this and `WITHOUT_CLOCK` define `place_rows`, which maps each step to its row and its calendar channel.
+# `read_time` takes a bare number for a Unix time, in the first of seconds, milliseconds, microseconds and nanoseconds
+# that puts it before 2.2e9 seconds, which is in the year 2039.
 CLOCK: Final = r"""
 import re
 from datetime import datetime, timedelta
@@ -227,6 +237,8 @@ def place_rows(rows, windows):
     return {step: (row, []) for step, row in enumerate(rows)}
 """
 
+# Cuts each series into windows [length, channels]. An absent step repeats the row before it. If that row is before the
+# window, only the first channel does, and the others take the window's first own row.
 WINDOWS: Final = """
 def cut_series(rows, windows):
     placed = place_rows(rows, windows)
@@ -261,6 +273,7 @@ def encode(rows):
 rows = np.zeros([1, *usage["shape"]])
 """
 
+# Turns the output [examples, numbers] into each head's classes, probabilities or values.
 ANSWER: Final = """
 def read_part(output, part):
     values = output[:, part["first"] : part["first"] + part["count"]].reshape(len(output), *part["steps"], -1)

@@ -45,5 +45,6 @@ def write_usage(model: StagedModel, folder: Path) -> None:
 
 
 def _takes_columns(onnx_file: Path) -> bool:
+    """Return whether a graph has an input for each column. Such a file is marked by the name of its producer."""
     with onnx_file.open("rb") as file:
         return COLUMNS_PRODUCER.encode() in file.read(HEADER_BYTES)
