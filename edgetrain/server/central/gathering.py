@@ -57,7 +57,9 @@ def with_feedback(
             f"min_feedback is {least}: task {index.task!r} has no image data, so it cannot use feedback"
         )
     document = json.loads(read_verified(data, index.pictures.train.key, index.pictures.train.sha256))
+    # An image that an earlier call has added has its feedback's id in this field.
     known = {image.get("feedback") for image in document["images"]}
+    # The last decision on each image, by the image's SHA-256.
     latest = {
         entry.sha256: entry
         for entry in sorted(feedback.accepted(index.task), key=lambda entry: entry.reviewed_at or "")
@@ -133,6 +135,7 @@ def _add_to_coco(document: dict[str, Any], labels: tuple[str, ...], new: Mapping
                 {
                     "id": annotation_id,
                     "image_id": image_id,
+                    # COCO counts its categories from 1.
                     "category_id": labels.index(label) + 1,
                     "bbox": [xmin * feedback.width, ymin * feedback.height, width, height],
                     "area": width * height,

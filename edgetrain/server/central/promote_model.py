@@ -35,6 +35,7 @@ def promote_model(
         PromotionFailed: another promotion is in progress.
     """
     manifest = read_record(stores.models, keys.model_file(request.task, request.version, keys.MANIFEST_FILE), Manifest)
+    # A retry gets the record of the first attempt back, and with it the pointer's content at that time.
     began = write_record(
         stores.runs,
         keys.training_file(request.training_id, keys.PROMOTION_FILE),
@@ -54,6 +55,7 @@ def promote_model(
         promotions.test(endpoints, manifest)
     except PromotionFailed as error:
         return began.model_copy(update={"state": "REJECTED", "why": str(error)})
+    # The pointer is moved only if its content is still `before`.
     promotions.point(manifest, stores.models, began.before)
     return _promoted(stores, began, clock, verdict_on(manifest))
 

@@ -46,6 +46,7 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
     refuse_without_privacy(stores.state_table.privacy_budget(training.task), INSTEAD_OF_CENTRAL)
     version = stores.state_table.claim_version(training.task, training.training_id)
     with unpacked(stores, training) as trained:
+        # The version gets the files at the top of the job's output, and the whole archive as one more file.
         bodies = {
             entry.name: (trained.folder / entry.name).read_bytes()
             for entry in trained.listed.files
@@ -55,8 +56,10 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         bodies |= _complete_files(stores, training, spec, bodies, scored.thresholds)
         bodies[keys.ARCHIVE_FILE] = trained.archive
         files = tuple(_store(stores, training.task, version, name, body) for name, body in sorted(bodies.items()))
+        # `golden` is what an endpoint's self-test checks the version against.
         golden = trained.listed.golden
         doubt_score = trained.listed.doubt_score
+        # The job's own metrics only add to those that ScoreModel has measured on the exported model.
         measured = {name: value for name, value in trained.listed.metrics.items() if name not in scored.metrics}
     manifest = Manifest(
         task=training.task,
@@ -76,6 +79,7 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
     stores.measures.add("RegisterModelRegistered")
     goes_live = scored.is_good_enough
     why = scored.why
+    # Only a training that a schedule has started has terms.
     terms = training.input.release_terms
     awaits_stages = False
     if scored.needs_person:
@@ -109,6 +113,7 @@ def _complete_files(
     files = {keys.SPEC_FILE: (complete.model_dump_json(indent=2) + "\n").encode()}
     if keys.REFERENCE_FILE in bodies:
         reference = parse_record(bodies[keys.REFERENCE_FILE], keys.REFERENCE_FILE, Reference)
+        # The job has counted its answers without these thresholds, so those counts do not describe the version.
         if kept is not None:
             reference = drop_answer_counts(reference)
         files[keys.REFERENCE_FILE] = name_reference_columns(reference, complete).model_dump_json().encode()

@@ -55,6 +55,8 @@ def score_model(stores: RoundStores, request: TrainingRequest) -> TrainingReques
 
 
 def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
+    """Measure the job's model and the live version, add the detailed results, and ask the gate."""
+    # Measuring the live version is given up shortly before Lambda's time limit, so that there is still a decision.
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
     x, y = _read_examples(stores, index.test)
@@ -76,6 +78,7 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
         live_result = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
     quality: ModelResults | None = None
     if is_detector:
+        # These are the scores of a constant box, which the gate requires a detector to beat.
         metrics = measured.metrics | constant_metrics(y, spec.labels)
         # A detector may also have learned from feedback, so the import does not show which classes it lacks.
         quality = name_lacking_classes(_make_quality(trained.listed, spec, measured, y, index), spec.labels, ())
@@ -113,6 +116,7 @@ def _keep_earlier_thresholds(stores: RoundStores, training: TrainingRecord, spec
     """
     if spec.kind != "classification":
         return KeptThresholds()
+    # Without a promoted version, the one that StartTraining has recorded counts. Devices may run it.
     live = find_live(stores.models, training.task) or _find_version(stores, training.task, training.live_version)
     earlier = choose_predecessor(_find_version(stores, training.task, training.input.base_version), live)
     if earlier is None or (earlier_spec := read_own_spec(stores.models, earlier)) is None:

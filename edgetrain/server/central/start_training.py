@@ -91,6 +91,8 @@ def start_training(
     training_id = run_input.training_id or run_id_from(request.execution_name)
     run_input = run_input.model_copy(update={"training_id": training_id})
     refuse_without_privacy(stores.state_table.privacy_budget(run_input.task), INSTEAD_OF_CENTRAL)
+    # Next the data are chosen. `index` becomes None if there is too little new feedback. `known` is the record of an
+    # earlier start with this id.
     index: DataIndex | None = read_index(stores.data, run_input.task)
     known = find_record(stores.runs, keys.training_file(training_id, keys.TRAINING_FILE), TrainingRecord)
     # Another version may be live by now. A repeated start keeps the one that `live` meant at first.
@@ -102,6 +104,7 @@ def start_training(
         index = with_feedback(stores.data, bucket, feedback, index, run_input.min_feedback, training_id)
     if index is None:
         return StartedTraining(training_id=training_id, is_due=False, job=None)
+    # A stored record has the same fields, so a repeated start keeps what the program had determined at first.
     program = known or _of_program(stores, index, run_input)
     base = _check_base(stores, index, run_input, program)
     if program.defaults is not None:
@@ -116,11 +119,13 @@ def start_training(
         # This function may not ask whether the pretrained detector exists, and that has no thresholds to keep.
         live_version=find_released_version(stores.models, stores.devices, run_input.task),
         dataset_id=index.dataset_id,
+        # SageMaker allows no underscore in a job's name, and no hyphen at its end.
         job_name=training_id.replace("_", "-")[:NAME_CHARACTERS].rstrip("-"),
         execution_arn=request.execution_arn,
         created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
         code_version=__version__,
     )
+    # This returns the record that was stored first. `check_same` raises if that has another input.
     known = write_record(stores.runs, keys.training_file(training_id, keys.TRAINING_FILE), record)
     check_same(f"training {training_id!r}", known.input, run_input)
     pinned = read_record(stores.data, keys.dataset_index(known.task, known.dataset_id), DataIndex)
@@ -160,9 +165,11 @@ def _of_program(stores: RoundStores, index: DataIndex, run_input: TrainingInput)
             f"or import them again with `{import_command(run_input.task, index.source)} --model {run_input.model}`"
         )
     if program.frozen_cost is not None and run_input.model in (None, spec.model):
+        # This raises if ScoreModel could not measure the model on these examples in time.
         check_comparison_time(index, program.frozen_cost, further=index.validation_examples)
     archive_key = find_job_archive(stores.models, program)
     defaults = spec.training_defaults
+    # The task states how many examples a training should see, so its defaults depend on the size of the data.
     if defaults is not None and defaults.examples_seen is not None:
         defaults = defaults.for_examples(count_training(stores.data, index))
     return _OfProgram(defaults, archive_key, spec.model if is_detector else None, spec)
@@ -239,6 +246,7 @@ def _channels(
         channel_keys = {"train": clients, "test": index.test.key}
         kind = "S3Prefix"
     channels = {name: (kind, f"{data}/{key}") for name, key in channel_keys.items()}
+    # To continue from a base version, the job needs the names of the data's columns, which the index has.
     if base and index.columns:
         channels["index"] = ("S3Prefix", f"{data}/{keys.dataset_index(index.task, index.dataset_id)}")
     channels |= {name: ("S3Prefix", f"s3://{buckets['models']}/{key}") for name, key in base.items()}
@@ -289,6 +297,7 @@ def _check_base(
     channels = {"base": key(keys.WEIGHTS_FILE)}
     if (base := find_record(stores.models, key(keys.SPEC_FILE), TaskSpec)) is None:
         return channels
+    # Only a detector has a `model` here, because its images were scaled for it.
     if program.model is not None and base.model != program.model:
         raise InvalidRunInput(other_model(version, base.model, program.model, index))
     spec = program.spec if isinstance(program, _OfProgram) else None
@@ -297,7 +306,9 @@ def _check_base(
         # Imported here, so that other trainings start without NumPy.
         from edgetrain.server.state.base_weights import plan_for_version
 
+        # This only checks: it raises if the version's weights cannot be carried over to the current model.
         plan_for_version(version, base, spec)
+    # A model with `features` has frozen layers in front, which are in its program and not among its weights.
     if base.features and stores.models.find(key(keys.PROGRAM_FILE)) is not None:
         channels = {"base_program": key(keys.PROGRAM_FILE), **channels}
     return {"base_spec": key(keys.SPEC_FILE), **channels}

@@ -42,6 +42,7 @@ def judge_training(
         live_result: That version's result on the same test set.
     """
     thresholds = name_thresholds(new.spec.labels, new.spec.thresholds)
+    # None stands for the new model's version number, which it does not have yet.
     on_thresholds = list_promotion_remarks(thresholds, None, live, new.change)
     scores = Scores(
         new.spec.score,

@@ -10,7 +10,9 @@ Reason = Literal[
     "chosen_by_person",
     # It stays unpromoted, and no person is asked.
     "worse",
+    # A detector that does not beat a constant box.
     "worse_than_constant",
+    # Another version went live during a schedule's attempt.
     "overtaken",
     # Today's examples do not settle it, so a person has to decide.
     "not_comparable",

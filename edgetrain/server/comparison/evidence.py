@@ -1,4 +1,8 @@
-"""Read what is known about versions for their track record: their published results, and their training data."""
+"""Read what is known about versions for their track record: their published results, and their training data.
+
+A `Yardstick` holds these for one version: its metrics, what it has found of each class, and how many clients and
+examples it has learned from. The gate holds a new version to the yardsticks of earlier ones (`trust.py`).
+"""
 
 from math import ceil
 from statistics import median_low
@@ -39,6 +43,7 @@ def read_live_terms(stores: EvidenceStores, live: Manifest) -> ReleaseTerms:
     """Return what the successor of a live version has to reach."""
     if "source" in live.lineage:  # a pretrained version's figures are not of this task's data
         return ReleaseTerms(live_version=live.version)
+    # `shorten` keeps a bounded number of classes.
     return ReleaseTerms(live_version=live.version, live=shorten(read_yardstick(stores, live)))
 
 
@@ -100,6 +105,7 @@ def _count_training(stores: EvidenceStores, manifest: Manifest, run: RunRecord |
         return counted
     if run.input.privacy is not None:  # it also hides whether a client has taken part
         return TrainingData()
+    # With privacy for single examples, only the number of clients is kept.
     return TrainingData(clients=counted.clients)
 
 

@@ -46,6 +46,7 @@ def judge_run_in_cloud(
     caveats = live_result.caveats
     # The import's caveats and the stored results come from the data, and a protected run publishes neither.
     if not run.is_protected:
+        # Caveats that the version's verdict shows already are not repeated in the decision.
         in_verdict = index.list_caveats(run.input.base_version)
         caveats += tuple(caveat for caveat in index.earlier_caveats if caveat not in in_verdict)
         if live is not None and live_result.metrics:

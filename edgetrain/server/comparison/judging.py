@@ -63,6 +63,7 @@ def judge_pair(
     )
     # Later promotions and roll-outs show stored results as facts, so those that may be chance are not stored.
     if pair.live_version is not None and "inconclusive" not in decision.reasons:
+        # Both versions' metrics, by version number.
         both = {pair.new.version: results.new.metrics, pair.live_version: results.live.metrics}
         sentences = tuple(f"{caveat.removesuffix('.')}." for caveat in caveats)
         record_comparison(stores.models, pair.new.task, MeasuredPair(metrics=both, caveats=sentences))

@@ -119,6 +119,7 @@ def _measure_once(
 
 
 def _is_noisy(pair: VersionPair) -> bool:
+    """Return whether sites add noise to their results, which they pay for from their privacy budgets."""
     return pair.place == "sites" and pair.run.input.example_privacy is not None
 
 
@@ -138,6 +139,7 @@ def _explain_other_examples(
     """Return why the two results are not of the same examples, as far as their clients and counts show that."""
     if {*new.sites, *new.devices} != {*live.sites, *live.devices}:
         return f"different {pair.place} have measured the two versions"
+    # The live version is measured second, so it may have met examples that were added in between.
     growth = live.examples - new.examples
     if 0 < growth <= MAX_FORECAST_GROWTH * new.examples and is_forecaster(stores, pair.new):
         return None

@@ -103,6 +103,7 @@ def convert_inputs(model_spec: TaskSpec, test_spec: TaskSpec, x: Array, import_n
         raise NotComparable(
             f"it takes {model_encoding.describe()}, and the test set is stored as {test_encoding.describe()}"
         )
+    # None if the inputs cannot be matched by the names of columns. Their shapes must then be the same.
     columns = match_inputs(model_spec, test_spec)
     if columns is None:
         if model_spec.x == test_spec.x:
@@ -113,6 +114,7 @@ def convert_inputs(model_spec: TaskSpec, test_spec: TaskSpec, x: Array, import_n
     # An empty cell that the import has filled with the mean cannot be told from that value.
     # Only its notes say whether there were any.
     has_unmarked_gaps = any(has_code(note, "unmarked_gaps") for note in import_notes)
+    # Each doubt names rows for which the model's input cannot be rebuilt exactly from the stored numbers.
     for doubt in columns.inexact:
         applies = has_unmarked_gaps or not doubt.needs_unmarked_gaps
         if applies and doubt.find_rows(x).any():
@@ -163,6 +165,8 @@ def measure_version(
             model_spec = model_spec.with_thresholds(choose_thresholds(model_spec, chosen))
         is_scaled = may_scale and test_spec.kind == "detection" and model_spec.x.size < test_spec.x.size
         inputs = x if is_scaled else convert_inputs(model_spec, test_spec, x, index.read_notes())
+        # `masked` means that padding in the inputs is left out of the metrics. It has nothing to do with secure
+        # aggregation.
         if test_spec.masked and model_spec.x != test_spec.x:  # padding masks are computed from inputs of `test_spec`
             raise NotComparable("its padding is in other inputs")
         if test_spec.own_metrics or test_spec.masked:
@@ -171,6 +175,7 @@ def measure_version(
         def measure_with(classes: Mapping[str, int | None] | None) -> Measured:
             clients = index.test_row_clients
             owners = index.test_row_owners
+            # The labels and metrics are those of the examples, but the model answers by its own thresholds.
             spec = test_spec.with_thresholds(model_spec.thresholds)
             return measure(folder, spec, inputs, y, clients, classes, owners, deadline, stored_x=x)
 

@@ -1,6 +1,9 @@
 """The gate's rules for a version's track record (ADR 86). Only `gate` may import them.
 
-Today's test examples share the faults of today's training data, so winning on them is not enough.
+Today's test examples share the faults of today's training data, so winning on them is not enough. A version is also
+held to *yardsticks*: the results with which the live version and earlier ones were published, and the amounts of data
+that they have learned from. A shortfall never rejects it, but leaves the decision to a person. The thresholds below
+are a matter of judgement, and were tried on generated data.
 """
 
 from collections.abc import Callable, Mapping
@@ -116,6 +119,7 @@ def _list_lost_classes(record: TrackRecord) -> list[str]:
         if own.training.classes:  # only imports count their training examples by class
             lost |= set(old.training.classes) - set(own.training.classes)
     if record.accepted_classes is not None:
+        # These are the classes that the task still has. One that a person has removed is not missed.
         lost &= set(record.accepted_classes)
     return sorted(lost)
 
@@ -128,6 +132,7 @@ def _compare_finds(new: Mapping[str, FoundExamples], old: Mapping[str, FoundExam
 
 
 def _is_lost(found: FoundExamples | None, known: FoundExamples) -> bool:
+    """Return whether a class is found not at all, or far less often than its earlier recall predicts."""
     if found is None or not found.right:
         return True
     expected = known.recall * found.examples

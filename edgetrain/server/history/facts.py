@@ -92,6 +92,7 @@ class Participation:
 class TicketOutcomes:
     """Counts what became of the tickets that a run has given to devices and browsers, each good for one update.
 
+    A ticket is `lost` or `late` as the round's sealed list says.
     `retried` counts the tickets of clients that were late in an earlier round, and `caught_up` the accepted ones among
     them.
     """
@@ -223,4 +224,5 @@ class RunFacts:
     @property
     def example_bytes(self) -> int:
         """Return the size of one example with its label."""
+        # Each number counts as four bytes, those of a float32.
         return 4 * self.spec.x.size + sum(4 * tensor.size for tensor in self.spec.y)

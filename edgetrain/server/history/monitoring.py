@@ -25,6 +25,7 @@ def read_monitoring(store: MonitoringStore, manifest: Manifest) -> Monitoring:
         *{point.place: point for point in drift}.values(),
         *{point.tested_by: point for point in evaluations}.values(),
     ]
+    # The first ten characters of a time in ISO 8601 are its date.
     sentences = [f"{point.at[:10]}: {point.summary}" for point in latest]
     if not drift:
         sentences.append("No device or endpoint has shared a day's counts yet.")
@@ -51,6 +52,7 @@ def _thin_points(
     """
     if len(points) <= limits.MAX_CHART_POINTS:
         return tuple(points)
+    # The worst come last, so they replace the others under each key of line and day.
     ranked = sorted(enumerate(points), key=lambda numbered: (numbered[1].is_alarming, rank(numbered[1])))
     worst = {(name_line(point), point.at[:10]): index for index, point in ranked}
     latest = {name_line(point): index for index, point in enumerate(points)}

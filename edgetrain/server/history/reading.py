@@ -90,6 +90,7 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
     spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
     spec = read_record(stores.models, spec_key, TaskSpec)
     manifest = keys.MANIFEST_FILE
+    # Set if validation examples have chosen the round whose model is published.
     best = read_round_choice(stores.runs, record, row) if row.status == "SUCCEEDED" else None
     published = len(rounds) if best is None else best.round
     evaluated = None
@@ -176,6 +177,7 @@ def _read_round(stores: RunRecordStores, history: RunHistory, record: RunRecord,
     }
     facts = RoundFacts(
         **vars(finished.summary),
+        # The cohort has the clients that functions train. Each other client that was asked has a ticket.
         clients=len(cohort.clients) + (sealed.tickets if sealed else 0),
         accepted=len(closed.updates),
         client_rate=get_client_rate(record, cohort),

@@ -66,6 +66,8 @@ def redact_round(run: RunRecord, facts: RoundFacts) -> RoundFacts:
     """Return what a report may show of a round. A private one looks as if each drawn client had sent an update."""
     if not _is_private(run, facts):
         return facts
+    # The inner call resets every field of the summary to what anyone may see. The outer one restores what a report's
+    # readers may see in addition, and hides the counts that would show how many updates have arrived.
     return replace(
         replace(facts, **vars(redact_summary(run, facts))),
         seconds=facts.seconds,
@@ -83,6 +85,7 @@ def redact_run(facts: RunFacts) -> RunFacts:
 
     Those of a private run say who was drawn, and nothing else about single clients.
     """
+    # This field is set in a run with privacy for single examples.
     if facts.record.example_uses is not None:
         return _without_checksums(facts)
     if not facts.is_private:
@@ -140,6 +143,7 @@ def _without_checksums(facts: RunFacts) -> RunFacts:
 
 def _redact_index(index: DataIndex) -> DataIndex:
     """Return an index with only the clients' names, the import's options, and the test set if that is public."""
+    # The result is still a `DataIndex`, so hidden values get placeholders: zeros for a checksum, and 1 for a count.
     nothing = {"key": LEFT_OUT, "sha256": "0" * 64}
     is_public = has_public_test(index)
     return DataIndex(

@@ -65,10 +65,12 @@ def _store_judgement(devices: DeviceStore, read: Rollout, judged: Rollout) -> bo
 
 def _read_reports(devices: DeviceStore, rollout: Rollout, sample: DeviceSample, now: float) -> list[ReportRow]:
     """Return the reports of a task's sample, and of further selected devices if it has too few of them."""
+    # Devices are selected by the roll-out's first order, so that renewing the order does not change the selection.
     order = rollout.first_order
     record = devices.task_devices
     reports = sample.reports
     missing = WANTED_DEVICES - sum(is_chosen(order, rollout.percent, row.device) for row in reports)
+    # An exact count means that the sample has all of the task's devices.
     if sample.count.is_exact or missing <= 0:
         return reports
     known = {*sample.candidates.ids}
@@ -88,6 +90,7 @@ def _read_evidence(devices: DeviceStore, models: ObjectStore, rollout: Rollout, 
     sample = devices.task_devices.sample(order.task, now)
     reports = _read_reports(devices, rollout, sample, now)
     latest_first = sorted(reports, key=lambda row: row.reported_at, reverse=True)
+    # For each device, the smallest percentage at which the roll-out selects it.
     first_percents = {row.device: compute_first_percent(order, row.device) for row in latest_first}
     chosen = [device for device, place in first_percents.items() if place <= rollout.percent]
     others = sorted(first_percents.keys() - chosen, key=first_percents.__getitem__)

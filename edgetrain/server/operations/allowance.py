@@ -50,6 +50,7 @@ def take_sample(rows: Iterable[WatchRow], share: float = 1) -> dict[str, WatchRo
     histograms = 0
     for row in islice(rows, round(share * limits.MAX_POOLED_SOURCES)):
         sample[row.source] = row
+        # A *source* is a device or an endpoint. The sample is also limited by the histograms of the sources' days.
         day = row.watch.last_day or row.watch.today
         histograms += len(day.histograms) if day else 0
         if histograms >= share * limits.MAX_POOLED_HISTOGRAMS:

@@ -57,6 +57,7 @@ def sweep_health(
         return False
     rollouts = {one.ordered.task: one for one in all_rollouts}
     entries = [one for one in attention if one.kind == "devices"]
+    # `after` is the id of the last device that this pass has checked, or None between two passes.
     after = stored.after
     found = dict(stored.found)
     next_at = 0.0
@@ -65,6 +66,8 @@ def sweep_health(
         for page in ALLOWANCE.take(_read_pages(devices, after)):
             causes = _check_page(devices, page, rollouts, entries, now, found)
             news += monitoring.findings.record_devices(causes, after)
+            # A short page ends the pass. If it was not also the first page, the fleet is large, and the next pass
+            # waits.
             if len(page) < PAGE_DEVICES and after is not None:
                 next_at = now.timestamp() + PAUSE_SECONDS
             after = max(page) if len(page) == PAGE_DEVICES else None
@@ -75,6 +78,7 @@ def sweep_health(
     sweep = HealthSweep(next_at=next_at) if after is None else HealthSweep(after=after, found=found)
     if sweep != stored:
         monitoring.findings.write_sweep(sweep)
+    # The entries without a version are those that this sweep writes, and may just have cleared.
     return bool(found) or any(one.version is None for one in entries)
 
 
@@ -100,6 +104,7 @@ def _check_page(
     sources = devices.monitoring.find_sources(chain.from_iterable(page.values()))
     findings = []
     for device, reports in page.items():
+        # A device is lost only if its newest report, for any task, is too old.
         is_lost = min(_measure_age(row, now) for row in reports) > limits.DEVICE_LOST_SECONDS
         for row in reports:
             if (rollout := rollouts.get(task := row.report.task)) is None:
@@ -108,6 +113,7 @@ def _check_page(
                 findings.append(_Finding(device, task, [LOST], LOST))
             elif _measure_age(row, now) <= limits.DEVICE_LOST_SECONDS:  # otherwise it has moved to another task
                 findings += _check_report(row, rollout, sources.get((device, task)), entries)
+    # Only the devices that are not revoked get a name here, and the findings of all others are dropped.
     names = {
         row.device: row.name
         for row in devices.devices_by_id({finding.device for finding in findings})

@@ -51,6 +51,7 @@ def run_schedules(services: Services, event: Mapping[str, Any], now: datetime) -
 
 
 def _read_schedules(stores: RetrainingStores, task: str | None, failures: Failures) -> list[TaskSchedule]:
+    """Return the schedules of one task, or of all. Each row is parsed separately, so a damaged one blocks no other."""
     schedules = []
     for key, body in stores.schedules.read_unparsed(task).items():
         with failures.collect(key):
@@ -62,12 +63,15 @@ def _run_schedule(services: Services, schedule: TaskSchedule, now: datetime) -> 
     """Take a schedule's steps until it has to wait."""
     ended = services.stores.schedules.ended
     # Budgets need complete totals. If time runs out while earlier attempts are added up, the next tick continues.
+    # This yields True for as long as the allowance lasts.
     pages = TOTALS_ALLOWANCE.take(repeat(True))
     while not ended.is_added_up(schedule.task):
         if not next(pages, False):
             return
         ended.add_up_earlier(schedule.task)
     row: TaskSchedule | None = schedule
+    # Each step returns the changed row, or None if there is nothing more to do now. A schedule that a restore has
+    # paused takes no step, unless it is to be removed.
     while row is not None and (row.is_removed or not row.is_restored):
         followed = _follow_rollout(services, row, now)
         if followed != row:
@@ -114,6 +118,7 @@ def _follow_rollout(services: Services, schedule: TaskSchedule, now: datetime) -
         return schedule
     rollout = stores.devices.rollout(schedule.task)
     schedule = pause_after_rejection(stores, schedule, rollout, now)
+    # Only the function of federated runs may start the promotions that a release needs.
     if schedule.release is None or isinstance(services, CentralServices):
         return schedule
     release = follow_release(services, schedule.release, rollout)
@@ -130,6 +135,8 @@ def _note_outcome(schedule: TaskSchedule, ended: Attempt, now: datetime) -> Task
     """Return a schedule with the problem, the release and the yardstick that an attempt leaves."""
     schedule = note_problem(schedule, ended, now)
     if ended.promoted_at is not None and ended.yardstick is not None:
+        # The schedule keeps two yardsticks, the results that a successor has to reach: that of the version that has
+        # just gone live, and that of the one which it has replaced.
         replaced = {version: one for version, one in schedule.yardsticks.items() if version == str(ended.live_version)}
         schedule = schedule.model_copy(update={"yardsticks": replaced | {str(ended.version): ended.yardstick}})
         ended = ended.replace(yardstick=None)
@@ -145,6 +152,7 @@ def _advance(services: Services, schedule: TaskSchedule, now: datetime) -> TaskS
     """
     stores = services.stores
     store = stores.schedules
+    # Without an attempt, the only step is to clear a problem that a person has settled.
     if (attempt := schedule.current) is None:
         if schedule.architecture != services.architecture or not _is_decided(stores, schedule.problem):
             return None
@@ -152,8 +160,10 @@ def _advance(services: Services, schedule: TaskSchedule, now: datetime) -> TaskS
     if attempt.phase == "ended":
         store.add_attempt(schedule, attempt, now)
         idle = _note_outcome(schedule.model_copy(update={"current": None}), attempt, now)
+        # An *appointment* tells the task's idle devices to be awake for the current or the next attempt.
         store.keep_appointment(idle, now)
         return _store(stores, schedule, idle)
+    # This function is deployed twice, for federated runs and for central trainings. The step is the other one's.
     if schedule.next_architecture != services.architecture:
         return None
     try:
@@ -172,6 +182,8 @@ def _advance(services: Services, schedule: TaskSchedule, now: datetime) -> TaskS
 def _take_step(services: Services, schedule: TaskSchedule, attempt: Attempt) -> Attempt:
     """Return the attempt after its next step, or unchanged while it waits for an execution."""
     stores = services.stores
+    # First come the cases in which the schedule was paused, removed or changed during the attempt. Without its
+    # `data_state`, the same data count as new for the next attempt. Then follows the step of the attempt's phase.
     is_stopped = schedule.is_removed or schedule.is_paused
     if attempt.phase == "rolling_out" and (is_stopped or schedule.rollout is None) and is_served(stores, attempt):
         return attempt.end("promoted")
@@ -221,12 +233,14 @@ def _claim(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSch
         return None
     attempt = make_attempt(schedule, due_at)
     current = schedule.current
+    # An attempt's id follows from its due time, so this finds a time that has been claimed before.
     is_repeated = (current is not None and current.id == attempt.id) or store.ended.find(attempt) is not None
     if current is None and not is_repeated:
         if (planned := _plan(services, schedule, attempt)) is None:
             store.keep_appointment(schedule, now)
             return None
         return store.replace(schedule, current=planned, next_at=next_at, asked_at=None)
+    # The time is used up without a new attempt. If another attempt is in the way, the history shows it as skipped.
     claimed = store.replace(schedule, next_at=next_at, asked_at=None)
     if claimed is not None and current is not None and not is_repeated:
         store.add_attempt(schedule, attempt.end("skipped", f"attempt {current.id} was still in progress"), now)
@@ -235,6 +249,7 @@ def _claim(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSch
 
 def _find_due_time(schedule: TaskSchedule, now: datetime) -> tuple[str | None, str | None]:
     """Return the time that is due, if any, and the next one. Of several missed times only the last is due."""
+    # `asked_at` is an extra due time, from `--now` or from the rule of `-c retrain`.
     if schedule.next_at is None or schedule.every_seconds is None or schedule.next_at > format_time(now):
         return schedule.asked_at, schedule.next_at
     first = datetime.fromisoformat(schedule.next_at)

@@ -103,6 +103,7 @@ def _add_waiting_parts(devices: DeviceStore, models: ObjectStore, failures: Fail
         return None
 
     find_rollout = cache(devices.rollout)
+    # When a failed part arrived, by task and source. An entry is made before each try, and deleted after a success.
     blocked: dict[tuple[str, str], str] = {}
     waiting = devices.monitoring.read_received()
     for key, received in PARTS_ALLOWANCE.take(waiting):
@@ -114,6 +115,7 @@ def _add_waiting_parts(devices: DeviceStore, models: ObjectStore, failures: Fail
             _store_part(devices.monitoring, received, find_reference(task, received.part.version), find_rollout(task))
             devices.monitoring.delete_received(key)
             del blocked[task, received.source]
+    # `waiting` is an iterator, so its next item is the first part for which there was no time.
     return min([*blocked.values(), *(received.received_at for _, received in islice(waiting, 1))], default=None)
 
 
@@ -140,5 +142,6 @@ def _store_part(
     except ValueError as error:
         logger.warning("counts of %s for task %s are dropped: %s", source, task, error)
         return
+    # The row was judged at this part's time only if the part has ended a day.
     if row.judged_at == received.received_at:
         monitoring.request_judgement(task, version, locate_source(source))

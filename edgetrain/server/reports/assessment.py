@@ -28,6 +28,7 @@ def assessment_tables(results: Assessment) -> list[Markup]:
 
     If it was also measured on clients that it has not trained on, those results come first.
     """
+    # A *trade* shows how a class's results change with its threshold. A *head* is one of a model's several outputs.
     trades = [*map(_tabulate_trade, results.trades)]
     if results.heads and not (results.classes or results.numbers):  # otherwise all heads fit into one table
         parts = list[Markup]()
@@ -202,5 +203,6 @@ def _tabulate_errors(results: AnswerResults) -> Markup:
     ]
     caption = "Labels and errors of each number" + shown_of(len(results.numbers), MAX_ROWS)
     if len(rows) == 1:  # as a column, it fits on a phone
+        # This turns the table on its side. Each title is paired with its value, and the first pair is the new header.
         columns, *rows = ([*pair] for pair in zip(columns, rows[0], strict=True))
     return table(caption, columns, rows, numbers=range(1, len(columns)))

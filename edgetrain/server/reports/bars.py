@@ -56,11 +56,13 @@ def draw_bars(bars: Bars, identity: str) -> Markup:
 def whole_ticks(high: int) -> list[float]:
     """Return whole numbers from 0 to at least `high`, and to at least 1."""
     high = max(1, high)
+    # The ticks begin at 0, so the second one is their distance.
     step = max(1, ceil(ticks(0.0, float(high))[1]))
     return [float(value) for value in range(0, high + step, step)]
 
 
 def _hatch(identity: str) -> Markup:
+    # One diagonal across a tile of 6 by 6, and two short pieces that continue it across the corners.
     stripe = element("path", d="M-1 1l2 -2M0 6l6 -6M5 7l2 -2", class_="stripe")
     pattern = element("pattern", stripe, id=f"{identity}-hatch", width=6, height=6, patternUnits="userSpaceOnUse")
     return element("defs", pattern)
@@ -95,6 +97,7 @@ def draw_shares(shares: Sequence[float | None]) -> Markup:
 
     Screen readers skip them, because the numbers are shown next to them.
     """
+    # Each bar is 6 high with a gap of 1, and a share of 1 is 100 wide.
     bars = [
         element("rect", y=7 * number, width=round(100 * share, 1), height=6, class_=f"share-{number}")
         for number, share in enumerate(shares)

@@ -82,6 +82,7 @@ def conclude(baselines: Baselines) -> str:
     """Return the sentences that follow from the rows."""
     clauses = []
     unclear = []
+    # The keys of `ROWS` are fields of `Baselines`. A row that was not measured has no outcome.
     for name, (*words, question) in ROWS.items():
         if (outcome := getattr(baselines, name).outcome) == "unclear":
             unclear.append(question)
@@ -156,6 +157,7 @@ def list_lines(baselines: Baselines) -> list[str]:
         *(f"  {sentence}" for sentence in _explain_missing_rows(baselines)),
         baselines.conclusion,
         *baselines.caveats,
+        # Each piece of advice has two lines. A `Detail` is shown only with `--verbose`.
         *advice[: 2 * MAX_ADVICE],
         *map(Detail, advice[2 * MAX_ADVICE :]),
     ]
@@ -196,6 +198,7 @@ def _group_by_test(baselines: Baselines) -> dict[str, list[Line]]:
             continue
         score = format_metric(metric, row.metrics[metric]) if metric in row.metrics else "-"
         run_score = format_metric(metric, row.federated[metric]) if metric in row.federated else "-"
+        # Rows count as tested on the same examples if they agree in their number and in the run's score on them.
         key = (row.examples, run_score)
         if key not in groups:
             test = _describe_test(row, baselines.clients)

@@ -89,6 +89,7 @@ def draw(chart: Chart, identity: str) -> Markup:
     x_ticks = _whole_ticks(min(xs), max(xs))
     y_ticks = ticks(min(ys), max(ys))
     labels = label_ticks(y_ticks, percent=chart.percent)
+    # The last number of the x axis is centred on its tick, so half of it needs room to the right.
     right = max(RIGHT, ceil(DIGIT_WIDTH * len(f"{x_ticks[-1]:.0f}") / 2))
     x = Scale(min(xs), max(max(xs), min(xs) + 1), measure_margin(labels), WIDTH - right)
     y = Scale(y_ticks[0], y_ticks[-1], HEIGHT - BOTTOM, TOP)
@@ -107,6 +108,7 @@ def draw_answers(name: str, truths: Sequence[float], answers: Sequence[float], i
     widest = DIGIT_WIDTH * max(map(len, labels.values()))
     x = Scale(marks[0], marks[-1], measure_margin(labels), WIDTH - max(RIGHT, ceil(widest / 2)))
     y = Scale(marks[0], marks[-1], HEIGHT - BOTTOM, TOP)
+    # Only every n-th tick of the x axis gets its number, with n large enough that the numbers do not overlap.
     below = [
         element("text", labels[mark], x=x.at(mark), y=HEIGHT - BOTTOM + 15, text_anchor="middle")
         for mark in marks[:: ceil((widest + GAP) / (x.at(marks[1]) - x.start))]
@@ -163,6 +165,7 @@ def ticks(low: float, high: float, wanted: int = 5) -> list[float]:
     # The small margins here and above keep rounding errors from adding a tick or choosing a larger step.
     first = floor(low / step + 1e-6)
     last = ceil(high / step - 1e-6)
+    # Twelve digits remove the error of the multiplication, as in 0.30000000000000004.
     return [float(f"{index * step:.12g}") for index in range(first, max(last, first + 1) + 1)]
 
 
@@ -184,6 +187,7 @@ def label_ticks(marks: Sequence[float], *, percent: bool = False) -> dict[float,
 
 def measure_margin(labels: Mapping[float, str]) -> int:
     """Return the left margin that has room for these numbers."""
+    # A comma or a point counts as half a digit.
     digits = max(len(text) - (text.count(",") + text.count(".")) / 2 for text in labels.values())
     return max(LEFT, GAP + ceil(DIGIT_WIDTH * digits))
 
@@ -207,6 +211,7 @@ def _extent(chart: Chart) -> tuple[list[float], list[float]]:
 def _whole_ticks(low: float, high: float) -> list[float]:
     """Return whole numbers within the axis, because rounds are counted."""
     step = max(1, round(ticks(low, high)[1] - ticks(low, high)[0]))
+    # The range begins at `low`, rounded up to a multiple of the step.
     inner = [float(value) for value in range(-(-int(low) // step) * step, int(high) + 1, step)]
     return inner or [low]
 
@@ -239,6 +244,7 @@ def value_axis(x: Scale, y: Scale, labels: Mapping[float, str], x_title: str) ->
 
 def _line(index: int, line: Line, x: Scale, y: Scale) -> Markup:
     places = [(x.at(a), y.at(b)) for a, b in thinned(line.points) if isfinite(b)]
+    # A long line gets about six marks, and one at its end.
     every = max(1, len(places) // 6)
     marks = [_mark(index, *place) for place in dict.fromkeys([*places[::every], *places[-1:]])]
     path = "M" + "L".join(f"{a:g} {b:g}" for a, b in places) if places else ""
@@ -274,6 +280,7 @@ def _band(band: Band, x: Scale, y: Scale) -> Markup:
     kept = thinned([point for point in band.points if all(map(isfinite, point))])
     upper = [f"{x.at(a):g} {y.at(high):g}" for a, _, high in kept]
     lower = [f"{x.at(a):g} {y.at(low):g}" for a, low, _ in reversed(kept)]
+    # The outline runs along the upper edge to the right, and back along the lower one.
     return element("path", d="M" + "L".join(upper + lower) + "Z", class_="band")
 
 

@@ -78,6 +78,7 @@ def _describe_ranking(results: ClientResults) -> list[object]:
 
 def _tabulate_clients(caption: str, results: ClientResults, clients: Sequence[ClientResult]) -> Markup:
     largest = max(result.value for result in results.weakest)
+    # An error has no upper limit, so the largest one fills its bar. Other metrics fill theirs at 1.
     full_bar = largest if metric_of(results.metric).is_error and largest > 0 else max(largest, 1)
     has_bias = clients[0].bias is not None
     rows = [

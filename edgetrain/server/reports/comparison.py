@@ -63,6 +63,7 @@ def _curves(runs: Sequence[RunFacts]) -> Markup:
             *(numbers.metric(name, round_.metrics.get(name), round_.metrics_deviation) for name in metrics),
         ]
         for run in runs
+        # A long run is thinned out to between 50 and 100 rows.
         for round_ in run.rounds[:: max(1, len(run.rounds) // 50)]
     ]
     return section(

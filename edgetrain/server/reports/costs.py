@@ -102,6 +102,7 @@ class _Counts:
 
     @classmethod
     def of(cls, rounds: Sequence[CountedRound], run_input: RunInput) -> "_Counts":
+        # In these runs each client keeps something of its own between rounds, which is stored as a further object.
         has_state = bool(run_input.local_layers) or run_input.strategy.name in ("scaffold", "ditto")
         return cls(
             rounds=len(rounds),
@@ -209,6 +210,7 @@ def _step(start: float | None, end: float | None) -> float:
 
 
 def _requests(n: _Counts, run_input: RunInput) -> CostLine:
+    # Each round invokes SelectClients, SealRound, CloseRound and EvaluateModel, and a private one also ReservePrivacy.
     a_round = 4 + (run_input.privacy is not None)
     arithmetic = f"3 of the run + {a_round} x {n.rounds:,} rounds + {n.trainings:,} of TrainClient + {n.tiles:,} tiles"
     amount = 3 + a_round * n.rounds + n.trainings + n.tiles
@@ -229,6 +231,7 @@ def _transitions(n: _Counts, run_input: RunInput) -> CostLine:
 def _puts(n: _Counts, model_bytes: int) -> CostLine:
     """Count the objects written. The records of a round are cohort, batches, sealed, closed and evaluated."""
     puts_per_model = _parts(model_bytes)
+    # A sum has eight bytes for each number, and a model four.
     puts_per_sum = _parts(2 * model_bytes)
     amount = 7 + n.updates + n.rounds * (5 + puts_per_model) + n.tiles * (1 + puts_per_sum) + n.arrays * puts_per_sum
     arithmetic = (
@@ -275,6 +278,7 @@ def _gets(n: _Counts, model_bytes: int, tests: int) -> CostLine:
 
 
 def _state_table(n: _Counts, run_input: RunInput) -> tuple[CostLine, ...]:
+    # The counts do not say which updates came from devices, so as many as possible are assumed to.
     of_devices = min(n.updates, run_input.devices * n.rounds)
     return (
         CostLine(

@@ -83,10 +83,13 @@ def fitted(
         seconds: The duration of each recorded round.
         planned: The units of work of the planned round.
     """
+    # `measured` is (rounds,), at least a millisecond because it is a divisor. `expected` and `relative` are (rounds,
+    # coefficients): the seconds of each kind of work, and their share of the round's measured time.
     measured = np.maximum(np.array(seconds, np.float64), 1e-3)
     expected = np.array(counts, np.float64) * np.array(usual)
     scale = measured.sum() / expected.sum()
     relative = scale * expected / measured[:, None]
+    # The normal equations of that minimum. The target of each round is 1, so their right side is a plain sum.
     factors = np.linalg.solve(
         relative.T @ relative + PRIOR * np.eye(len(usual)), relative.sum(axis=0) + PRIOR * np.ones(len(usual))
     )

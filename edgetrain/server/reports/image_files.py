@@ -29,6 +29,7 @@ MIN_PIXELS: Final = 8
 #: The most numbers that are shown of an input whose columns have no names.
 MAX_NUMBERS: Final = 12
 CHANNELS: Final = 3
+# NumPy's name for each type of a safetensors file.
 TYPES: Final = {stored: name for name, stored in SAFETENSORS_NAME.items()}
 
 
@@ -51,6 +52,7 @@ def read_inputs(
     inputs = {}
     kind = np.dtype(TYPES[x.dtype])
     for row in (example.row for example in worst if example.row < x.shape[0]):
+        # The tensor is (examples, ...) and begins at the byte `x.begin`, so each example is one range of bytes.
         body = bytearray(prod(x.shape[1:]) * kind.itemsize)
         source.read_into(x.begin + row * len(body), memoryview(body))
         inputs[row] = describe_input(np.frombuffer(body, kind).reshape(x.shape[1:]), index, spec)
@@ -70,6 +72,8 @@ def describe_input(example: Array, index: DataIndex, spec: TaskSpec | None) -> S
     """Return an example as a PNG, or as texts by the names of its columns."""
     preprocessing = {} if spec is None else spec.preprocessing
     flat = example.ravel()
+    # The first form that fits is used: an image, the task's declared columns, the import's named columns of numbers, a
+    # text of character codes, or bare numbers. A task with `ink` takes drawings, which may lack a channel axis.
     if (pixels := _find_pixels(example, is_drawing="ink" in preprocessing)) is not None:
         return png(_reduced(pixels))
     if TABLE_COLUMNS in preprocessing and (columns := Columns.of_json(preprocessing[TABLE_COLUMNS])).width == len(flat):
@@ -88,6 +92,7 @@ def _find_pixels(example: Array, *, is_drawing: bool) -> npt.NDArray[np.uint8] |
     Numbers other than bytes get the full contrast.
     """
     image = np.atleast_3d(example) if is_drawing else example
+    # An image is (height, width, 1 or 3). `CHANNELS` also serves as the number of axes here.
     if image.ndim != CHANNELS or image.shape[-1] not in (1, CHANNELS):
         return None
     if image.dtype != np.uint8:
@@ -99,6 +104,7 @@ def _find_pixels(example: Array, *, is_drawing: bool) -> npt.NDArray[np.uint8] |
 
 def _reduced(rgb: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:
     """Return an image with at most MAX_PIXELS on each side, as the means of squares of pixels."""
+    # The side of a square: the longer side over `MAX_PIXELS`, rounded up, but no more than the shorter side.
     step = min(-(-max(rgb.shape[:2]) // MAX_PIXELS), *rgb.shape[:2])
     height, width = (side // step for side in rgb.shape[:2])
     squares = rgb[: height * step, : width * step].reshape(height, step, width, step, CHANNELS)

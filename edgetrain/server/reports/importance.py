@@ -27,6 +27,7 @@ def build_section(shares: Mapping[str, float] | None) -> Markup | None:
     rows: list[list[str | Markup]] = [
         [name, format_percent(share, space=NO_BREAK), draw_bar(share)] for name, share in ranked
     ]
+    # `shares` may have only the most important columns.
     if (rest := round(1 - sum(shares.values()), 3)) > 0:
         rows.append([element("em", "all others"), format_percent(rest, space=NO_BREAK), ""])
     listing = table("Columns by the gain of their splits", ["column", "share", "relative size"], rows, numbers=(1,))

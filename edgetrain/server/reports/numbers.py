@@ -23,6 +23,7 @@ def exact(value: float) -> str:
 
 def keep_numbers_whole(text: str) -> str:
     """Return the text so that no line ends before a per cent sign, or within an exponent."""
+    # U+2011 is a hyphen and U+00A0 a space at which no line breaks. The pattern finds the minus in `1.23e-05`.
     return re.sub(r"(?<=\.\d\de)-(?=\d)", "\u2011", text).replace(" %", "\u00a0%")
 
 
@@ -85,6 +86,7 @@ def dollars(amount: float) -> str:
         return "$0"
     if amount >= 1:
         return f"${amount:,.2f}"
+    # The number of decimals follows from the place of the first digit: 0.0123 gets three.
     return f"${amount:.{1 - floor(log10(amount))}f}"
 
 

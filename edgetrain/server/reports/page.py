@@ -54,6 +54,7 @@ CONTENTS: Final = {
     "again": "Reproduce",
 }
 HTML: Final = "text/html; charset=utf-8"
+# The style sheet's classes for the badges.
 GOOD = "good"
 BAD = "bad"
 ODD = "odd"
@@ -79,6 +80,8 @@ def report(
     if facts.record.input.is_evaluation:
         return _report_evaluation(facts, images)
     cost = cost_of(facts)
+    # `is_private` is privacy for whole clients, which hides all that shows who has sent an update. `is_protected` is
+    # either that or privacy for single examples, and hides what comes from the data without noise.
     is_plain = not facts.is_private
     # One entry for each key of `CONTENTS`, in the same order.
     body = [
@@ -308,6 +311,7 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
     metrics = {} if last is None else last.metrics
     remark = "" if last is None else f"after round {last.number}{noise_words(last.metrics_deviation)}"
     shown: list[tuple[str, str, str]] = []
+    # If the model was also measured on clients that it has not trained on, that score comes first.
     if (judged := facts.verdict) is not None and (new := judged.new_clients) is not None:
         score = name_main_score(new)
         shown.append((heading_of(score, ()), numbers.metric(score, new.scores[score]), "for new clients"))

@@ -108,6 +108,7 @@ class WatchedRounds:
                 "is_masked": record.input.secure_aggregation,
                 "has_peers": isinstance(record.masks, PeerMasks),
                 "privacy": self._privacy(entry.run_id, entry.rounds_done),
+                # A run without rounds only measures an existing version.
                 "result": self._result(entry.run_id, done) if entry.rounds else self._find_evaluation(entry),
             }
         )
@@ -121,6 +122,7 @@ class WatchedRounds:
         lacking = list[tuple[str, int]]()
         for row in rows:
             done = measured_rounds(row)
+            # The row's result counts only if it is that of the last measured round, or if the run has no rounds.
             if row.result is not None and (row.result.round == done or not row.rounds):
                 by_run[row.run_id] = row.result
             elif done:
@@ -178,6 +180,7 @@ class WatchedRounds:
         Only the updates of functions count as evidence, because devices and sites can send any numbers. A private round
         shows no refusals, so its updates do not count either.
         """
+        # A round may also fail for lack of updates because its clients' numbers have diverged. Its refusals show that.
         if state.error != QuorumNotReached.__name__:
             return state.error == ModelDiverged.__name__
         failed = self._history.in_progress(state.row.run_id, state.row.rounds_done + 1)
@@ -247,6 +250,8 @@ class WatchedRounds:
             spread={metric: Spread(**spread.model_dump(include=fields)) for metric, spread in summary.spread.items()},
             seconds=summary.seconds,
             is_private=summary.is_private,
+            # The model's own privacy loss is preferred, because it covers all that the model depends on. Its `loss` is
+            # None if the model has no epsilon.
             epsilon=summary.epsilon if model is None else getattr(model.loss, "epsilon", None),
         )
 

@@ -14,7 +14,7 @@ from edgetrain.server.reports.numbers import dollars
 
 #: A tolerance for floating-point sums, so that three attempts of epsilon 0.1 fit into 0.3.
 ROUNDING: Final = 1e-9
-#: The shortest time that a training job may be billed for at its limit.
+#: The shortest time that a training job may be billed for at its limit: a minute of training, and the time to finish.
 MIN_JOB_SECONDS: Final = 60 + limits.TRAINING_FINISH_SECONDS
 
 
@@ -24,6 +24,7 @@ def estimate_round(run: RunInput, model_bytes: int = 0) -> float:
     counted = CountedRound(
         clients=clients,
         accepted=clients,
+        # This is a division that rounds up.
         tiles=-(-clients // run.updates_per_tile),
         state_arrays=0,
         client_seconds=run.functions,

@@ -92,6 +92,7 @@ def _conclude(
         why = add_promotion_command(why, new.task, new.version)
         return attempt.end("needs_person", why + advise_rollout(schedule, new.version))
     phase = "rolling_out" if terms.has_stages else "promoting"
+    # The yardstick is what later versions will have to reach once this one is live.
     return attempt.replace(phase=phase, yardstick=raise_yardstick(terms, track_record.own)).explain(why)
 
 

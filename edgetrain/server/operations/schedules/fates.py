@@ -20,6 +20,7 @@ def pause_after_rejection(
     if rollout is None or rollout.rejected_version is None:
         return schedule
     if schedule.paused_by_rollout != rollout.number:
+        # A rejection from before the schedule was set does not pause it. A roll-out's time has only whole seconds.
         if datetime.fromisoformat(rollout.changed_at) < datetime.fromisoformat(schedule.set_at).replace(microsecond=0):
             return schedule
         pause = {"is_paused": True, "paused_at": format_time(now), "paused_by_rollout": rollout.number}
@@ -45,6 +46,7 @@ def follow_release(services: EdgeServices, release: Attempt, rollout: Rollout | 
         return end_overtaken(release, "another version was rolled out during its stages")
     if rollout.is_staged:
         return release
+    # A person has replaced the stages by a roll-out that does not give the version to all devices.
     if rollout.stages is None and not rollout.is_settled:
         command = f"edgetrain models promote {release.task} --version {release.version}"
         return release.end("needs_person", f"its stages were ended by hand. To promote it, run `{command}`")
@@ -52,6 +54,7 @@ def follow_release(services: EdgeServices, release: Attempt, rollout: Rollout | 
 
 
 def _promote(services: EdgeServices, release: Attempt) -> Attempt:
+    """Take a step of the promotion. `promote_version` marks success by the phase `rolling_out`, which is over here."""
     stepped = promote_version(services, release, release.version or 0)
     return stepped.end("promoted") if stepped.phase == "rolling_out" else stepped
 

@@ -59,6 +59,7 @@ def plan_attempt(
     totals = stores.schedules.ended.read_totals(schedule.task)
     entry = summarise_schedule(schedule, totals, datetime.fromisoformat(attempt.due_at))
     attempt = attempt.replace(live_version=find_live_version(stores.models, stores.devices, schedule.task))
+    # The schedule of the setting `-c retrain` has no budgets, and its input is used as it is.
     if schedule.name == "deployed":
         return attempt.replace(input=schedule.input)
     if schedule.purpose == "evaluate":
@@ -72,6 +73,7 @@ def plan_attempt(
         )
     attempt = attempt.replace(data_state=_hash_data(stores, schedule, attempt))
     schedule_totals = totals.get(schedule.name)
+    # The totals name two earlier attempts: the last one with a version, and the last one with the price of a round.
     earlier = stores.schedules.ended.read(schedule.task, (schedule_totals.trained, schedule_totals.priced))
     last = next((one for one in earlier if one.version is not None), None)
     if last is not None and last.outcome == "worse" and attempt.live_version not in (last.live_version, last.version):
@@ -93,6 +95,8 @@ def _hash_data(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attemp
         return None
     changes = []
     if schedule.has_devices:
+        # A device that does not report when its data changed may have new ones. It counts if it was seen within the
+        # schedule's interval, or within a day if that is longer.
         since = datetime.fromisoformat(attempt.due_at).timestamp() - max(schedule.every_seconds or 0, 86_400)
         devices = [*islice(stores.tickets.all_checked_in(schedule.task), limits.SAMPLED_DEVICES + 1)]
         if len(devices) > limits.SAMPLED_DEVICES:  # any of the others may have new data
@@ -118,20 +122,24 @@ def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, 
     spec = read_program(stores.models, index)[1]
     given, remark = choose_base(stores.models, entry.schedule.input, attempt.live_version, spec)
     given = add_task_devices(stores, given, datetime.fromisoformat(attempt.due_at).timestamp())
+    # The id ends in eight hexadecimal digits. So each attempt has its own seed, and the same one if it is planned
+    # again.
     given.setdefault("seed", int(attempt.id[-8:], 16))
     run = parse_input(given)
     place = choose_place(run, index, spec, stores.sites.site)
+    # The schedule itself compares and promotes the version, after the run.
     given["promote"] = False
     if place == "devices":  # otherwise they might train on their test examples
         given["device_metrics"] = True
     given.pop("accept_interface_change", None)
+    # From here on, `run` has the task's defaults, and serves only to estimate the cost. `given` is what gets started.
     defaults, _ = choose_defaults(run, spec, index, None, has_site_budgets=False)
     run = run.fitted_to(len(index.clients), defaults)
     round_dollars = next((one.round_dollars for one in alike if one.round_dollars), None)
     round_dollars = round_dollars or budgets.estimate_round(run, spec.model_bytes)
     fixed_dollars = budgets.estimate_overhead(run)
     if place is not None:
-        # The comparison measures the new version and the live one.
+        # The comparison measures the new version and the live one. Any version's number will do for the price.
         fixed_dollars += 2 * budgets.estimate_evaluation(parse_input(make_evaluation_input(run, place, 1)))
     epsilon = get_epsilon(run)
     # A private run needs the money for all its rounds, because ending early would waste its epsilon.
@@ -181,6 +189,7 @@ def _plan_training(stores: RetrainingStores, entry: ScheduleEntry, attempt: Atte
     dollars_per_second = budgets.price_job(training.instance_type or instance_type, 1)
     if (why := budgets.explain_spent_budget(entry, dollars_per_second * budgets.MIN_JOB_SECONDS)) is not None:
         return attempt.end("budget_spent", why)
+    # The seconds of training that the rest of the budget pays for, after the time that a job gets to finish.
     affordable = budgets.compute_dollars_left(entry) / dollars_per_second - limits.TRAINING_FINISH_SECONDS
     given["max_seconds"] = seconds = round(min(training.max_seconds, affordable))
     return attempt.replace(

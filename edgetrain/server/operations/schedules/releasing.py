@@ -69,6 +69,8 @@ def roll_out_version(services: EdgeServices, plan: StagePlan, attempt: Attempt, 
     stores = services.stores
     current = stores.devices.rollout(new.task)
     is_live = is_served(stores, attempt)
+    # If the roll-out has this version already, an earlier tick or a person has started it, and nothing is started
+    # again.
     begun = attempt.end("promoted" if is_live else "in_stages")
     if current is not None and new.version in (current.ordered.version, current.rejected_version):
         return begun.replace(rollout=current.number)

@@ -76,6 +76,7 @@ def _charge_run(stores: RetrainingStores, attempt: Attempt, row: RunRow, executi
         round_dollars=round_dollars,
         epsilon=0 if is_refused else get_epsilon(run),
     )
+    # Without its `data_state`, the same data count as new, so the next attempt trains on them again.
     if cost is not None and done < row.rounds and not cost.leaves_room_in(run.budget_dollars):
         return attempt.replace(data_state=None).explain(f"The budget ended the run after {done} of {row.rounds} rounds")
     return attempt
@@ -97,6 +98,7 @@ def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: 
     attempt = attempt.replace(dollars=0 if record is None else _price_training(services, record, execution))
     if execution.status != "SUCCEEDED":
         return end_failed(attempt, execution)
+    # A training succeeds without a record only if StartTraining has found too little new feedback.
     if record is None:
         least = attempt.input["min_feedback"]
         return attempt.replace(why="").end("nothing_new", f"the number of new accepted images is below {least}")
