@@ -56,7 +56,7 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         bodies |= _complete_files(stores, training, spec, bodies, scored.thresholds)
         bodies[keys.ARCHIVE_FILE] = trained.archive
         files = tuple(_store(stores, training.task, version, name, body) for name, body in sorted(bodies.items()))
-        # `golden` is what an endpoint's self-test checks the version against.
+        # `golden` is a self-test for devices. Only the jobs of earlier releases have written one.
         golden = trained.listed.golden
         doubt_score = trained.listed.doubt_score
         # The job's own metrics only add to those that ScoreModel has measured on the exported model.

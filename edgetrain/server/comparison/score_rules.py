@@ -63,7 +63,6 @@ def judge_scores(scores: Scores, *, margin: float, min_examples: int, is_change_
     return Decision(("no_worse",), why)
 
 
-# ^SKIP
 def _check_constant_box(scores: Scores) -> Decision | None:
     """Return the rejection of a detector that does not beat a constant box; None for any other model."""
     from edgetrain.models.detection.baselines import worse_than_constant  # here, so that routes start without NumPy

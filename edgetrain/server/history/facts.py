@@ -92,7 +92,7 @@ class Participation:
 class TicketOutcomes:
     """Counts what became of the tickets that a run has given to devices and browsers, each good for one update.
 
-    A ticket is `lost` or `late` as the round's sealed list says.
+    A ticket is `lost` if it was returned or abandoned, and `late` if its client was still working at the round's end.
     `retried` counts the tickets of clients that were late in an earlier round, and `caught_up` the accepted ones among
     them.
     """
