@@ -10,10 +10,8 @@ Reason = Literal[
     "chosen_by_person",
     # It stays unpromoted, and no person is asked.
     "worse",
-    # A detector that does not beat a constant box.
-    "worse_than_constant",
-    # Another version went live during a schedule's attempt.
-    "overtaken",
+    "worse_than_constant",  # a detector that does not beat a constant box
+    "overtaken",  # another version went live during a schedule's attempt
     # Today's examples do not settle it, so a person has to decide.
     "not_comparable",
     "inconclusive",

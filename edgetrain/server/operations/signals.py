@@ -108,8 +108,7 @@ class Signals:
         """Return the counts and the names of the unrevoked sources that have recently ended a day, by their ids."""
         oldest = self.now - timedelta(seconds=limits.DEVICE_SILENT_SECONDS)
         is_endpoint = due.place == "endpoint"
-        # A *watch* has one source's counts. The last argument selects the endpoint's row, or if it is empty the
-        # devices'.
+        # A *watch* has one source's counts. The last argument is a prefix of the sources' ids; empty reads all.
         rows = self.devices.monitoring.read_watches(due.task, due.version, ENDPOINT if is_endpoint else "")
         searched = islice(rows, limits.MAX_POOLED_SOURCES)
         recent = (row for row in searched if row.judged_at and datetime.fromisoformat(row.judged_at) >= oldest)
