@@ -117,8 +117,8 @@ class SignIn:
                 return
             if len(after) > limits.HTTP_API_AUDIENCES:
                 raise UsageError(
-                    f"the API accepts tokens of at most {limits.HTTP_API_AUDIENCES} machine users: remove one first "
-                    "(`edgetrain users remove NAME`)"
+                    f"the API accepts tokens of at most {limits.HTTP_API_AUDIENCES} clients, which are the web app and "
+                    "the machine users: remove one first (`edgetrain users remove NAME`)"
                 )
             if attempt:
                 self.pause(PAUSE_SECONDS * attempt)

@@ -151,17 +151,16 @@ def _differences(runs: Sequence[RunFacts]) -> Markup:
 
 def _costs(runs: Sequence[RunFacts]) -> Markup:
     costs = [cost_of(run) for run in runs]
-    items = [line.what for line in costs[0].lines]
-    rows: list[list[object]] = [
-        [
-            what,
-            *(
-                PRIVATE if run.is_private else numbers.dollars(cost.lines[index].dollars)
-                for run, cost in zip(runs, costs, strict=True)
-            ),
-        ]
-        for index, what in enumerate(items)
-    ]
+    # Runs need not have the same lines. A line names its architecture, and is repeated in a run that was resumed with
+    # other memory.
+    items = dict.fromkeys(line.what for cost in costs for line in cost.lines)
+    rows: list[list[object]] = []
+    for item in items:
+        row: list[object] = [item]
+        for run, cost in zip(runs, costs, strict=True):
+            dollars = sum(line.dollars for line in cost.lines if line.what == item)
+            row.append(PRIVATE if run.is_private else numbers.dollars(dollars))
+        rows.append(row)
     rows.append([element("strong", "total"), *(element("strong", numbers.dollars(cost.dollars)) for cost in costs)])
     columns = ["item", *(run.run_id for run in runs)]
     return section(

@@ -12,7 +12,7 @@ from edgetrain import keys
 from edgetrain.contracts import FailRunRequest, Manifest, Refusal, WriteReportRequest
 from edgetrain.server.history.facts import RunFacts, TicketOutcomes
 from edgetrain.server.history.reading import read_facts
-from edgetrain.server.reports import prices
+from edgetrain.server.reports import numbers, prices
 from edgetrain.server.reports.comparison import comparison
 from edgetrain.server.reports.costs import cost_of
 from edgetrain.server.reports.differences import differences
@@ -191,6 +191,19 @@ def test_runs_next_to_each_other(played: Federation) -> None:
     warned = parse(comparison([facts, replace(other, data=facts.data.model_copy(update={"test": elsewhere}))]))
     assert "The runs have different test sets" in warned.text
     assert "The runs have different test sets" not in page.text
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_runs_with_different_lines_of_cost_are_compared_by_item(played: Federation, order: int) -> None:
+    facts = read_facts(played.stores, RUN)
+    on_arm = replace(facts.rounds[-1], architecture="arm64", client_seconds=90_000.0)
+    record = facts.record.model_copy(update={"run_id": "resumed"})
+    runs = [facts, replace(facts, record=record, rounds=(*facts.rounds[:-1], on_arm))][::order]
+    text = parse(comparison(runs)).text
+    lines = [{line.what: line.dollars for line in cost_of(run).lines} for run in runs]
+    assert "Lambda, time of TrainClient on arm64" in lines[0].keys() ^ lines[1].keys()
+    for item in lines[0] | lines[1]:
+        assert " ".join([item, *(numbers.dollars(own.get(item, 0)) for own in lines)]) in text
 
 
 def test_a_cost_is_the_sum_of_its_lines_and_each_shows_its_calculation(played: Federation) -> None:
