@@ -32,7 +32,10 @@ def gaps(stacks: Iterable[StackArtifact], assembly: Path) -> Iterator[str]:
 
 
 def _helpers(resources: Mapping[str, Any]) -> Iterator[str]:
-    """List the functions behind custom resources. The cloud does not need them, or rejects the resource."""
+    """List the logical ids of the functions behind custom resources.
+
+    They need no warning: the cloud runs such a function, does its work itself, or rejects the resource.
+    """
     for resource in resources.values():
         token = resource.get("Properties", {}).get("ServiceToken")
         if isinstance(token, dict) and "Fn::GetAtt" in token:
@@ -65,5 +68,6 @@ def _is_compiled(code: Mapping[str, Any], assembly: Path) -> bool:
     key = code.get("S3Key")
     if not isinstance(key, str):
         return False
+    # The CDK uploads the folder `asset.HASH` under the key `HASH.zip`.
     folder = assembly / f"asset.{Path(key).stem}"
     return next(folder.rglob("*.so"), None) is not None

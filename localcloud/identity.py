@@ -31,6 +31,8 @@ def service_of(request: Request) -> str:
     if match:
         return match.group(3).lower()
     scope = request.query.get("X-Amz-Credential", "").split("/")
+    # The parts are the key, the date, the region, the service and `aws4_request`.
     if len(scope) == 5:
         return scope[3].lower()
+    # This parameter marks a presigned URL of the older form, which names no service and is used for S3.
     return "s3" if "AWSAccessKeyId" in request.query else ""

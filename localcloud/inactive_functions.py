@@ -21,6 +21,7 @@ class InactiveFunctions:
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._lock = threading.Lock()
+        # Name of a pending function -> the time at which it is active again.
         self._active_at: dict[str, float] = {}
 
     def state(self, function: Any) -> dict[str, str]:

@@ -106,8 +106,10 @@ class LambdaApi:
         except ValueError:
             return reply
         name = answer.get("FunctionName") or answer.get("Configuration", {}).get("FunctionName")
+        # POST creates a function, and PUT updates it.
         if name and request.method in {"POST", "PUT"} and isinstance(parameters, dict):
             remember(name, parameters, FORGOTTEN if request.method == "POST" else FORGOTTEN_ON_UPDATE)
+        # A configuration is the whole answer, a member of GetFunction's, or an element of ListFunctions'.
         for described in (answer, answer.get("Configuration"), *answer.get("Functions", [])):
             if isinstance(described, dict) and "FunctionArn" in described:
                 described.update(_settings(described["FunctionName"]))
@@ -170,6 +172,7 @@ def _account_settings(concurrency: Concurrency) -> dict[str, Any]:
 
 def revision_of(function: Any) -> str:
     """Return an id that changes with the code or the configuration."""
+    # The time is blanked, so an update that changes nothing keeps the revision, and with it the warm processes.
     settings = {**function.get_configuration(), "LastModified": "", "Log": function.logs_group_name}
     digest = hashlib.sha256(json.dumps(settings, sort_keys=True, default=str).encode()).hexdigest()
     return f"{digest[:8]}-{digest[8:12]}-{digest[12:16]}-{digest[16:20]}-{digest[20:32]}"

@@ -49,6 +49,7 @@ class Loopback:
             return self._clients.get(service) or self._make(service)
 
     def _make(self, service: str) -> Any:
+        # There is no network to fail, so nothing is retried. A bucket is in the path, because the host is fixed.
         config = Config(retries={"total_max_attempts": 1}, s3={"addressing_style": "path"})
         client = self._session.client(service, endpoint_url=ENDPOINT, config=config)
         client.meta.events.register("before-send", self._answer)
@@ -105,6 +106,7 @@ def environ_of(request: AWSPreparedRequest) -> Environ:
         text = value.decode("latin-1") if isinstance(value, bytes) else str(value)
         if key == "CONTENT_TYPE":
             environ[key] = text
+        # These three describe the transport, and the body is already complete in memory.
         elif key not in {"CONTENT_LENGTH", "TRANSFER_ENCODING", "EXPECT"}:
             environ[f"HTTP_{key}"] = text
     environ.setdefault("HTTP_HOST", parts.netloc)

@@ -62,6 +62,7 @@ class MotoApplication:
 
     def warm_up(self, service: str) -> None:
         """Import a service's back end in advance."""
+        # moto chooses the back end from a request's signature, so this is a request that is routed and never answered.
         credential = f"Credential=localcloud/20260101/{REGION}/{service}/aws4_request"
         environ = {
             "PATH_INFO": "/",

@@ -118,6 +118,7 @@ def import_ssm_without_ec2() -> None:
     """
     stand_in = ModuleType("moto.ec2")
     vars(stand_in).update(ec2_backends=_Ec2Backends())
+    # If EC2 is already imported, there is nothing to save. The stand-in is removed, so later imports get the real one.
     if sys.modules.setdefault("moto.ec2", stand_in) is stand_in:
         try:
             import_module("moto.ssm.models")
@@ -134,7 +135,10 @@ def services_in_use() -> list[Any]:
 
 @cache
 def serialise_unchanged(is_plain: Callable[[str, Any], bool]) -> None:
-    """Make moto copy a structure into a JSON answer unchanged if `is_plain(shape's name, value)` is true."""
+    """Make moto copy a structure into a JSON answer unchanged if `is_plain(shape's name, value)` is true.
+
+    The cache makes a repeated call do nothing, so that moto's method is wrapped only once.
+    """
     from moto.core.serialize import BaseJSONSerializer
 
     usual = BaseJSONSerializer._serialize_type_structure

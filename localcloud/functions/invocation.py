@@ -79,6 +79,7 @@ def perform(
     if not outcome.process_lives:
         process.kill()
     failed = failure(outcome, request_id, configuration.timeout_seconds)
+    # A process that is killed for its memory is reported as having used all of it, whatever was last measured.
     used = configuration.memory_mb * limits.MIB if outcome.ending is Ending.MEMORY else process.usage.seen_bytes
     report = report_line(
         request_id,

@@ -71,7 +71,7 @@ class ProcessLog:
         return bytes(self._tail[-limits.LAMBDA_LOG_TAIL_BYTES :])
 
     def forget(self) -> None:
-        """Clear the tail at the start of an invocation."""
+        """Clear the tail after an invocation, so that the next one's tail has only later lines."""
         self._tail.clear()
 
     def close(self) -> None:
@@ -85,6 +85,7 @@ class ProcessLog:
             # The runtime client writes an error as one line with carriage returns, so that it becomes a single event.
             text = line.rstrip(b"\r").replace(b"\r", b"\n")
             self._tail += text + b"\n"
+            # `or 1` makes an empty line an event, too.
             for start in range(0, len(text) or 1, limits.LAMBDA_LOG_EVENT_BYTES):
                 part = text[start : start + limits.LAMBDA_LOG_EVENT_BYTES]
                 events.append((now, part.decode("utf-8", errors="replace")))
@@ -104,6 +105,7 @@ class LogWriter:
         self._changed = threading.Condition()
         self._pending: dict[tuple[str, str], list[Event]] = {}
         self._writing = False
+        # The number of threads that wait in `flush`. While there are any, events are written without gathering.
         self._hurry = 0
         self._closed = False
         self._thread = threading.Thread(target=self._run, name="function-logs", daemon=True)
@@ -138,6 +140,7 @@ class LogWriter:
                 self._changed.wait_for(lambda: self._hurry or self._closed, timeout=GATHER_SECONDS)
                 batch = self._pending
                 self._pending = {}
+                # Only `close` ends the first wait without events.
                 if not batch:
                     return
                 self._writing = True

@@ -53,6 +53,7 @@ class Usage:
         total = 0.0
         for process in (self._process, *self._family):
             try:
+                # The four fields are the user and system time of the process, and those of its ended children.
                 total += sum(process.cpu_times()[:4])
             except psutil.Error:
                 continue

@@ -52,8 +52,10 @@ class Pool(Generic[Process]):
         self._idle_per_function = idle_per_function
         self._clock = clock
         self._lock = threading.Lock()
+        # (The time since which it is idle, the process), the least recently used first.
         self._idle: list[tuple[float, Process]] = []
         self._busy: set[Process] = set()
+        # Function's ARN -> its revision at the last `take`. A process of any other revision is outdated.
         self._revisions: dict[str, str] = {}
         self._closed = False
 
@@ -141,6 +143,7 @@ class Pool(Generic[Process]):
         """Remove and return the oldest idle processes beyond the limit for this function, or for all functions."""
         same = [process for _, process in self._idle if process.configuration.arn == arn]
         leaving = same[: max(0, len(same) - self._idle_per_function)]
+        # `give_back` adds one process at a time, so removing one is enough.
         if not leaving and len(self._idle) > IDLE_ALTOGETHER:
             leaving = [self._idle[0][1]]
         self._idle = [entry for entry in self._idle if entry[1] not in leaving]

@@ -60,6 +60,7 @@ class Order:
 
     def headers(self) -> dict[str, str]:
         """Return the headers of the Runtime API."""
+        # The header needs the time since the epoch, so the monotonic deadline is converted.
         deadline = time.time() + self.deadline - time.monotonic()
         headers = {
             "Lambda-Runtime-Aws-Request-Id": self.request_id,
@@ -86,10 +87,13 @@ class FunctionProcess:
         self.configuration = configuration
         self.log_stream = log_stream_name(configuration)
         self.started = time.monotonic()
+        # The runtime client's open request for its next event. `run` answers it with the event.
         self._ready: Call | None = None
         self._memory_seen = self._storage_due = self.started
+        # Keeps `kill` in another thread from using the process's id after `_wait` has released it.
         self._ending = threading.Lock()
         self._waited_for = False
+        # If a step fails, the earlier ones are undone. `pop_all` cancels that on success.
         with contextlib.ExitStack() as undo:
             self._api = RuntimeApi(limits.LAMBDA_RESPONSE_BYTES)
             undo.callback(self._api.close)
@@ -147,6 +151,8 @@ class FunctionProcess:
         with self._ending:
             if self._waited_for:  # the id may belong to another process by now
                 return
+            # Descendants may have left the process group. They are listed first, while their parent still leads to
+            # them.
             family = [] if self._is_zombie() else self.usage.descendants()
             self._process.kill_group()
             for process in family:
@@ -211,6 +217,7 @@ class FunctionProcess:
                     return Outcome(Ending.MEMORY)
             if now >= self._storage_due and self._is_storage_full():
                 return Outcome(Ending.STORAGE)
+            # The wait is in milliseconds, and ends in time for the next measurement or the deadline.
             ready = {fd for fd, _ in self._poll.poll(max(1.0, min(TICK_SECONDS, deadline - now) * 1000))}
             if self.log.fileno() in ready and not self.log.drain():
                 self._poll.unregister(self.log)

@@ -63,6 +63,7 @@ def make_runtime(folder: Path) -> Runtime:
     """
     files = _package_files()
     if system.PORTABLE:
+        # awslambdaric's compiled `runtime_client` is left out, because Python would prefer it to ours.
         files = {path for path in files if not path.name.startswith(f"{CLIENT.stem}.")} | {CLIENT}
     what = [sys.prefix, sys.base_prefix, platform.python_version(), BOOTSTRAP.read_text()]
     key = hashlib.sha256(repr((what, sorted(map(str, files)))).encode()).hexdigest()[:16]
@@ -92,6 +93,7 @@ def _package_files() -> set[Path]:
             raise PackageMissing(
                 f"Lambda functions need the package {package}, which is not installed", f"pip install {package}"
             ) from error
+        # `..` leads to a package's scripts, outside site-packages, and `__pycache__` is shared with other packages.
         tops = {file.parts[0] for file in distribution.files or ()} - {"..", "__pycache__"}
         paths |= {Path(str(distribution.locate_file(top))).absolute() for top in tops}
     return paths

@@ -66,7 +66,9 @@ class Connection:
     socket: socket.socket
     limit: int
     _buffer: bytearray = field(default_factory=bytearray)
+    # The method, path and headers of a request whose body has not arrived completely.
     _head: tuple[str, str, dict[str, str]] | None = None
+    # The bytes of an oversized body that are still to come. They are discarded.
     _skip: int = 0
 
     def fileno(self) -> int:

@@ -70,6 +70,7 @@ class Slots:
             if not self._is_next(turn):
                 continue  # the check takes time, and hundreds may be waiting
             now = self._processor_seconds()
+            # The total falls when a process finishes its invocation. That is progress, so it does not count as idle.
             if before is not None and 0 <= now - before < IDLE_SHARE * PATIENCE_SECONDS:
                 self._let_ahead(turn)
             before = now

@@ -17,6 +17,8 @@ def measure_storage(folder: Path, pid: int) -> int:
     sizes = {}
     for path in (*_list_files(folder), *_list_open_files(folder, pid)):
         with suppress(OSError):  # the function has deleted or closed it meanwhile
+            # A link in the folder is not followed, but a descriptor in /proc must be. Sizes are kept by inode, so a
+            # file that is both listed and open counts once.
             status = path.lstat() if path.is_relative_to(folder) else path.stat()
             if stat.S_ISREG(status.st_mode):
                 sizes[status.st_ino] = min(status.st_size, status.st_blocks * 512)  # holes take no room

@@ -127,6 +127,7 @@ def _reason(exit_status: int) -> str:
         return "Runtime exited without providing a reason"
     if exit_status > 0:
         return f"Runtime exited with error: exit status {exit_status}"
+    # A negative status is the number of the signal that killed the process.
     description = signal.strsignal(-exit_status) or f"signal {-exit_status}"
     return f"Runtime exited with error: signal: {description.lower()}"
 

@@ -73,6 +73,7 @@ def line(form: str, values: Mapping[str, Any]) -> str:
 
     def text_of(value: Any) -> str:
         text = ABSENT if value is None or value == "" else str(value)
+        # The format has its own quotation marks, so the slice removes those of `dumps`.
         return json.dumps(text, ensure_ascii=False)[1:-1] if is_json else re.sub(r"[\r\n]", " ", text)
 
     return VARIABLE.sub(value_of, form)

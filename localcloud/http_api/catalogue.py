@@ -104,6 +104,7 @@ def find_stage(api_id: str, path: str) -> tuple[Stage, str] | None:
     api = find_api(api_id)
     if api is None or api.disable_execute_api_endpoint:
         return None
+    # `$default` has no prefix in URLs, so a first part with that text is an ordinary part of the path.
     name, _, rest = path[1:].partition("/")
     stage = api.stages.get(unquote(name)) if unquote(name) != DEFAULT else None
     if stage is not None:
@@ -116,6 +117,7 @@ def find_stage(api_id: str, path: str) -> tuple[Stage, str] | None:
 
 def describe_stage(api: Any, stage: Any) -> Stage | None:
     """Convert moto's record of a stage to a `Stage`, or None if it has no deployment."""
+    # Such a stage always serves the API as it is now. Any other serves the snapshot of its deployment.
     if stage.auto_deploy:
         definition = define(api)
     else:

@@ -55,6 +55,7 @@ class HttpApiControl:
         self._moto = moto
         self._store = store
         self._changes = KeptRequests(store, AUTHORIZER, "apigateway")
+        # (Method, kind of part) -> a function of moto's API, the part's id (empty if there is none), and the body.
         self._own_operations: dict[tuple[str, str], Callable[[Any, str, dict[str, Any]], Reply]] = {
             ("GET", "authorizers"): _list_authorizers,
             ("GET", "deployments"): _read_deployments,
@@ -83,6 +84,7 @@ class HttpApiControl:
             return Refused("NotFoundException", message, 404).reply(JSON)
         parameters = json.loads(body) if body else {}
         own_operation = self._own_operations.get((request.method, kind))
+        # moto can return one authorizer, and lacks only the list.
         if own_operation is not None and not (kind == "authorizers" and part):
             return own_operation(api, part, parameters)
         if refused := _refusal(api, kind, request.method, part, parameters):
@@ -101,6 +103,8 @@ class HttpApiControl:
 
         Other settings are in the stack's template.
         """
+        # `KEY` is the cloud's own key, with which CloudFormation calls. A stack's update or a deletion therefore ends
+        # the saved change.
         if request.method == "PATCH" and access_key_of(request) != KEY:
             self._changes.keep(authorizer, "", request, body)
         else:
@@ -193,6 +197,7 @@ def _reset_authorizers(api_id: str, name: str) -> Reply:
 
 
 def _complete_stage(api: Any, parameters: dict[str, Any]) -> Reply:
+    """Give a stage that moto has just created its deployment. Remove the stage again if that does not exist."""
     stage = api.stages[parameters["stageName"]]
     if refused := _unknown_deployment(api, parameters):
         del api.stages[stage.name]

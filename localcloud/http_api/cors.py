@@ -17,6 +17,7 @@ def allowed_origin(cors: Cors, origin: str) -> str | None:
     if "*" in cors.origins:
         return "*"
     wanted = origin.lower()
+    # Without its final `*`, such a pattern is the beginning of an origin.
     if any(wanted.startswith(allowed[:-1]) for allowed in cors.origins if allowed in SCHEMES):
         return origin
     return origin if wanted in {allowed.lower() for allowed in cors.origins} else None

@@ -138,6 +138,7 @@ def make_authorizer_event(
     """
     event = make_event(call, b"", route_key=route_key, parameters=parameters, variables=variables, authorised=None)
     del event["isBase64Encoded"]
+    # The event was built without the body, but the header has to keep the request's real length.
     event["headers"]["content-length"] = call.headers.get("content-length") or "0"
     first_fields = {"version": event.pop("version"), "type": "REQUEST", "routeArn": route_arn}
     return {**first_fields, "identitySource": list(sources) or None, **event}

@@ -44,6 +44,7 @@ INVOCATIONS: Final = 512
 #: Maximum number of concurrent requests, like an account's limit for functions; others receive 503 immediately.
 #: Each holds one of the server's threads, and the remaining ones serve the functions' own requests.
 WAITING: Final = THREADS // 2
+# How much of a function's error is quoted in the logs, and how much of an oversized body is read at most (`_read`).
 REASON_CHARACTERS: Final = 1000
 DISCARDED_BYTES: Final = 64 * limits.MIB
 
@@ -153,6 +154,7 @@ class HttpApis:
             if end.status >= 500:
                 reason = end.reason or progress.values.get("authorizer.error", "")
                 logger.warning("%s %s: %d: %s", call.method, call.path, end.status, reason)
+            # The gateway answers a preflight request itself only if no route takes it.
             if end.status == 404 and call.method == "OPTIONS" and settings is not None:
                 asks = call.headers.get("access-control-request-method", "")
                 headers = cors.preflight_headers(settings, call.headers.get("origin", ""), asks)
@@ -181,6 +183,7 @@ class HttpApis:
     ) -> Reply:
         """Authorise the request, and return the response of the route's function."""
         route = match.route
+        # `about` returns the request's condition keys, such as its time and source address.
         asked = Asked(call=call, stage=stage, match=match, path=path, about=about(request))
         authorised = self._authorised(asked, request, progress)
         progress.caller = {} if authorised is None else authorised.in_log()
@@ -227,6 +230,7 @@ class HttpApis:
         if key.text == DEFAULT:
             sources = [source_arn(call.api_id, call.stage, DEFAULT, "")]
         else:
+            # For a route with the method ANY, the function's policy may name either that or the request's own method.
             sources = [source_arn(call.api_id, call.stage, method, key.path) for method in (call.method, key.method)]
         policy = self._policy(integration.function)
         if not any(may_invoke(policy, integration.function, source) for source in sources):
@@ -240,6 +244,7 @@ class HttpApis:
             raise _Ended(503, f"the function takes more than {integration.timeout_seconds:g} s") from late
         except InvocationError as error:
             progress.values["integrationStatus"] = error.status
+            # An event that is too large for Lambda stays 413, a throttled function becomes 503, and all else 500.
             raise _Ended({413: 413, 429: 503}.get(error.status, 500), error.message) from error
         finally:
             progress.values["integrationLatency"] = round((time.perf_counter() - started) * 1000)
@@ -263,6 +268,7 @@ class HttpApis:
         try:
             return running.result(seconds)
         except Late:
+            # This only prevents a call that is still queued. A function that has started continues, as on AWS.
             running.cancel()
             raise
 
@@ -286,7 +292,7 @@ def _check_size(call: Call, request: Request) -> None:
         raise _Ended(431)
     length = call.headers.get("content-length", "")
     if length.isdigit() and int(length) > limits.HTTP_API_PAYLOAD_BYTES:
-        _read(request)
+        _read(request)  # discards the body, and raises 413
 
 
 def _read(request: Request) -> bytes:

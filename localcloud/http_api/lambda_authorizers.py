@@ -63,7 +63,7 @@ class Asked:
 @dataclass(frozen=True)
 class Answer:
     """The response of an authorizer's function: yes, no or a policy, and information about the caller.
-    See `Admitted`.
+    It implements `Admitted`: `context` reaches the route's function and the access log, and `principal` only the log.
     """
 
     verdict: bool | Policy
@@ -74,6 +74,7 @@ class Answer:
         """Return whether a request is allowed. A policy returned for one request can cover others."""
         if isinstance(self.verdict, bool):
             return self.verdict
+        # The returned policy is evaluated as the only identity policy of an anonymous caller.
         question = Question(INVOKE, asked.route_arn, asked.about)
         return decide(question, Principal(), Permissions(self.verdict)).allowed
 
@@ -127,6 +128,7 @@ class LambdaAuthorizers:
             return
         now = self._clock()
         with self._lock:
+            # A full cache first drops its expired responses, and everything if that is not enough.
             if len(self._answers) >= REMEMBERED:
                 self._answers = {name: kept for name, kept in self._answers.items() if now < kept[0]}
             if len(self._answers) >= REMEMBERED:

@@ -113,4 +113,5 @@ def _headers(returned: Any) -> dict[str, str]:
 
 def _one_line(text: str) -> bool:
     """Return whether a text is a valid header value: no control characters, and encodable as UTF-8."""
+    # 9 is the tab, which is allowed. The range is that of lone surrogates, which JSON can contain and UTF-8 cannot.
     return not any((code < 32 and code != 9) or 0xD800 <= code <= 0xDFFF for code in map(ord, text))

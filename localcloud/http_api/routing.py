@@ -38,6 +38,7 @@ def _matches(
     """
     for route in routes:
         key = route.key
+        # This also skips `$default`, which has no method, and no segments for `_parameters`.
         if key.method not in {method, ANY}:
             continue
         parameters = _parameters(key.segments, parts)

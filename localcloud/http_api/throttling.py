@@ -15,6 +15,7 @@ class Bucket:
         self._clock = clock
         self._burst = float("inf") if limits.burst is None else float(limits.burst)
         self._rate = float("inf") if limits.rate is None else limits.rate
+        # Without a burst, the bucket holds one second's tokens. It must hold at least one, or no request would pass.
         if limits.burst is None and limits.rate is not None:
             self._burst = max(1.0, limits.rate)
         self._tokens = self._burst
@@ -27,6 +28,7 @@ class Bucket:
             now = self._clock()
             passed = now - self._at
             self._at = now
+            # This is a separate case because infinity times an interval of zero is not a number.
             if self._rate == float("inf"):
                 self._tokens = self._burst
             else:
@@ -51,6 +53,7 @@ class Throttles:
             return True
         key = (api_id, stage, route)
         bucket = self._buckets.get(key)
+        # The lock is taken only to create a bucket, and the check is repeated because another thread may have done so.
         if bucket is None or bucket.limits != limits:
             with self._lock:
                 bucket = self._buckets.get(key)

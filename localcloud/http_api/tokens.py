@@ -30,11 +30,11 @@ class Authorised:
         return {name: _text(value) for name, value in self.claims.items()}
 
     def in_event(self) -> dict[str, Any]:
-        """See `Admitted`."""
+        """Return the `requestContext.authorizer` of the function's event."""
         return {"jwt": {"claims": self.texts(), "scopes": list(self.scopes) if self.scopes else None}}
 
     def in_log(self) -> dict[str, Any]:
-        """See `Admitted`."""
+        """Return the values of `$context.authorizer.claims.NAME` for the access log."""
         return {f"claims.{name}": value for name, value in self.texts().items()}
 
 
@@ -130,6 +130,7 @@ def _key(keys: KeySet, header: Mapping[str, Any]) -> Any:
 def _check_claims(claims: Mapping[str, Any], authorizer: Authorizer, now: float) -> None:
     if claims.get("iss") != authorizer.issuer:
         raise ValueError("the token does not have a valid issuer")
+    # As in API Gateway, `client_id` counts only without `aud`. Cognito's access tokens have no `aud`.
     audience = _texts(claims["aud"]) if "aud" in claims else _texts(claims.get("client_id"))
     if authorizer.audience.isdisjoint(audience):
         raise ValueError("the token does not have a valid audience")

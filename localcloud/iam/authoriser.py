@@ -78,10 +78,14 @@ class Authoriser:
         except credentials.Rejected as rejected:
             return refusals.reply(service, request, rejected.refusal)
         known = KnownRequest(self, caller, request)
+        # Services find the caller here, for permissions that they learn of later, such as that for an object's key.
         request.environ[AUTHORISED] = known
         needs = self._requests.needs(service, request)
+        # Only S3 serves anonymous callers, if a bucket's policy allows it. Public operations have no `needs`.
         if needs and caller.principal.is_anonymous and service != "s3":
             return refusals.reply(service, request, refusals.unsigned())
+        # The function of a custom resource is refused for a moment after its role has changed (`delays.py`). The
+        # cloud's own calls for that role, such as writing the log, have `CALLER` and are exempt.
         if needs and CALLER not in request.environ and self.delays.holds_back(caller.principal):
             return refusals.reply(service, request, refusals.access_denied(_denial_without_policies(caller, needs[0])))
         for need in needs:
@@ -124,10 +128,12 @@ class Authoriser:
     def caller_of_session(self, session: Session) -> Caller:
         """Return the caller of a session, with the role's current permissions."""
         principal = session.principal
+        # A session without a role comes from GetSessionToken. If IAM has no such user, it is the administrator's.
         if not principal.role_arn:
             user = self._identities.user_of_arn(principal.arn)
             return Caller(principal, EVERYTHING if user is None else user.permissions)
         role = self._identities.role(principal.role_arn)
+        # The session of a deleted role has no permissions.
         permissions = Permissions() if role is None else role.permissions
         if session.policies:
             permissions = replace(permissions, sessions=session.policies)
@@ -139,6 +145,7 @@ class Authoriser:
         """Decide whether a caller may do something. `request` is the external request, if there is one."""
         context = {**_caller_context(caller), **_resource_context(need), **credentials.about(request), **need.context}
         is_foreign = caller.principal.account not in {"", ACCOUNT}
+        # The need was built with this account's id as the caller's.
         if is_foreign and "kms:calleraccount" in context:
             context["kms:calleraccount"] = caller.principal.account
         policy = resource_policy(need, self._identities)

@@ -40,6 +40,7 @@ def hash_key(table: str, index: str | None) -> str | None:
     """Return the partition key's attribute of a DynamoDB table or of one of its indexes, or None if it is unknown."""
     from localcloud.moto_internals import dynamodb_backends
 
+    # `table` is a name, or an ARN that ends with `table/NAME`.
     record: Any = dynamodb_backends[ACCOUNT][REGION].tables.get(table.rpartition("/")[2])
     if record is None:
         return None
@@ -68,6 +69,7 @@ class ObservationFile:
         line = dict(vars(observed))
         digest = b""
         inputs = line.pop("inputs")
+        # A copy without the inputs, so that `_seen` does not keep all policies in memory.
         identity = Observed(**line)
         if self._replayable and inputs is not None:
             line |= _describe_inputs(*inputs)

@@ -90,6 +90,7 @@ class Condition:
     def holds(self, context: Context) -> bool:
         """Return whether the condition is true for a request. A value that the operator cannot parse does not match."""
         value = context.get(self.key)
+        # `Null` with `true` asks that the key is absent, and with `false` that it is present.
         if self.operator == NULL:
             return any((text.lower() == "true") == (value is None) for text in self.wanted)
         if value is None or value == ():
@@ -100,6 +101,7 @@ class Condition:
         wanted = self._wanted(context)
         # For each of the request's values: whether it matches any of the policy's, or none for a negated operator.
         met = (any(_meets(test, candidate, pattern) for pattern in wanted) != negated for candidate in values)
+        # Without a quantifier, a negated operator is the opposite of the positive one: none of the values may match.
         if self.quantifier == FOR_ALL or (negated and not self.quantifier):
             return all(met)
         return any(met)

@@ -78,6 +78,7 @@ def _end_of(query: dict[str, str]) -> float | None:
         if "X-Amz-Credential" in query:
             signed = datetime.strptime(query["X-Amz-Date"], AMZ_DATE).replace(tzinfo=UTC)
             return signed.timestamp() + float(query["X-Amz-Expires"])
+        # The older form of a URL has the time of its expiry, and the current one its lifetime.
         return float(query["Expires"])
     except (KeyError, ValueError):
         return 0.0

@@ -49,11 +49,14 @@ class RoleDelays:
         try:
             yield
         finally:
+            # The list is not empty if the function has made a request. It has then met the delay, which is not
+            # repeated.
             if self._delayed.pop(key, None):
                 self._changed.pop(role_arn, None)
 
     def holds_back(self, principal: Principal) -> bool:
         """Return whether a request comes before its sender's role has an effect."""
+        # A session's ARN ends with its name, which for a function's session is the function's name.
         first = self._delayed.get((principal.role_arn, principal.arn.rpartition("/")[2]))
         if first is None:
             return False

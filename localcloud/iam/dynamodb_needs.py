@@ -109,6 +109,7 @@ def _leading(request: Mapping[str, Any], name: str | None) -> tuple[str, ...]:
             return (_text(request[member][name]),)
     if name in request.get("KeyConditions", {}):
         return tuple(_text(value) for value in request["KeyConditions"][name].get("AttributeValueList", []))
+    # A query has its partition key in an equality such as `#pk = :pk`. Both sides may be placeholders.
     names = request.get("ExpressionAttributeNames", {})
     values = request.get("ExpressionAttributeValues", {})
     equalities = FIXED.findall(request.get("KeyConditionExpression", ""))

@@ -25,7 +25,7 @@ class Permissions:
 
     identity: Policy = NONE
     boundary: Policy | None = None
-    #: Session policies, one for each session in a chain of assumed roles.
+    #: Session policies, each of which has to allow an action. STS combines those of one AssumeRole into one.
     sessions: tuple[Policy, ...] = ()
 
 
@@ -85,6 +85,7 @@ def _allowed(
         if lacking is not None:
             return not_allowed_by(lacking, question.action)
         return Decision(True, tuple(statement for _, statements in sides for statement in statements))
+    # Within one account, a resource's policy that names the caller itself is enough, whatever its other policies lack.
     if granted.directly:
         return Decision(True, granted.directly)
     if question.needs_resource_policy and not granted.statements:
@@ -97,6 +98,8 @@ def _allowed(
     for kind, statements in bounds:
         if not statements:
             return not_allowed_by(kind, question.action)
+    # The decision lists all statements that were needed. That includes a required resource's policy which names only
+    # the account.
     opened = granted.statements if question.needs_resource_policy and not granted.to_role else ()
     return Decision(True, (*allowing, *opened, *(statement for _, bound in bounds for statement in bound)))
 
@@ -120,6 +123,9 @@ class _Granted:
 
     A role named there remains limited by its boundary; a session or a user does not.
     Naming the account delegates the decision to its identity policies.
+
+    `statements` has all of them, including denials. `directly` has those that allow the principal itself, and `to_role`
+    those that allow its role.
     """
 
     statements: tuple[Statement, ...]

@@ -30,6 +30,7 @@ def headers_for(caller: Caller, service: str, region: str) -> dict[str, str]:
         "boundary": None if permissions.boundary is None else _written(permissions.boundary),
         "sessions": [_written(session) for session in permissions.sessions],
     }
+    # The signature is not verified. The other account reads only its prefix, the region and the service.
     signature = f"{SIGNED}20260101/{region}/{service}/aws4_request, SignedHeaders=host, Signature=0"
     return {"authorization": signature, HEADER: json.dumps(described)}
 
@@ -56,6 +57,7 @@ def _caller(text: str) -> Caller:
 
 
 def _written(policy: Policy) -> list[tuple[Any, ...]]:
+    """Return each statement as the arguments with which `read_statement` parses it again."""
     return [
         (statement.written, statement.policy, statement.index, statement.with_variables)
         for statement in policy.statements

@@ -29,6 +29,8 @@ class IamApi:
         try:
             for name in DOCUMENTS:
                 if name in form:
+                    # Parsing is the check. moto stores the document, and `identities.py` parses it again when it is
+                    # needed.
                     Policy.parse(form[name], form.get("PolicyName", name))
         except PolicyMalformed as error:
             return _refused(form.get("Action", ""), MalformedPolicyDocument(str(error)))

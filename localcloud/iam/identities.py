@@ -52,6 +52,7 @@ class Identities:
     def __init__(self) -> None:
         self._roles: dict[str, Role | None] = {}
         self._users: dict[str, User | None] = {}
+        # Parsed managed policies by ARN and text. The text is part of the key, so `forget` need not clear them.
         self._managed: dict[tuple[str, str], Policy] = {}
 
     def forget(self) -> None:
@@ -113,6 +114,7 @@ class Identities:
         version = next(version for version in record.versions if version.is_default)
         key = (arn, version.document)
         if key not in self._managed:
+            # AWS's own policies have condition keys that no request has here. They count as absent instead of an error.
             self._managed[key] = _parsed(version.document, record.name, strictly=False)
         return self._managed[key]
 

@@ -34,6 +34,7 @@ def _key(parameters: Mapping[str, Any], parameter: str) -> str:
     from localcloud.kms.keys import find_key, key_of_ciphertext
 
     named = parameters.get(parameter)
+    # A ciphertext names the key that encrypted it, which is never the destination of ReEncrypt.
     if not named and parameter != "DestinationKeyId":
         named = key_of_ciphertext(parameters.get("CiphertextBlob"))
     if not named:
@@ -48,6 +49,7 @@ def table_key_needs(needs: list[Need]) -> Iterator[Need]:
     from localcloud.moto_internals import dynamodb_backends
 
     on_items = (need for need in needs if need.action.endswith(("Item", ":Query", ":Scan")))
+    # The name is cut from `...:table/NAME`, which may continue with `/index/...`.
     for name in sorted({need.resource.partition(":table/")[2].partition("/")[0] for need in on_items}):
         table = dynamodb_backends[ACCOUNT][REGION].tables.get(name)
         encryption = (table and table.sse_specification) or {}

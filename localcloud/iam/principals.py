@@ -57,6 +57,7 @@ class PrincipalPattern:
     def _reach(self, who: Principal) -> str:
         if who.service and any(matches(service, who.service) for service in self.services):
             return "direct"
+        # `"Principal": "*"` includes services, and is stored in both lists. `{"AWS": "*"}` does not include them here.
         if ANYONE in self.aws and (ANYONE in self.services or not who.service):
             return "direct"
         if not who.arn:

@@ -97,6 +97,7 @@ def reply(service: str, request: Request, refusal: Refusal) -> Reply:
     """Build the error response of a service (by its name in signatures)."""
     if service == "s3":
         return _s3(request, refusal)
+    # `/endpoints/` is SageMaker's runtime, which uses JSON without a target. The remaining services get XML.
     if request.header("x-amz-target") or service in REST_JSON or request.path.startswith("/endpoints/"):
         return _json(request, refusal)
     identity = request_id()

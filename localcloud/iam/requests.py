@@ -172,6 +172,7 @@ def function_place(function: str, region: str = REGION) -> Place:
     named = PLACE.match(function)
     if named is None:
         return Place(ACCOUNT, REGION)
+    # A partial ARN has no region. This account has only one; for another account, that of the request is assumed.
     return Place(named["account"], named["region"] or (REGION if named["account"] == ACCOUNT else region))
 
 
@@ -199,6 +200,7 @@ def _named_resource_arn(prefix: str, parameters: Mapping[str, Any]) -> str:
         if value.startswith("arn:"):
             return value
         if before:
+            # A stack's ARN ends with an id that the request lacks, so `/*` takes its place, as in policies for stacks.
             return arn_of(prefix, before + value.lstrip("/") + ("/*" if prefix == "cloudformation" else ""))
     return "*"
 
@@ -232,6 +234,7 @@ def _layer(parameters: Mapping[str, Any]) -> str:
 def _iam_resource(operation: str, parameters: Mapping[str, Any]) -> str:
     for parameter, kind in IAM_NAMES.items():
         if parameter in parameters:
+            # The ARN includes the path, which only the request that creates the role, user or group contains.
             path = (
                 str(parameters.get("Path", "/"))
                 if operation.startswith("Create")
@@ -259,6 +262,7 @@ def _tagging_needs(prefix: str, operation: Operation, main: list[Need]) -> list[
 def _pass_role_needs(prefix: str, operation: Operation) -> list[Need]:
     """Return the permission `iam:PassRole`, if a role is passed to a service."""
     parameter, service = PASSED_ROLES.get((prefix, operation.name), ("", ""))
+    # In PutTargets, each target has its own role. For an operation without a role, the empty parameter finds none.
     holders = [operation.parameters, *(_objects(operation.parameters, "Targets") if prefix == "events" else [])]
     roles = sorted({str(element[parameter]) for element in holders if element.get(parameter)})
     return [Need("iam:PassRole", role, {"iam:passedtoservice": service}) for role in roles]

@@ -101,10 +101,12 @@ def s3_needs(request: Request) -> list[Need]:
     if "versionId" in request.query:
         action = OF_VERSION.get(action, action)
     needs = [Need(f"s3:{action}", address.arn, context)]
+    # AWS also requires the permission to read the object itself.
     if action in {"GetObjectAttributes", "GetObjectVersionAttributes"}:
         needs.append(Need(f"s3:{action.removesuffix('Attributes')}", address.arn, context))
     if action == "PutObject":
         needs += [Need(f"s3:{more}", address.arn, context) for header, more in MORE.items() if request.header(header)]
+    # A copy writes its target, and has to be allowed to read its source.
     if source := request.header("x-amz-copy-source"):
         copied, version = copy_source(source)
         needs.append(
@@ -132,6 +134,7 @@ def _context(request: Request, operation: str) -> Values:
 
 def _object_action(request: Request) -> str:
     """Return the action for a sub-resource of an object."""
+    # The other POST to an object that gets here is SelectObjectContent, which reads it.
     if request.method == "POST":
         return "RestoreObject" if "restore" in request.query else "GetObject"
     for name, actions in OF_OBJECT.items():

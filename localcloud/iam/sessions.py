@@ -57,6 +57,7 @@ class Sessions:
     ) -> Session:
         """Create credentials that are valid for the given time."""
         now = self.clock()
+        # The lengths are those of AWS: 20 characters for the access key, and 40 for the secret.
         session = Session(
             access_key=TEMPORARY + "".join(secrets.choice(KEY_CHARACTERS) for _ in range(16)),
             secret_key=base64.b64encode(secrets.token_bytes(30)).decode(),

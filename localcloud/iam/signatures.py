@@ -61,6 +61,7 @@ def verify_signature(request: Request, secret: str, now: float) -> None:
         return
     signature = _read_signature(request)
     age = now - signature.seconds
+    # A presigned URL may be older: `credentials.session_of` checks its own expiry.
     if age < -MAX_SKEW_SECONDS or (age > MAX_SKEW_SECONDS and not signature.is_presigned):
         raise Rejected(refusals.skewed_time(signature.time, is_old=age > 0))
     if signature.service == "s3":
@@ -115,6 +116,7 @@ def _check_rules_of_s3(request: Request, signature: Signature) -> None:
     stated = request.header(BODY_HASH)
     if not stated:
         raise Rejected(refusals.missing_header(BODY_HASH))
+    # A SHA-256 has 64 digits. Other values are words such as UNSIGNED-PAYLOAD, which state no hash.
     if len(stated) == 64 and request.method in {"PUT", "POST"}:
         operation = operation_of(request, address_of(use_path_style(request)))
         if operation not in STREAMED and stated != hashlib.sha256(request.body()).hexdigest():

@@ -96,6 +96,7 @@ class StsApi:
             policies=self._policies(form),
         )
         identity = {"AssumedRoleId": session.principal.user_id, "Arn": session.principal.arn}
+        # On AWS, PackedPolicySize is the used percentage of the room for policies and tags. Here it is a constant.
         return {"Credentials": _credentials(session), "AssumedRoleUser": identity, "PackedPolicySize": 6}
 
     def _caller_identity(self, caller: Caller, _: Request, __: Mapping[str, str]) -> dict[str, Any]:
@@ -183,6 +184,7 @@ def _seconds(form: Mapping[str, str], role: Role, *, is_chained: bool) -> int:
 
 
 def _between(form: Mapping[str, str], default: int, longest: int) -> int:
+    """Return the request's DurationSeconds or `default`. Raise `StsError` outside `MIN_SECONDS` to `longest`."""
     written = form.get("DurationSeconds", str(default))
     if not written.isdecimal() or not MIN_SECONDS <= int(written) <= longest:
         raise _invalid(written, "durationSeconds", f"Member must have value between {MIN_SECONDS} and {longest}")

@@ -44,6 +44,7 @@ def _check_policy(request: Request, parameters: Mapping[str, Any]) -> None:
     known = authorised(request)
     if known is None or parameters.get("BypassPolicyLockoutSafetyCheck"):
         return
+    # As KMS does, this asks whether the caller could still change the key's policy under the new one.
     question = Question("kms:PutKeyPolicy", "*", {"kms:calleraccount": ACCOUNT}, policy, needs_resource_policy=True)
     if not decide(question, known.caller.principal, known.caller.permissions).allowed:
         raise PolicyMalformed("The new key policy will not allow you to update the key policy in the future.")

@@ -29,6 +29,7 @@ def keys() -> dict[str, Any]:
 
 def find_key(name: str) -> Any:
     """Return a key by id, ARN or alias, or None."""
+    # A key's ARN ends with `:key/ID`. An alias is `alias/NAME`, or an ARN that ends so.
     key_id, _, alias = name.rpartition(":key/")[2].partition("alias/")
     return keys().get(backend().get_key_id_from_alias(f"alias/{alias}") if alias else key_id)
 
