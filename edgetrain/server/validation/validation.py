@@ -20,7 +20,7 @@ ONLY_CLIENTS_MEASURE: Final = "only clients measure this trainer's models, and t
 
 def check_validation(wanted: RunInput, index: DataIndex, spec: TaskSpec, *, is_simulated: bool) -> None:
     """Raise `InvalidRunInput` if a run has to choose its best round or to judge its patience, and cannot."""
-    # `patience` is checked only here, with `keep` `best`, which it goes with.
+    # A run with `patience` has `keep` `best` too.
     if wanted.keep != "best":
         return
     is_measured_by_clients = spec.reads_own_data or (spec.trainer is not None and not is_simulated)

@@ -86,6 +86,8 @@ def build_from_architecture(body: bytes, spec: TaskSpec, weights: Weights, froze
         _refuse_code(description["model"])
         model = keras.saving.deserialize_keras_object(description["model"], safe_mode=True)
         constants = safetensors.numpy.load(body)
+        # `trained` has, for each of the model's weights, its name in the version, or None if it is a constant. The
+        # constants are stored under their positions.
         for position, (variable, name) in enumerate(zip(model.weights, description["trained"], strict=True)):
             variable.assign(constants[str(position)].astype(variable.dtype) if name is None else weights[name])
         for layer, backbone in zip(layers_within(model), description["backbones"], strict=True):
@@ -137,6 +139,7 @@ def _describe(model: Any, spec: TaskSpec) -> tuple[dict[str, Any], dict[str, Any
     for position, variable in enumerate(model.weights):
         if id(variable) not in names:
             values = np.asarray(variable.numpy())
+            # `fits_half` is true only for large arrays that float16 holds exactly, so nothing is rounded.
             constants[str(position)] = values.astype(np.float16) if fits_half(values) else values
     description = {
         "model": config,
@@ -199,6 +202,7 @@ def _list_code(config: Any) -> Iterator[str]:
     kind = config.get("class_name")
     is_allowed = kind not in REFUSED_CLASSES and ALLOWED_MODULES.fullmatch(str(config.get("module")))
     if kind is not None and kind not in PLAIN_VALUES and not is_allowed:
+        # Keras describes a function with the class name `function`, and has its own name in `config`.
         yield str(config.get("config") if kind == "function" else kind)
     yield from _list_code([*config.values()])
 

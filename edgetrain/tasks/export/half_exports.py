@@ -27,12 +27,14 @@ def save_keras_model(model: Any, path: Path) -> None:
     """Write a `.keras` file. Keras converts the weights back when it loads them."""
 
     def save_halved(save: Callable[[Any], None], store: Any) -> None:
+        # The layer first saves into a plain dict, from which its variables are converted into the file's store.
         save(variables := dict[str, Any]())
         for name, variable in variables.items():
             store[name] = _halve(variable)
 
     with ExitStack() as stack:
         for layer in layers_within(model) if has_backbone_after_0_5(model) else ():
+            # The mark identifies the layers of a pretrained backbone.
             if hasattr(layer, MARK):
                 replacement = partial(save_halved, layer.save_own_variables)
                 stack.enter_context(patch.dict(vars(layer), save_own_variables=replacement))
@@ -44,6 +46,7 @@ def export_saved_model(model: Any, folder: Path) -> None:
     if not has_backbone_after_0_5(model):
         model.export(folder, verbose=False)
         return
+    # The SavedModel gets separate variables, in float16 if that is exact, and casts them back in each call.
     stored = {id(variable): tf.Variable(_halve(variable), trainable=variable.trainable) for variable in model.variables}
 
     def restore(variables: Sequence[Any]) -> list[Any]:
@@ -69,6 +72,7 @@ def halve_frozen_graph(model: Any, body: bytes) -> bytes:
         if fits_half(values := tf.make_ndarray(node.attr["value"].tensor)):
             half = graph.node.add(name=f"{node.name}/half", op="Const")
             half.attr["value"].tensor.CopyFrom(tf.make_tensor_proto(values.astype(np.float16)))
+            # The constant's node becomes the cast and keeps its name, so the nodes that read it need no change.
             node.op = "Cast"
             node.input.insert(0, half.name)
             node.attr.clear()

@@ -20,6 +20,7 @@ def separate_outputs(model: Any, heads: Sequence[Head]) -> Any:
     """
     if not heads:
         return model
+    # `source_of` returns the layer that computes a tensor, and the record of that call with its inputs.
     last, call = source_of(model.outputs[0])
     activation = None
     if isinstance(last, layers.Activation):

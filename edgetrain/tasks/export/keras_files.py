@@ -61,6 +61,7 @@ def freeze_and_compare(model: Any, spec: TaskSpec) -> Frozen:
         ProgramInvalid: the file gives other results.
     """
     try:
+        # The frozen model is the whole one: it takes examples and not features, and no weights of labels.
         frozen = freeze(model, spec.model_copy(update={"features": None, "weighted": False}))
     except ConverterError as error:
         raise lacking(model, str(error)) from error
@@ -131,6 +132,8 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
             f"task {task.name} no longer has the model {spec.model!r}: expected one of {', '.join(builders)}"
         )
     build = builders[spec.model]
+    # The builder is a function that the user wrote, which may return layers that the user still holds. These must not
+    # get the version's weights.
     if isinstance(task, ShortTask) and task.original is None and task.task_origin is None:
         build = partial(build_unshared, build, spec.x.shape)
     model: Any = seeded(lambda: adapt_to_examples(build(), spec.x), INITIAL_SEED)
@@ -162,6 +165,7 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
     large = x[EXAMPLES:]
     large[large != np.rint(large)] *= LARGE  # ids and padding stay
     answers = np.asarray(run(x))
+    # A detector's `model.tflite` returns boxes and logits in place of the map, and only the boxes are compared.
     if frozen is not None and spec.kind == "detection":
         answers = np.stack([read_answer(answer)[BOXES] for answer in answers])
 
@@ -169,6 +173,8 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
         return np.asarray(model(inputs, training=False)) if frozen is None else answers_of(frozen, inputs, BOXES)
 
     wanted = run_reference(x)
+    # Small and large examples are compared separately, because the large answers would hide errors in the small. The
+    # tolerances are those of a build's check, with the same allowance for a network that magnifies rounding.
     for rows in (slice(EXAMPLES), slice(EXAMPLES, None)):
         distance = np.linalg.norm(answers[rows] - wanted[rows])
         size = np.linalg.norm(wanted[rows])

@@ -88,6 +88,7 @@ def _replace_erfc(path: Path) -> None:
     model = onnx.load(path)
     make = onnx.helper.make_node
     nodes = model.graph.node
+    # Going backwards keeps the earlier indices valid while nodes are inserted.
     for index in reversed([index for index, node in enumerate(nodes) if node.op_type == "Erfc"]):
         x = nodes[index].input[0]
         y = nodes[index].output[0]

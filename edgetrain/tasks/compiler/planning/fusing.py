@@ -44,7 +44,7 @@ def _joined(first: PlanStep, second: PlanStep, number: int) -> PlanStep | None:
     # `is_linear`: the first step can end in an activation, and has none yet. A convolution's `size` is its pool.
     is_linear = "relu" in KINDS[first.operator].settings and not (first.relu or first.activation)
     is_pooled = first.size != (1, 1)
-    # A relu never decreases, so it commutes with a max-pool, and may join a pooled step. Other activations may not.
+    # A relu is monotonic, so it commutes with a max-pool, and can join a pooled step. Other activations cannot.
     if second.operator == "relu" and is_linear:
         return first.model_copy(update={"relu": True, "leak": second.leak, "cap": second.cap})
     if second.operator == "activation" and is_linear and not is_pooled:

@@ -37,9 +37,11 @@ def observe(network: DetectorGraph, images: Iterable[Array]) -> dict[int, Observ
     Raises:
         ModelDiverged: an output is not finite.
     """
+    # For each tensor, this has every image's minimum, maximum and channel means.
     seen: dict[int, list[tuple[float, float, Array]]] = {}
     logits, boxes = network.outputs
     for tensors in _compute_all_tensors(network, images):
+        # `best` is each cell's highest logit. Boxes of other cells are never read, and would only widen the range.
         best = tensors[logits].max(axis=-1)
         tensors[boxes] = tensors[boxes][best >= min(OBJECT_LOGIT, best.max())]
         for number, values in tensors.items():
@@ -67,6 +69,7 @@ def _compute_all_tensors(network: DetectorGraph, images: Iterable[Array]) -> Ite
         written[step.output] = writer.apply(step.code, inputs, network.shapes[step.output], step.options)
     model = FrozenModel(writer.model({str(step.output): written[step.output] for step in network.steps}))
     for image in images:
+        # Every step's result is an output of this model, so one run computes all, and they are read afterwards.
         model.run(image, str(network.outputs[0]))
         tensors = {network.input: image} | {int(name): model.read(name) for name in model.outputs}
         if not all(np.isfinite(tensors[number]).all() for number in network.outputs):

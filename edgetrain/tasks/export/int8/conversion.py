@@ -86,6 +86,7 @@ class Levels:
         return cls(scale, MIN_LEVEL + round(-low / scale))
 
 
+# The input's levels: the pixels 0 to 255 are exactly the integers -128 to 127.
 PIXELS: Final = Levels(1.0, MIN_LEVEL)
 #: LiteRT prescribes the levels of these operators' results.
 FIXED: Final = {Operator.LOGISTIC: Levels(1 / 256, MIN_LEVEL), Operator.TANH: Levels(1 / 128, 0)}
@@ -121,6 +122,7 @@ def to_int8(network: DetectorGraph, images: Iterable[Array]) -> bytes:
 
 def _is_known(network: DetectorGraph, step: Node) -> bool:
     if step.code == Operator.LEAKY_RELU:
+        # It is written as max(x, alpha * x), which is a leaky relu only for such slopes.
         return bool(0 <= step.options.alpha <= 1)
     return is_convolution(network, step) if step.code in CONVOLUTIONS else step.code in VERSIONS
 
@@ -179,8 +181,12 @@ class _Int8Writer(ModelWriter):
         scales = np.maximum(scales, np.abs(bias).reshape(scales.shape) / (MAX_BIAS * input_scale))
         error = np.rint(kernel / scales) * scales - kernel
         mean = self._observed[step.inputs[0]].means
+        # An output's mean error is the sum of each weight's error times the mean of the input channel that it reads.
+        # After this sum over the window, `error` is [outputs, inputs], or [1, outputs] for a depthwise convolution,
+        # whose `axis` is not 0, and whose input channels may each have several outputs.
         error = error.sum(axis=(1, 2))
         shift = error[0] * mean.repeat(len(bias) // len(mean)) if axis else error @ np.resize(mean, error.shape[1])
+        # LiteRT requires a bias in int32, in the scale of the products: that of the kernel times that of the input.
         bias_scales = scales.ravel() * np.float32(input_scale)
         offsets = self.integers(np.rint((bias - shift) / bias_scales))
         return [x, self.quantised(kernel, scales, axis), self.scaled(offsets, bias_scales)]
@@ -189,6 +195,7 @@ class _Int8Writer(ModelWriter):
         values = self._network.constants.get(number)
         if values is None:
             return self._written[number]
+        # Constants that are whole numbers, such as shapes and paddings, are not quantised.
         return self._constant(values) if values.dtype.kind == "f" else self.stored(values)
 
     def _constant(self, values: Array) -> Tensor:
@@ -213,6 +220,7 @@ class _Int8Writer(ModelWriter):
         shape = logits.shape
         window = schema.Pool2DOptionsT(padding=schema.Padding.SAME, strideH=1, strideW=1, filterHeight=3, filterWidth=3)
         highest = self._result(Operator.MAX_POOL_2D, [logits], shape, levels, window)
+        # A gap is never negative, so all 255 steps lie above 0. It is 0 at a peak, whose logit therefore stays.
         gaps = Levels(levels.scale, MIN_LEVEL)
         gap = self._result(Operator.SUB, [highest, logits], shape, gaps, schema.SubOptionsT())
         return self._result(Operator.SUB, [logits, self._times(gap, STEPS, gaps)], shape, levels, schema.SubOptionsT())

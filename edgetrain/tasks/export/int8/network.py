@@ -101,6 +101,7 @@ def read_network(file: bytes) -> DetectorGraph:
     shapes = [() if tensor.shape is None else tuple(map(int, tensor.shape)) for tensor in graph.tensors]
     network = DetectorGraph(int(graph.inputs[0]), [], shapes)
     constants = network.constants
+    # The result of a maximum that is left out -> the tensor that it has passed on.
     aliases = dict[int, int]()
     for number, tensor in enumerate(graph.tensors):
         if 0 in shapes[number]:  # such as the shape of a scalar, which LiteRT does not return
@@ -110,12 +111,14 @@ def read_network(file: bytes) -> DetectorGraph:
     for operator in graph.operators:
         code = operator_of(model, operator)
         outputs = [*map(int, operator.outputs)]
+        # The number -1 stands for an optional input that is missing, such as a bias.
         inputs = [aliases.get(number, number) for number in map(int, operator.inputs) if number >= 0]
         varying = [number for number in inputs if number not in constants]
         # A guard is a minimum or a maximum that changes nothing (see `BELOW_ALL`), and is left out.
         is_guard = code in (Operator.MAXIMUM, Operator.MINIMUM) and any(
             number in constants and (constants[number] < BELOW_ALL).all() for number in inputs
         )
+        # A guard's minimum is always its very low constant, so it does not really depend on the image.
         if not varying or (is_guard and code == Operator.MINIMUM):
             constants.update((number, interpreter.get_tensor(number)) for number in outputs)
         elif is_guard:
@@ -125,6 +128,7 @@ def read_network(file: bytes) -> DetectorGraph:
     named = {graph.tensors[number].name.decode(): int(number) for number in graph.outputs}
     sources = {step.output: step.inputs[0] for step in network.steps}
     network.outputs = [sources[sources[named[BOXES]]]]  # the boxes are a reshaped slice of the map
+    # Without a search for peaks, the logits are also just a reshaped slice of the map.
     network.only_peaks = sources[sources[named[LOGITS]]] not in network.outputs
     network.prune()
     return network

@@ -78,6 +78,7 @@ def _dense_as_convolution(network: DetectorGraph, step: Node) -> None:
         options.fusedActivationFunction = step.activation
         step.code = Operator.CONV_2D
         step.options = options
+        # A dense layer on each pixel is a 1 x 1 convolution: its kernel [out, in] becomes [out, 1, 1, in].
         step.inputs[1] = network.constant(kernel[:, None, None])
 
 
@@ -90,6 +91,8 @@ def _fold_into_convolution(network: DetectorGraph, step: Node) -> None:
     x, other = sorted(step.inputs, key=network.constants.__contains__)
     before = network.source(x)
     values = network.constants.get(other)
+    # The merge is exact only if no activation comes between, nothing else reads the convolution's result, the constant
+    # varies only along the channels, and it does not broadcast the result to a larger shape.
     if before is None or values is None or not is_convolution(network, before) or before.activation:
         return
     if len(network.readers(x)) > 1 or values.shape[:-1].count(1) != len(values.shape[:-1]):
@@ -121,6 +124,8 @@ def _upsampling_as_resize(network: DetectorGraph, last: Node) -> None:
         return
     _, height, width, channels = network.shapes[x]
     _, rows, columns, _ = shapes[0]
+    # From the last to the first: the columns are repeated along a new axis, and before that the rows. Other chains of
+    # reshapes and tiles are left as they are.
     if shapes[1:] == [
         (1, rows, width, columns // width, channels),
         (1, rows, width, 1, channels),

@@ -37,8 +37,10 @@ def _compute_values(graph: GraphWriter, numbers: Tensor, part: AnswerPart) -> Te
         return _apply_sigmoid(graph, numbers) if part.are_logits else numbers
     # Unlike a constant, these zeros have the batch's size, and keep the NaN of a refused row.
     zeros = graph.apply("Sub", numbers, numbers)
+    # With a single class, its probability is always 1.
     if len(part.labels) == 1:
         return graph.apply("Add", zeros, graph.store(1, DOUBLE))
+    # One number stands for the second of two classes. The first has the logit 0, or the remaining probability.
     if part.width == 1:
         first = zeros if part.are_logits else graph.apply("Sub", graph.store(1, DOUBLE), numbers)
         numbers = graph.apply("Concat", first, numbers, axis=-1)
@@ -56,11 +58,14 @@ def _decide_classes(graph: GraphWriter, probabilities: Tensor, part: AnswerPart)
     names = np.array(part.labels, object)
     ratios = probabilities
     if part.thresholds is not None:
+        # The largest probability / threshold wins. `ArgMax` takes the first of equal values, so sorting the classes
+        # lets the smaller threshold win a tie.
         order = np.argsort(part.thresholds, kind="stable")
         names = names[order]
         ratios = graph.apply("Div", probabilities, graph.store(part.thresholds, DOUBLE))
         ratios = graph.apply("Gather", ratios, graph.store(order, np.int64), axis=-1)
     best = graph.apply("ArgMax", ratios, axis=-1, keepdims=0)
     is_refused = graph.apply("IsNaN", graph.apply("Gather", probabilities, graph.store(0, np.int64), axis=-1))
+    # A refused row gets the position behind the last class, where the table has an empty name.
     chosen = graph.apply("Where", is_refused, graph.store(len(names), np.int64), best)
     return graph.look_up([*names, ""], object, chosen)

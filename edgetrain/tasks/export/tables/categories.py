@@ -37,6 +37,7 @@ def read_codes(graph: GraphWriter, texts: Tensor, values: Sequence[str], missing
     )
     is_left = graph.apply("Equal", codes, graph.store(NOT_FOUND, np.int64))
     rows = graph.reshape(graph.apply("NonZero", is_left), -1)
+    # `rows` are those not found. Each different text among them is matched once; `places` leads back to the rows.
     different, _, places = graph.apply_with_outputs("Unique", [graph.apply("Gather", texts, rows)], 3, {})
     found = graph.apply("Gather", _match_spellings(graph, different, values, missing), places)
     return graph.apply("ScatterElements", codes, rows, found)
@@ -49,6 +50,7 @@ def _match_spellings(graph: GraphWriter, texts: Tensor, values: Sequence[str], m
     """
     is_gap = _match(graph, texts, [GAP.pattern])
     codes = graph.apply("Where", is_gap, graph.store(len(values) + 1, np.int64), graph.store(UNKNOWN, np.int64))
+    # A later match replaces an earlier code, so this order gives the priority.
     for patterns in (_list_number_patterns(values, missing), _list_word_patterns(values, missing)):
         entries = [*patterns.items()]
         for begin in range(0, len(entries), MAX_ALTERNATIVES):
@@ -72,6 +74,7 @@ def _choose_code(graph: GraphWriter, texts: Tensor, patterns: Mapping[int, Seque
         ]
         is_set = graph.cast(_match(graph, texts, with_bit), np.int64)
         position = graph.apply("Add", position, graph.apply("Mul", is_set, graph.store(bit, np.int64)))
+    # The table maps each position to its code. Positions count from 1, and 0 means that no pattern has matched.
     table = np.pad([*patterns], (1, 2**bits - len(patterns) - 1), constant_values=UNKNOWN)
     return graph.apply("Where", graph.cast(position, np.bool_), graph.look_up(table, np.int64, position), otherwise)
 

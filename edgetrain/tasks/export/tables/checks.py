@@ -65,6 +65,7 @@ def check_column_graph(
         predict(x)
     except DataInvalid:  # some numbers are the ids of an Embedding, which has a row for 0
         x[:, [*columns.locate_numbers()]] = 0
+    # The rows become the graph's inputs, and are encoded again as a prediction would, so both sides get the same cells.
     inputs = split_by_column(columns, x)
     x = _encode_inputs(columns, inputs)
     wanted = predict(x)
@@ -76,6 +77,7 @@ def check_column_graph(
     for part, expected, after_nudge in zip(parts, wanted, nudged, strict=True):
         tolerance = NETWORK_TOLERANCE if forest is None else TREE_TOLERANCE
         allowed = tolerance * _find_largest(expected) + LAST_BITS * _find_largest(after_nudge - expected)
+        # The last of an answer's arrays has its probabilities or numbers.
         values = outputs[names[part.prefix + part.contents[-1]]]
         _compare(values, expected, allowed)
         if CLASSES in part.contents:
@@ -127,6 +129,7 @@ def _shape_column(rng: np.random.Generator, wanted: ColumnInput, numbers: Array,
     """Change a column's random numbers, `numbers`, into ones that its encoding can give."""
     column = wanted.column
     if isinstance(column, Category):
+        # Each row is one-hot. The draw -1 sets no input, which stands for an unknown category.
         numbers[:] = rng.integers(-1, wanted.width, ROWS)[:, None] == np.arange(wanted.width)
         return
     if isinstance(column, Text):
@@ -135,6 +138,7 @@ def _shape_column(rng: np.random.Generator, wanted: ColumnInput, numbers: Array,
     if isinstance(column, Number) and column.mean is None:  # it takes no gaps
         is_gap[:] = False
     numbers[is_gap] = columns.means[wanted.begin : wanted.begin + wanted.width]
+    # Such a column's last number marks its gaps.
     if column.gaps:
         numbers[:, -1] = is_gap
 

@@ -79,8 +79,10 @@ def encode_examples(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor
 
 def read_column_feature(graph: GraphWriter, columns: Sequence[ReadColumn], feature: Feature) -> Tensor:
     """Return float32 [rows], as `encode_features` does for one feature."""
+    # Columns are in the order of their inputs, so this finds the one that contains the feature's input.
     read = next(read for read in columns if feature.input < read.input.begin + read.input.width)
     if isinstance(read.input.column, Category):
+        # `mark` is the input that marks gaps, or -1 if there is none. Without it, a gap counts as an unknown word.
         gap = feature.categories + 1 if feature.mark >= 0 else UNKNOWN
         return graph.look_up([*range(feature.categories + 1), gap], FLOAT, read.values)
     if not isinstance(read.input.column, Number):
@@ -98,7 +100,7 @@ def read_encoded_feature(graph: GraphWriter, x: Tensor, feature: Feature, begin:
 
     if feature.categories:
         is_set = graph.cast(select(range(feature.input, feature.input + feature.categories)), np.bool_)
-        # An unknown word has the largest number unless an input is set.
+        # A first column of 0.5 is added, so `ArgMax` gives the code 0, an unknown word, unless an input is set.
         padding = graph.store([0, 1, 0, 0], np.int64), graph.store(0.5, FLOAT)
         candidates = graph.apply("Pad", graph.cast(is_set, FLOAT), *padding)
         values = graph.cast(graph.apply("ArgMax", candidates, axis=1, keepdims=0), FLOAT)

@@ -105,6 +105,7 @@ def _compute_output(graph: GraphWriter, spec: TaskSpec, forest: Forest, read: Ca
     scores = compute_scores(graph, forest, list_features(spec), read)
     if not Objective(spec).is_binary:
         return scores
+    # Two classes have one score. The pads, (rows, columns) before and then after, put a column of zeros in front of it.
     return graph.apply("Pad", scores, graph.store([0, 1, 0, 0], np.int64))  # the first class has the logit 0
 
 

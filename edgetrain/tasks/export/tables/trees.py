@@ -42,6 +42,8 @@ def _weigh_terms(
     addends = []
     looked_up = set[int]()
     factors = part.compute_factors()
+    # A term's `code` says what it is: the constant 1, a number's clipped and scaled value, the mark of its gap, or if
+    # it is positive the mark of one category. Each addend is the term times its weights, [rows, scores].
     for term, (feature, code) in enumerate(zip(part.feature.tolist(), part.code.tolist(), strict=True)):
         if code == CONSTANT:
             addends.append(graph.store(part.weight[term], FLOAT))
@@ -59,6 +61,7 @@ def _weigh_terms(
         elif feature not in looked_up:
             looked_up.add(feature)
             is_of_feature = (part.feature == feature) & (part.code > GAP)
+            # The table has a row for each code: an unknown word, the categories, and a gap.
             table = np.zeros((features[feature].categories + 2, part.weight.shape[1]), FLOAT)
             np.add.at(table, part.code[is_of_feature], part.weight[is_of_feature])
             addends.append(graph.look_up(table, FLOAT, graph.cast(read(feature), np.int64)))
@@ -95,6 +98,7 @@ class _Tree:
     def search_codes(self, feature: int, firsts: Sequence[int], targets: Sequence[int], unreached: _Node) -> _Node:
         """Return the top of a binary search that sends the codes from each of the `firsts` on to its target."""
         if len(targets) == 1:
+            # No two nodes may share an `above`, so a target is reached through a node that sends all codes `below`.
             return _Node(feature, MAX_FLOAT, targets[0], self.add(unreached))
         middle = len(targets) // 2
         below = targets[0]
@@ -116,12 +120,16 @@ def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], plac
         left = int(forest.left[node]) - span.start
         feature = int(forest.feature[node])
         if forest.subset[node]:
+            # This is 1 for each code that goes right: an unknown word, the categories, and a gap. The right child is
+            # `left + 1`.
             goes_right = forest.subsets[forest.subset[node], : features[feature].categories + 2].astype(int)
             if goes_right.min() == goes_right.max():  # ONNX Runtime needs a way to every node, even if no code takes it
                 goes_right = np.append(goes_right, 1 - goes_right[0])
+            # These are the first codes of the runs that go the same way.
             firsts = np.flatnonzero(np.diff(goes_right, prepend=-1))
             targets = left + goes_right[firsts]
             tree.nodes[index] = tree.search_codes(places[feature], firsts.tolist(), targets.tolist(), unreached)
+        # A leaf leads to itself, and keeps the node with its scores.
         elif left != index:
             tree.nodes[index] = _Node(
                 places[feature], thresholds[index], left, left + 1, not forest.missing_right[node]
@@ -154,5 +162,6 @@ def _describe_trees(forest: Forest, features: Sequence[Feature], places: Mapping
         "nodes_truenodeids": [node.below for _, _, node in nodes],
         "nodes_falsenodeids": [node.above for _, _, node in nodes],
         "nodes_missing_value_tracks_true": [int(node.are_gaps_below) for _, _, node in nodes],
+        # The tuples in `weights` are transposed into one list for each of the `names`.
         **dict(zip(names, zip(*weights, strict=True), strict=True)),
     }
