@@ -118,6 +118,8 @@ def complaint_about(task: Any) -> str | None:
         )
     listed = [task.metrics] if isinstance(task.metrics, str) else list(task.metrics)
     known = [name for name in METRICS if name != "loss" and can_measure(task.kind, name)]
+    # A trainer computes its metrics itself, so only their names are checked. Any other task's metric is one of a head,
+    # a function of the class, or one that Edgetrain can measure. A name's ending says whether higher is better.
     for metric in listed:
         if task.is_trainer:
             if metric == "loss" or not isinstance(metric, str) or find_metric(metric) is None:
@@ -149,6 +151,7 @@ def kind_of(task: type) -> Kind:
 
     Two labels are exclusive classes, unless the task sets `multilabel`.
     """
+    # The attribute is read without computing its default, because `kind` and `loss` follow from each other.
     loss = inspect.getattr_static(task, "loss")
     if isinstance(loss, _Following):
         return "classification"

@@ -75,6 +75,7 @@ def shapes_of(model: Any) -> ModelShapes:
         made = " and ".join(map(str, answers))
         raise TaskInvalid(f"the model's output for an example {example} is {made}: expected known dimensions")
     names = name_numbers(name_outputs(model), answers) if len(answers) > 1 else ()
+    # Several outputs count as one row with all their numbers.
     answer = (len(names),) if names else answers[0]
     named = tuple(inputs) if len(inputs) > 1 else ()
     return ModelShapes(example, answer, find_final_activation(model), named, names, *_count_parameters(model))

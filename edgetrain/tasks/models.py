@@ -50,6 +50,7 @@ def adapt_to_examples(model: Any, x: TensorSpec, kind: Kind = "regression") -> A
     """
     check_layers(model)
     restore_activations(model)
+    # This is a `Sequential` without an `Input`.
     if not getattr(model, "inputs", None) and hasattr(model, "add"):
         model.build((None, *x.shape))
     inputs: Sequence[Any] = getattr(model, "inputs", None) or ()
@@ -189,6 +190,7 @@ def find_last_operators(model: Any) -> list[str]:
         and all(layer.built for layer in layers_within(model))
     ):
         kinds = _trace_last_operators(last, call.input_tensors[:1])
+        # A placeholder shows that the layer only passes its input on, so the whole model has to be traced.
         if "Placeholder" not in kinds:
             return kinds
 
@@ -208,6 +210,7 @@ def _trace_last_operators(function: Callable[..., Any], arguments: Sequence[Any]
     ]
     traced = Traced.of(lambda *tensors: list(tree.flatten(function(*tensors))), inputs)
     kinds = []
+    # This is a stack, filled in reverse, so that the result is in the order of the outputs.
     ends = [output.op for output in reversed(traced.outputs)]
     while ends:
         last = ends.pop()

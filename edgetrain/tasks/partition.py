@@ -37,6 +37,7 @@ def groups_of(labels: npt.NDArray[Any]) -> npt.NDArray[np.integer]:
         return np.searchsorted(np.quantile(first, np.arange(1, RANGES) / RANGES), first)
     if labels.ndim == 1:
         return labels
+    # Each example gets the number of its row among the distinct rows of labels.
     return np.unique(labels.reshape(len(labels), -1), axis=0, return_inverse=True)[1].reshape(-1)
 
 
@@ -57,6 +58,7 @@ def dirichlet(labels: npt.NDArray[np.integer], clients: int, alpha: float, seed:
     parts: list[list[int]] = [[] for _ in range(clients)]
     for label in np.unique(labels):
         members = rng.permutation(np.flatnonzero(labels == label))
+        # The cumulative shares give the positions at which this label's examples are cut into the clients' pieces.
         cuts = np.rint(np.cumsum(rng.dirichlet(np.full(clients, alpha)))[:-1] * len(members)).astype(int)
         for part, piece in zip(parts, np.split(members, cuts), strict=True):
             part.extend(piece.tolist())

@@ -16,6 +16,7 @@ def make_importable(folder: Path, modules: Collection[str]) -> None:
 
     Modules that were imported from a task's folder before are forgotten, so that the file gets their current state.
     """
+    # This puts the finder into Python's list of finders: behind the usual ones, and before those of other tasks.
     _BESIDE.make_latest(modules)
     _BESIDE.folders = [str(folder), *(other for other in _BESIDE.folders if other != str(folder))]
     importlib.invalidate_caches()
@@ -32,6 +33,7 @@ class _Beside(TaskFinder):
         self.folders: list[str] = []
 
     def look_up(self, name: str, path: Sequence[str] | None) -> ModuleSpec | None:
+        # `path` is set for a module inside a package, which Python finds by that package's own folder.
         return PathFinder.find_spec(name, self.folders) if path is None else None
 
 

@@ -42,6 +42,7 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
     Raises:
         PackageMissing: the weights of its backbone are not available.
     """
+    # Central training does not run a trainer.
     if task.is_trainer:
         return None
     files = dict[str, bytes]()
@@ -81,6 +82,7 @@ def _saved_model(task: Task) -> dict[str, bytes]:
         try:
             model = inline_our_layers(seeded(next(iter(task.models().values())), INITIAL_SEED))
             save_keras_model(model, path)
+            # This only tries whether the job will be able to load the file.
             keras.models.load_model(path)
         except (NotImplementedError, TypeError, ValueError):
             # Keras raises these for custom layers and functions. `prepare_job` then asks the user for a task file.

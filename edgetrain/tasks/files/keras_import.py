@@ -35,6 +35,8 @@ def import_keras() -> None:
     with ExitStack() as stack:
         if _IS_GENERATED.get() and IS_OWN_PROCESS.get():
             stack.enter_context(_hide_optional_libraries())
+            # This pauses the garbage collector during the import, and exempts the objects that exist then from later
+            # collections.
             stack.enter_context(keep_for_good())
         import keras  # noqa: F401
 
@@ -43,6 +45,7 @@ def import_keras() -> None:
 def _hide_optional_libraries() -> Iterator[None]:
     """Within the block, importing one of them raises `ModuleNotFoundError`, unless it has been imported before."""
     hidden = [name for name in OPTIONAL_LIBRARIES if name not in sys.modules]
+    # Python refuses to import a module whose entry is None.
     sys.modules.update(dict.fromkeys(hidden))  # type: ignore[arg-type]
     try:
         yield

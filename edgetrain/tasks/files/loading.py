@@ -113,6 +113,7 @@ def _find_task(module: ModuleType, path: Path) -> Task:
         for member in vars(module).values()
         if isinstance(member, type) and issubclass(member, Task) and member.__module__ == module.__name__
     ]
+    # These are pairs of a name and a class. A class that several variables hold counts once.
     concrete = sorted({task.__name__: task for task in classes if not inspect.isabstract(task)}.items())
     if len(concrete) > 1:
         raise TaskInvalid(
@@ -232,12 +233,14 @@ def _execute_file(path: Path) -> ModuleType:
     sys.modules[name] = module
     sources = read_sources(full)
     vars(module)[SOURCE_SHA256] = digest_of(sources)
+    # The sources are keyed by their modules' names, and the file itself has the empty name.
     make_importable(full.parent, sources.keys() - {""})
     prepare_keras(source := content_of(sources[""]))
     try:
         # Compiled here instead of imported: an import would cache a .pyc,
         # which is out of date after two changes within a second.
         compiled = compile(source, str(full), "exec", dont_inherit=True)
+        # If the file's global names are those of a trainer, it runs with seeded generators, as it does on clients.
         with as_for_clients(compiled.co_names):
             exec(compiled, module.__dict__)  # noqa: S102 (the user's own file)
     except (Exception, SystemExit) as error:
@@ -263,6 +266,7 @@ def _record_input_kind(task: type[Task], where: str) -> None:
     if (expected := declared.explain_misfit(task.x.shape)) is not None:
         raise TaskInvalid(f"{stated}, and an example has the shape {task.x.shape}: expected {expected}")
     task.preprocessing = {**task.preprocessing, INPUT_KIND: declared.to_json()}
+    # Sites and devices have only `task.json`, so a label column other than the default is recorded there.
     if task.kind == "classification" and task.label_column != Task.label_column:
         task.preprocessing = {**task.preprocessing, LABEL_COLUMN: task.label_column}
 
@@ -314,6 +318,7 @@ def _check_and_create(task_class: type[Task], where: str) -> Task:
             f"{where}: class {task_class.__name__} cannot be created without arguments: {reason_of(error)}"
         ) from error
     try:
+        # These two calls only validate the settings.
         class_weight_of(task)
         thresholds_of(task)
     except TaskInvalid as error:

@@ -73,6 +73,8 @@ def recall(file: Path, topic: str) -> Any:
     if checksum != _checksum(body):
         return None
     record = json.loads(body)
+    # Two kinds of imported modules do no harm: those that this process's own recording has imported, and those in the
+    # file's folder, which are imported anew when the file is executed.
     recorded_modules = _RECORDINGS[file].modules if file in _RECORDINGS else ()
     if any(
         name in sys.modules and name not in recorded_modules and file_of_module(file.parent, name) is None

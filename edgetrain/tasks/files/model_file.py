@@ -187,6 +187,7 @@ def read_variables(module: ModuleType, path: Path) -> tuple[dict[str, Any], dict
         settings.setdefault("task_origin", TaskOrigin(kind="clients"))
         if isinstance(vars(module).get("model_name"), str):  # other files use this name for other things
             settings["model_name"] = module.model_name
+    # A task has each metric of its own as a function under the metric's name.
     functions = {
         name: value for name, value in vars(module).items() if callable(value) and name in settings.get("metrics", ())
     }
@@ -222,6 +223,9 @@ def _make_task_class(
     from edgetrain.tasks.model_shapes import functional, shapes_of
 
     phase(BUILDING)
+    # The steps: build the model and find its shapes; settle the loss; derive the other defaults and the client's
+    # settings; make the class, in which later sources override earlier ones; and add the compiled metrics and
+    # optimiser.
     is_object = isinstance(model_or_builder, keras.Model)
     with random_state_kept():  # so that the initial weights do not count as unseeded numbers
         random.seed(SEED)
@@ -230,6 +234,7 @@ def _make_task_class(
     functional_model = functional(model, example)
     shapes = shapes_of(functional_model)
     outputs = outputs_of(functional_model)
+    # A regression keeps its final softmax or sigmoid, so a named cross-entropy has to take probabilities.
     if settings.get("kind") == "regression" and shapes.ending and isinstance(settings.get("loss"), str):
         settings = {**settings, "loss": apply_to_probabilities(settings["loss"])}
     compiled = None if "loss" in settings else compiled_loss(model, outputs, shapes.ending, settings.get("kind"))
@@ -264,6 +269,7 @@ def _make_task_class(
     task: type[ShortTask] = type(
         name, (ShortTask,), attributes | from_shapes | from_loss | {**settings, "client": client} | model_attributes
     )
+    # An invalid `client` or `kind` is skipped here, and reported when the class is checked.
     if isinstance(client, ClientSettings) and task.kind in get_args(Kind):
         for attribute, value in compiled_attributes(
             task, model, compiled.outputs if compiled else outputs, shapes.ending, stated
@@ -282,6 +288,7 @@ def _derive_from_shapes(shapes: ModelShapes, stated: Mapping[str, Any]) -> dict[
     attributes: dict[str, Any] = {"x": TensorSpec(name="x", shape=shapes.example)}
     *steps, output_size = shapes.answer
     loss = stated.get("loss")
+    # `shapes.outputs` names the numbers of a model with several outputs, and is otherwise empty.
     is_number = output_size == 1 or shapes.outputs
     if loss is None and "kind" not in stated and is_number and shapes.ending != "sigmoid":
         loss = attributes["loss"] = "mean_squared_error"

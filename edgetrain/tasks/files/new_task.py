@@ -57,6 +57,7 @@ def write_task(name: str, out: Path | None = None, *, full: bool = False, source
     file = choose_file(name, out)
     text = Path(starter.__file__).read_text(encoding="utf-8") if full else SHORT
     text = source or text.replace(PLACE_OF_NAME, f'"{name}"').replace(PLACE_OF_FILE, str(file))
+    # A short file's task is named after the file, so another name has to be stated in it.
     if not full and name != file.stem and "\nname = " not in text:
         text = text.replace("\nlabels =", f'\nname = "{name}"\nlabels =', 1)
     write_new(file, text)

@@ -100,6 +100,7 @@ def _list_sources(folder: Path) -> Iterator[str]:
 
 
 def _times(paths: Iterable[str]) -> object:
+    # Each path appears with its size and its time of change.
     return sorted({(path, (status := os.lstat(path)).st_size, status.st_mtime_ns) for path in paths})
 
 

@@ -76,4 +76,6 @@ def _decoded(value: Any) -> Any:
         vars(record).update(parts[0])
         return record
     module, _, kind = name.partition(":")
+    # `parts` has the fields, and then the names of those that were set. They were valid when written, and are not
+    # validated again.
     return getattr(import_module(CONTRACTS + module), kind).model_construct({*parts[1:]}, **parts[0])

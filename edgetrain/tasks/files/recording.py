@@ -77,12 +77,16 @@ class Recording:
         self.obstacle: str | None = None
         #: The user's modules that the code has imported.
         self.modules: set[str] = set()
+        # Python's path before the task's code has run, which is the one that a later process observes.
         self._path = [*sys.path]
         self._keras = _state_of_keras()
         self._variables: set[str] = {LOG_LEVEL}  # those that the code has set
+        # The temporary files and folders that the code has made.
         self._temporary: tuple[str, ...] = ()
+        # The global generators that have no seed yet: the function that returns each one's state, and its last state.
         self._unseeded: dict[Callable[[], Any], Any] = {}
         self._replaced: set[tuple[Any, str]] = set()
+        # Undoes the replacements of functions. It is None outside the block of `running`.
         self._stack: ExitStack | None = None
         self._busy = threading.local()
         for fact in (("software",), ("variables of Keras",), ("content", str(file))):
@@ -133,6 +137,7 @@ class Recording:
         if self._stack is None or self.obstacle is not None or getattr(self._busy, "is_set", False):
             return
         with self._paused():
+            # `THREAD` is Edgetrain's thread that shows progress, and not the task's code.
             if threading.current_thread().name != THREAD and not _is_silent():
                 listener(*arguments, **keywords)
 
@@ -150,6 +155,7 @@ class Recording:
 
     def _on_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Pass one of Python's audit events to the method that records it."""
+        # This event's arguments are the path, the mode and the flags.
         if event == "open":
             self._report(self._on_write if arguments[2] & WRITING else self._on_read, arguments[0])
         elif event in ("os.listdir", "os.scandir"):
@@ -158,6 +164,7 @@ class Recording:
             self._report(self._on_write, arguments[0])
         elif event in EVENTS:
             self._report(self._give_up, EVENTS[event])
+        # A variable that the code has set itself no longer depends on the environment.
         elif event in ("os.putenv", "os.unsetenv"):
             self._variables.add(os.fsdecode(arguments[0]))
         elif event in ("tempfile.mkstemp", "tempfile.mkdtemp") and Path(arguments[0]).name:
@@ -287,6 +294,7 @@ class Recording:
         """
         self._check_generators()
         self._unseeded.pop(state, None)
+        # This is the first argument, by position or by name, or None if there is none.
         if [*seeds, *named.values(), None][0] is None:
             self._give_up(UNSEEDED)
 
@@ -301,6 +309,7 @@ class Recording:
 
     def _on_open_in_c(self, skipped: int, *arguments: Any, **named: Any) -> None:
         """Record a call of one of `READERS`. `skipped` is 1 for a method, whose first argument is not the file."""
+        # The two Nones stand in for arguments that are missing, or given by name. Only the method has a mode.
         file, mode, *_ = *arguments[skipped:], None, None
         is_writing = skipped and named.get("mode", mode) not in (None, "r")
         record = self._on_write if is_writing else self._on_read
@@ -336,6 +345,7 @@ class Recording:
         package = (globals or {}).get("__package__")
         if self._unseeded:
             self._report(self._check_generators)
+        # An import that a library makes is not recorded, and a relative one outside a package fails anyway.
         if not is_users or (level and not package):
             module = load(name, globals, locals, fromlist, level)
         else:
@@ -357,6 +367,8 @@ class Recording:
     def _before_import(self, name: str, members: Sequence[str]) -> None:
         """Record the places where a module is looked for, so that a new file in one of them is noticed."""
         top = name.partition(".")[0]
+        # A later process observes the facts without the folders that the code adds to the path. So the module is looked
+        # up on the original path, and in each added folder separately.
         added = [folder for folder in sys.path if folder not in self._path]
         now = sys.path[:]
         sys.path[:] = self._path

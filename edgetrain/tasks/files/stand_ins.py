@@ -107,11 +107,13 @@ def attributes_of(task: Task) -> dict[str, Any]:
         if inspect.getattr_static(task, name) is not inspect.getattr_static(base, name, None)
     ]
     attributes = {name: getattr(task, name) for name in names}
+    # The two settings are replaced by their checked forms, which are plain values that can be remembered.
     if "class_weight" in attributes:
         attributes["class_weight"] = class_weight_of(task)
     if "class_thresholds" in attributes:
         attributes["class_thresholds"] = thresholds_of(task)
     if not isinstance(task.loss, str):
+        # The kind may follow from the loss, which is not remembered. So it is stored explicitly, with its origin.
         origins = {} if is_stated(type(task), "kind") else {"kind": DEFAULT}
         attributes |= {"loss": None, "kind": task.kind, "origins": origins | {**task.origins}}
     optional = {"columns": columns_of(task), "shapes": getattr(task, "shapes", None)}
@@ -175,6 +177,7 @@ def _stand_in(path: Path, description: Mapping[str, Any], note: Callable[[str], 
     """Make a stand-in from a remembered description. It executes the file at most once."""
     file = path.absolute()
     executed = list[Task]()
+    # An empty module takes the place of the file's. Other code finds a task's file and its checksum through it.
     module = sys.modules[description["module"]] = ModuleType(description["module"])
     vars(module).update({"__file__": str(file), SOURCE_SHA256: description["sha256"]})
 

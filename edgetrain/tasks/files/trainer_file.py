@@ -158,7 +158,9 @@ def has_trainer(module: ModuleType) -> bool:
     """
     found = {name for name in (*FUNCTIONS, *WITH_PREDICT, MODEL) if callable(vars(module).get(name))}
     if MODEL in found:
+        # A `model` with `state_dict` is PyTorch's, so the file cannot be a Keras task.
         return _has_all_functions(found) or hasattr(vars(module)[MODEL], "state_dict")
+    # Without a model, one of the functions is enough, so that an incomplete trainer is told what it lacks.
     return bool(found - {"predict"})
 
 
@@ -172,6 +174,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     Raises:
         TaskInvalid: a function or a variable is missing or wrong.
     """
+    # First the functions and their signatures are checked, then the variables and their combinations with the
+    # parameters of `train`. Last, all of that becomes the attributes of a class.
     defined = vars(module)
     full = path.absolute()
     needed = WITH_PREDICT if callable(defined.get("predict")) else FUNCTIONS
@@ -180,6 +184,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
             f"{path} has no function {missing[0]}: expected {', '.join(FUNCTIONS)} or predict (docs/own_trainer.md), "
             "or a Keras `model`"
         )
+    # A `train` from `from_flower` brings its own `read` and `metrics`, which this adds to the module.
     supplied = complete(module)
     code = code_of(full)
     reads = _has_read(module)
@@ -190,6 +195,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         _check_call(module, "initial_weights", ())
         supplied.check(module, full.parent, code.named)
         if reads:
+            # This call only checks the signature. `FIRST` is (weights, x, y), and `WITH_READ` is (weights, data): a
+            # `train` that still names x and y gets an error that explains the difference.
             read_parameters(module.read)
             if tuple(inspect.signature(module.train).parameters)[1:3] == FIRST[1:]:
                 _check_call(module, "train", WITH_READ)

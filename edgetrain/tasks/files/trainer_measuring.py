@@ -29,6 +29,8 @@ def should_call_predict(defined: Mapping[str, Any], mentions: Mentions, *, reads
     if reads or defined.get("kind") == "detection" or not callable(defined.get("evaluate")):
         return True
     known = _list_built_in_metrics(defined)
+    # `evaluate` appears to return all metrics if the code reads the variable `metrics`, or has the name of each
+    # built-in one as a string or a keyword.
     return bool(known) and "metrics" not in mentions.names and not set(known) <= mentions.words
 
 
@@ -89,6 +91,7 @@ def _check_metrics(metrics: tuple[Any, ...], kind: Kind, path: Path, *, has_eval
 
 def _read_metrics(defined: Mapping[str, Any]) -> tuple[Any, ...]:
     """Return a trainer's `metrics` as a tuple, without validating them. The default depends on its kind of task."""
+    # The kind is not validated yet and may be unhashable, so it is compared instead of looked up.
     usual = next(
         (names for kind, names in METRICS_OF_KIND.items() if kind == defined.get("kind", "classification")), ()
     )

@@ -39,6 +39,7 @@ def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
     if callable(vars(module).get(MODEL)):
         unused.append(MODEL)
     unused += [name for name in ("client", "program_batch", "training_defaults") if name in settings]
+    # A metric that is among the attributes is a function of the file. Only a network's program can compute one.
     unused += [name for name in settings.get("metrics", ()) if name in attributes]
     if unused:
         names = ", ".join(f"`{name}`" for name in unused)

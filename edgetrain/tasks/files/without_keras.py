@@ -44,6 +44,7 @@ def own_examples(task: Task) -> Examples:
     file = known_file(task)
     if file is None:
         return load_examples(task)
+    # This is a checksum, or None if nothing is remembered, or the empty `NEEDS_KERAS`.
     expected = recall(file, TOPIC) if is_stand_in(task) else None
     checksum_without_keras = None
     if expected and (examples := _without_keras(task, file)) is not None:
@@ -102,6 +103,7 @@ def _may_name(node: ast.AST) -> bool:
         case ast.alias(name=name, asname=other):
             return (other or name) in ("name", "*")
         case ast.ClassDef(bases=bases):
+            # A class may be a task, unless all its bases are evidently Keras's.
             return not all(ast.unparse(base).startswith(("keras.", "tf.", "layers.")) for base in bases)
     return False
 
@@ -124,6 +126,7 @@ def _without_keras(task: Task, file: Path) -> Examples | None:
     make_importable(file.parent, sources.keys() - {""})
     variables: dict[str, Any] = {"__name__": name, "__file__": str(file)}
     statements = [part for node in tree_of(content_of(sources[""])).body for part in _parts_of(node)]
+    # Each statement is compiled by itself, so each needs the file's imports from `__future__` in front of it.
     futures = [node for node in statements if isinstance(node, ast.ImportFrom) and node.module == "__future__"]
     with _keras_refused():
         with seeded(SEED):
@@ -132,6 +135,8 @@ def _without_keras(task: Task, file: Path) -> Examples | None:
                     code = compile(ast.Module([*futures, statement], []), str(file), "exec", dont_inherit=True)
                     exec(code, variables)  # noqa: S102 (the user's own file)
         with suppress(*FAILURES), seeded(SEED):
+            # The stand-in's own `load` would execute the whole file, so it is replaced by the one that was just
+            # defined.
             if isinstance(task, ShortTask):
                 return load_examples(task.changed(load=ShortTask.load, _load=staticmethod(variables["load"])))
             return load_examples(variables[type(task).__name__]().changed(**changes_of(task)))
