@@ -35,6 +35,7 @@ def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled:
     sides = np.asarray(side)
     if sides.shape not in ((), (2,)) or sides.dtype.kind not in "iu" or sides.min() < PATCH or (sides % PATCH).any():
         raise UsageError(f"the side of dinov2 is {side!r}: expected a multiple of {PATCH}, such as 224, or two of them")
+    # The intersection is as long as `blocks` only if all are different and valid.
     if np.ndim(blocks) != 1 or not 0 < len(blocks) == len({*blocks} & {*range(1, BLOCKS + 1)}):
         raise UsageError(
             f"the blocks of dinov2 are {blocks!r}: expected different numbers from 1 to {BLOCKS}, such as (6, 12)"
@@ -42,6 +43,7 @@ def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled:
     height, width = np.broadcast_to(sides, 2).tolist()
     weights = DINOV2.read_tensors()
     image = Input((height, width, 3))
+    # `tokens[n]` will be the result of block n, counted from 1.
     tokens = [_embed_patches(image, weights)]
     for number in range(max(blocks)):
         prefix = f"encoder.layer.{number}."
@@ -60,6 +62,7 @@ def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled:
 
 def _pool_tokens(parts: Sequence[Any], weights: Weights) -> Any:
     """Return the class tokens and average patches of several blocks as one vector, in which all are equally long."""
+    # This is [batch, 2 * blocks, channels]. Each of these rows gets the length 1, and then a share of `LENGTH`.
     x = ops.concatenate([*(part[:, 0] for part in parts), *(ops.mean(part[:, 1:], axis=1) for part in parts)], axis=1)
     x = layers.UnitNormalization(name="normalised")(x * weights["layernorm.weight"] + weights["layernorm.bias"])
     return layers.Flatten(name="features")(x * (LENGTH / sqrt(x.shape[1])))
@@ -71,10 +74,12 @@ def _embed_patches(image: Any, weights: Weights) -> Any:
     mean = [255 * one for one in PIXEL_MEAN]
     variance = [(255 * one) ** 2 for one in PIXEL_DEVIATION]
     x = layers.Normalization(mean=mean, variance=variance, name="pixels")(image)
+    # Each strip of PATCH image rows becomes [columns, PATCH, 3 * PATCH], so that a patch's pixels are contiguous.
     x = ops.transpose(ops.reshape(x, (-1, PATCH, columns, 3 * PATCH)), (0, 2, 1, 3))
     x = layers.ZeroPadding1D((1, 0), name="class_token")(ops.reshape(x, (-1, rows * columns, 3 * PATCH**2)))
     kernel, bias = (weights[f"embeddings.patch_embeddings.projection.{part}"] for part in ("weight", "bias"))
     (positions,) = weights["embeddings.position_embeddings"]
+    # The first position is the class token's. The others form a square, which is resized to this image's patches.
     grid = positions[1:].reshape(isqrt(len(positions)), -1, WIDTH)
     grid = _resize_rows(_resize_rows(grid, rows).swapaxes(0, 1), columns).swapaxes(0, 1)
     table = np.concatenate([weights["embeddings.cls_token"][0] + positions[0], grid.reshape(-1, WIDTH) + bias])
@@ -84,6 +89,8 @@ def _embed_patches(image: Any, weights: Weights) -> Any:
 
 def _resize_rows(grid: Float32, count: int) -> Float32:
     """Return `count` rows by bicubic interpolation (R. Keys, 1981), with the edges repeated."""
+    # `places` [count, 1] are the new rows' centres among the old rows. Each is a weighted sum of its four `neighbours`,
+    # with the cubic kernel's two pieces for distances up to 1 and from 1 to 2.
     places = (np.arange(count)[:, None] + 0.5) * len(grid) / count - 0.5
     neighbours = np.floor(places).astype(int) + np.arange(-1, 3)
     far = np.abs(places - neighbours)
@@ -108,6 +115,7 @@ def _add_block(x: Any, weights: Weights, name: str) -> Any:
         return _project(inner, kernel, bias, f"{name}_{dense.split('.')[-1]}")
 
     y = _normalise(x, f"{name}_norm1")
+    # Attention's factor 1 / sqrt(channels of a head) is folded into the query's kernel.
     scales = {"query": sqrt(HEADS / WIDTH), "key": 1.0, "value": 1.0}
     y = _attend(*(read_tokens(y, "norm1", f"attention.attention.{part}", scale) for part, scale in scales.items()))
     x = x + write_tokens(y, "attention.output.dense", "layer_scale1")
@@ -116,6 +124,7 @@ def _add_block(x: Any, weights: Weights, name: str) -> Any:
 
 
 def _attend(query: Any, key: Any, value: Any) -> Any:
+    # Queries and values become [batch, heads, tokens, depth], and keys [batch, heads, depth, tokens].
     count = query.shape[1]
     query, key, value = (
         ops.transpose(ops.reshape(part, (-1, count, HEADS, WIDTH // HEADS)), axes)

@@ -79,6 +79,7 @@ def _add_block(start: Any, weights: Mapping[str, Float32], prefix: str, stride: 
 
     name = prefix.replace(".", "_")
     x = start
+    # In timm's names, `conv_pw` is the expansion if a block also has `conv_pwl`, and otherwise its projection.
     if f"{prefix}conv_pwl.weight" in weights:
         x = _convolve(x, weights, f"{prefix}conv_pw", f"{prefix}bn1", "silu")
         depthwise_norm = "bn2"
@@ -89,6 +90,7 @@ def _add_block(start: Any, weights: Mapping[str, Float32], prefix: str, stride: 
         projection = "conv_pw"
         projection_norm = "bn2"
     inner = _convolve(x, weights, f"{prefix}conv_dw", prefix + depthwise_norm, "silu", stride=stride)
+    # This is squeeze-and-excitation: a factor from 0 to 1 for each channel, computed from the channels' means.
     gate = layers.GlobalAveragePooling2D(keepdims=True, name=f"{name}se_pool")(inner)
     gate = _convolve(gate, weights, f"{prefix}se.conv_reduce", None, "silu")
     gate = _convolve(gate, weights, f"{prefix}se.conv_expand", None, "sigmoid")
@@ -122,6 +124,8 @@ def _convolve(
     if stride > 1:  # PyTorch pads all sides alike, and `same` would not
         x = layers.ZeroPadding2D(size // 2, name=f"{name}_pad")(x)
     settings = {"strides": stride, "padding": "valid" if stride > 1 else "same", "activation": activation, "name": name}
+    # PyTorch's kernels are [out, in, height, width]. Keras's are [height, width, in, out], and depthwise ones [height,
+    # width, channels, 1].
     if convolution.endswith("conv_dw"):
         layer = layers.DepthwiseConv2D(size, depthwise_initializer="zeros", **settings)
         axes = (2, 3, 0, 1)

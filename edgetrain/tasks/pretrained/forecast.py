@@ -47,6 +47,8 @@ def build_network(settings: Windows, *, non_negative: bool) -> Model:
     Untrained, it repeats the last reading, or the last rise of a running total.
     In steps of a week or more, it smooths these.
     """
+    # The window is [batch, length, channels], perhaps with the calendar as a further, last channel. The readings are
+    # made relative, the features are collected in `parts`, and the layer's output is turned back into a reading.
     window = Input(settings.shape)
     channels = window[:, :, : len(settings.channels)]
     if settings.is_total:
@@ -68,12 +70,14 @@ def build_network(settings: Windows, *, non_negative: bool) -> Model:
     if len(settings.channels) > 1:
         parts.append(compress_change(_filter_channels(relative[:, :, 1:], filters.list_for_others()), ops))
     if settings.has_calendar:
+        # This is the calendar at the last sample: the hours since Monday began, or in steps of months the month.
         season = layers.Flatten()(window[:, -1:, -1:])
         parts += [_apply_month(season)] if settings.steps == "months" else _apply_calendar(season, main, settings)
 
     features = layers.Concatenate()([layers.Flatten()(part) for part in parts]) if len(parts) > 1 else main
     output = layers.Dense(1, kernel_initializer="zeros", name="change")(features)
     if settings.is_total:
+        # `lowest` bounds the forecast from below. Here it is the last total, to which the forecast rise is added.
         lowest = window[:, -1:, :1]
         last = last + lowest
     else:
@@ -86,6 +90,8 @@ def build_network(settings: Windows, *, non_negative: bool) -> Model:
 
 def _apply_lags(series: Any, filters: "_Filters") -> tuple[list[Any], Any]:
     """Return the features of the series that is forecast, and the main ones among them."""
+    # `series` is [batch, length], and each filter gives one number. `compress_change` takes about the signed root of
+    # large numbers. The magnitudes of the main features let a linear layer treat rises and falls differently.
     lags = apply_filters(series, filters.list_lags())
     main = compress_change(apply_filters(series, filters.list_main()), ops)
     main = ops.concatenate([main, compress_change(ops.min(series, 1, keepdims=True), ops)], 1)
@@ -100,17 +106,21 @@ def _measure_rises(total: Any, ahead: int) -> Any:
     """
     steps = total[:, 1:] - total[:, :-1]
     falls = _mark_falls(steps)
+    # A step recovers if it follows a fall, and returns at least to the level before it.
     recovers = _delay(falls) * (1.0 - _mark_falls(steps + _delay(steps)))
     is_unknown = ops.maximum(falls, recovers)
     known = steps * (1.0 - is_unknown)
+    # Filling twice covers two unknown steps in a row: a fall and its recovery.
     once = known + is_unknown * _delay(known)
     filled = known + is_unknown * _delay(once)
 
     length = total.shape[1]
+    # A rise is the sum of `span` steps, scaled up if the horizon is longer than half of the window.
     span = min(ahead, length // 2)
     layer = layers.Conv2D(1, (span, 1), use_bias=False, trainable=False)
     sums = apply_fixed(layer, layers.Reshape((length - 1, 1, 1))(filled), np.full((span, 1, 1, 1), ahead / span))
     sums = layers.Reshape((length - span, 1))(sums)
+    # The first `span` samples have no such sum, and repeat the first one. Adding zeros broadcasts it to that length.
     return ops.concatenate([sums[:, :1] + 0.0 * total[:, :span], sums], 1)
 
 
@@ -155,6 +165,8 @@ class _Filters:
         #: and those of them whose whole horizon is in the window.
         self._same_times: list[int] = []
         if self._season:
+            # The forecast time has the lag -ahead, so the same time in earlier seasons has the lags -ahead + k *
+            # season.
             self._same_times = [*range(-self._ahead % self._season, self._length, self._season)][:MAX_SEASONS]
         self._whole = [lag for lag in self._same_times if lag + self._ahead + 1 < self._length]
 
@@ -163,6 +175,7 @@ class _Filters:
         inside = [lag for lag in lags if 0 <= lag < self._length]
         weights = np.zeros(self._length)
         weights[inside] = 1 / max(len(inside), 1)
+        # Lag 0 is the window's last sample.
         return weights[::-1]
 
     def _average_blocks(self, count: int) -> list[Array]:
@@ -177,16 +190,20 @@ class _Filters:
             lags.update(range(lag - 1, lag + 3), (lag + self._ahead, lag + self._ahead + 1))
         single = [self._average(lag) for lag in sorted(lags) if 0 < lag < self._length]
         changes = [self._average(lag) - self._average(lag + self._ahead) for lag in self._whole]
+        # A block of a single sample has the weight 1, and is left out.
         blocks = [one for one in self._average_blocks(8) if one.max() < 1]
         return [*single, *changes, *blocks]
 
     def list_main(self) -> list[Array]:
         """Return the few filters whose effect may depend on their sign, the hour and the weekday."""
         average = self._average
+        # The series is relative to its last sample, so lag 0 is always 0, and `average(1)` is minus the last step.
         main = [average(1), average(2), average(4), average(2) - 3 * average(1), average(*range(self._length))]
         if self._season:
             main += [average(self._season), average(*range(self._season))]
             main += [average(self._same_times[0]), average(self._same_times[-1]), average(*self._same_times)]
+        # For the latest earlier season, and for the mean of all: `origin` is the time that corresponds to the last
+        # sample, `change` what followed over the horizon, and `step` the step that led to the origin.
         for lags in (self._whole[:1], self._whole) if self._whole else ():
             origin = average(*(lag + self._ahead for lag in lags))
             change = average(*lags) - origin
@@ -210,14 +227,18 @@ def _apply_calendar(week_hour: Any, main: Any, settings: Windows) -> list[Any]:
     knots = np.arange(7 * 24 + 1, dtype=np.float32)
     # Each knot is an hour of the week. The two next to the window's time share a weight of 1.
     shares = ops.maximum(1.0 - ops.abs(week_hour - knots), 0.0)
+    # This is the horizon in seconds. `days` and `hours` are those of the forecast time, for each knot.
     ahead = settings.ahead / settings.rate
     days, hours = np.divmod((knots + ahead / SECONDS["h"]).round().astype(int), 24)
     if settings.working_days:
         days = np.array([settings.calendar.shift_weekday(int(knot) // 24 % 7, settings.ahead) for knot in knots])
     weekdays = np.eye(7)[days % 7].T
     waves = [wave(2 * np.pi * hours / period) for period in (24, 12) for wave in (np.sin, np.cos)]
+    # Each filter is a table with a value for each knot, which `shares` interpolates: the hour and the weekday as
+    # one-hot features, and daily waves for each weekday.
     alone = apply_filters(shares, [*np.eye(24)[hours].T, *weekdays, *(day * one for day in weekdays for one in waves)])
     factors = apply_filters(shares, [*waves, *weekdays[SPECIAL_DAYS]])
+    # The second part is [batch, main features, factors]: all products of the two.
     return [alone, ops.expand_dims(main, 2) * ops.expand_dims(factors, 1)]
 
 

@@ -85,6 +85,7 @@ class HubWeights:
         try:
             if fail_fast:
                 url = hf_hub_url(self.repository, WEIGHTS_FILE, revision=self.revision)
+                # The answer is not needed: this only raises if the hub does not respond in time.
                 get_hf_file_metadata(url, timeout=constants.HF_HUB_ETAG_TIMEOUT)
             return Path(hf_hub_download(self.repository, WEIGHTS_FILE, revision=self.revision))
         # The client passes on the errors of its HTTP libraries, which differ between its releases.

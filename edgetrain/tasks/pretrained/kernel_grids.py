@@ -46,6 +46,8 @@ def split_into_levels(rows: Float32) -> tuple[npt.NDArray[np.int8], Float32] | N
 
     Return None if int8 is too narrow for that.
     """
+    # Each number is a whole multiple of `MIN_STEP`, so a row's greatest common divisor is the largest step that fits
+    # all its numbers. A row of zeros gets the smallest step.
     steps = (np.gcd.reduce((rows / MIN_STEP).astype(np.int64), axis=1).clip(1) * MIN_STEP).astype(np.float32)
     levels = rows / steps[:, None]
     return (levels.astype(np.int8), steps) if np.abs(levels).max() <= MAX_LEVEL else None

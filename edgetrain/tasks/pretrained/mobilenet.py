@@ -70,6 +70,7 @@ def _pool_maps(image: Any, maps: list[Any]) -> Any:
 
 def _scale_maps(maps: Mapping[int, Any], deviations: Mapping[int, float]) -> list[Any]:
     """Return a detector's feature maps, one for each stride, scaled by `deviations` to about unit variance."""
+    # The second and the third map both have stride 16, and are joined. `coarse` is that of stride 32, if it was built.
     fine, middle, deeper, *coarse = (
         layers.Rescaling(1 / deviations[number], name=f"map{number}")(output) for number, output in maps.items()
     )
@@ -86,6 +87,7 @@ def _outputs(file: Any, image: Any, last: int) -> Iterator[tuple[int, Any]]:
         code = operator_of(file, operator)
         first, *others = operator.inputs
         (result,) = operator.outputs
+        # The file stores its weights in float16, and this operator converts each before a convolution reads it.
         if code == schema.BuiltinOperator.DEQUANTIZE:
             stored = graph.tensors[first]
             constants[result] = file.buffers[stored.buffer].data.view("<f2").reshape(stored.shape).astype(np.float32)
@@ -95,6 +97,7 @@ def _outputs(file: Any, image: Any, last: int) -> Iterator[tuple[int, Any]]:
             kernel, bias = (constants[place] for place in others)
             layer = _convolution(code, operator.builtinOptions, kernel, f"layer{number}")
             tensors[result] = layer(tensors[first])
+            # The same order suits a depthwise kernel, which is [1, height, width, channels] in LiteRT.
             layer.set_weights([kernel.transpose(1, 2, 3, 0), bias])
         else:  # not a layer of the backbone
             continue

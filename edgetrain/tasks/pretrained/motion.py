@@ -45,6 +45,7 @@ def build_network(
     x = (window - np.array(means, np.float32)) / np.array(deviations, np.float32)
     x = _clip(x, MAX_DEVIATIONS) if clip else _compress(x)
     level = ops.mean(x, 1, keepdims=True)
+    # `level` is [batch, 1, channels], and `change` [batch, channels, length].
     change = ops.transpose(x - level, (0, 2, 1))
     parts = [level, *_compute_statistics(change), *_compute_spectra(change), *_apply_kernels(x)]
     if trends:
@@ -73,6 +74,8 @@ def _compute_statistics(change: Any) -> list[Any]:
     variance = ops.mean(change * change, 2, keepdims=True) + 1e-4
     unit = change * ops.rsqrt(variance)
     square = unit * unit
+    # The factors and offsets bring the features to a size of about 1. A Gaussian's kurtosis is 3, and log(3 + 1) is
+    # about 1.4, so that feature is 0 for it.
     moments = [ops.log(variance) / 4 + 0.5, ops.mean(square * unit, 2), ops.log(ops.mean(square * square, 2) + 1) - 1.4]
     distances = range(1, min(NEIGHBOURS + 1, change.shape[1]))
     return [*moments, *(ops.mean(unit[:, apart:] * unit[:, :-apart], 2) for apart in distances)]
@@ -81,6 +84,7 @@ def _compute_statistics(change: Any) -> list[Any]:
 def _compute_trends(level: Any, change: Any) -> list[Any]:
     """Return the rise of a line fitted to each channel, and saturating random mixtures of levels and rises."""
     ramp = np.linspace(-0.5, 0.5, change.shape[2], dtype=np.float32)
+    # This is the least-squares slope. The ramp spans 1, so it is the rise over the whole window.
     rise = ops.mean(change * (ramp / np.square(ramp).mean()), 2)
     lines = layers.Concatenate()([layers.Flatten()(level), rise])
     draws = np.random.RandomState(np.random.MT19937(1))
@@ -96,12 +100,16 @@ def _compute_spectra(change: Any) -> list[Any]:
     x = layers.Reshape((*change.shape[1:], 1))(change)
     spectra = []
     while True:
+        # `x` is [batch, channels, samples, 1], so a convolution along its width transforms each channel's frames.
+        # `fourier` [size, 2 * bins] has the cosines and sines under a Hann window. `bands` [2 * bins, bands] adds their
+        # squares up in bands whose widths grow geometrically.
         size = min(FRAME, x.shape[2])
         bins = np.arange(1, size // 2 + 1)
         angles = 2 * np.pi * np.outer(np.arange(size), bins) / size
         fourier = np.hanning(size + 1)[:-1, None] * np.hstack([np.cos(angles), np.sin(angles)]) / size
         edges = np.unique(np.geomspace(1, len(bins) + 1, BANDS + 1).round())
         bands = np.tile((bins[:, None] >= edges[:-1]) & (bins[:, None] < edges[1:]), (2, 1))
+        # The divisor is the least number of hops for which frames overlap by at least half.
         rest = x.shape[2] - size
         stride = rest // -(-2 * rest // size) if rest else 1  # so that the frames reach the window's end
         waves = apply_fixed(
@@ -128,6 +136,8 @@ def _apply_kernels(x: Any) -> list[Any]:
     count = KERNELS // len(dilations)
     low, high = np.log(THRESHOLDS)
     for dilation in dilations:
+        # Each kernel reads a random choice of one to `MAX_MIXED_CHANNELS` channels. `kernel` is [taps, channels,
+        # count], with the norm 1. Without `has_level`, its taps add up to 0, so it ignores a channel's constant level.
         is_used = draws.rand(channels, count).argsort(0) <= draws.randint(min(channels, MAX_MIXED_CHANNELS), size=count)
         kernel = draws.randn(taps, channels, count)
         has_level = draws.rand(count) < WITH_LEVEL

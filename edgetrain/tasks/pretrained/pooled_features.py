@@ -27,6 +27,8 @@ def pool_features(maps: Sequence[Any], means: Sequence[npt.NDArray[np.float32]],
     The last part is `last_weight` times as long as the others.
     """
     weights = [*(1.0 for _ in maps[:-1]), last_weight]
+    # The parts' squared lengths add up to LENGTH^2. After the layer normalisation, a part's length is the root of its
+    # number of channels, by which the last layer divides.
     unit = LENGTH / sqrt(sum(weight**2 for weight in weights))
     parts = []
     for number, (feature_map, weight) in enumerate(zip(maps, weights, strict=True)):

@@ -51,6 +51,7 @@ def decoder_of(wanted: DetectorInput, queries: int) -> SsdDecoder:
 
 def _encodings(graph: Graph, boxes: Tensor) -> Tensor:
     """Encode boxes relative to the whole image, y before x: the inverse of `detection.boxes.decode_boxes`."""
+    # The columns of `boxes` are x, y, width and height. The anchor has its centre at 0.5 and the size 1.
     centre = graph.subtract(graph.columns(boxes, (1, 0)), graph.constant([0.5]))
     return graph.join(centre, _log(graph, graph.columns(boxes, (3, 2))))
 

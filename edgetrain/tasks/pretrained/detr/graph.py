@@ -38,6 +38,7 @@ class Graph(ModelWriter):
         options = schema.Conv2DOptionsT(
             padding=padding, strideH=stride, strideW=stride, fusedActivationFunction=_activation(relu)
         )
+        # `_codes` has the kinds of operators written so far, so this is the convolution of the image itself.
         is_first = Operator.CONV_2D not in self._codes
         weights = self._quantised(kernel) if self._compact and not is_first else self._floats(kernel)
         inputs = [x, weights, self.constant(bias)]
@@ -91,6 +92,7 @@ class Graph(ModelWriter):
 
     def reshape(self, x: Tensor, shape: Sequence[int]) -> Tensor:
         """Reshape as NumPy does; one extent may be -1."""
+        # With a -1 among the extents, the product's magnitude is that of the others.
         rest = math.prod(x.shape) // abs(math.prod(shape))
         known = [rest if extent == -1 else extent for extent in shape]
         return self.apply(Operator.RESHAPE, [x, self.integers(known)], known)

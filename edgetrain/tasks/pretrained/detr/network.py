@@ -78,6 +78,7 @@ class DetrBuilder:
             for part in ("weight", "bias", "running_mean", "running_var")
         )
         factor = gain / np.sqrt(variance + EPSILON)
+        # PyTorch's [out, in, height, width] becomes LiteRT's [out, height, width, in].
         kernel = self.weights[f"{name}.weight"].transpose(0, 2, 3, 1) * factor[:, None, None, None]
         return self.graph.convolution(x, kernel, shift - mean * factor, stride=stride, relu=relu)
 
@@ -85,6 +86,7 @@ class DetrBuilder:
 
     def _encoder(self, x: Tensor, positions: Tensor) -> Tensor:
         for layer in self._numbered("model.encoder.layers"):
+            # DETR adds the positions in every layer, to the queries and the keys, but not to the values.
             placed = self.graph.add(x, positions)
             x = self._feed_forward(self._attention(x, f"{layer}.self_attn", placed, placed, x), layer)
         return x
@@ -106,6 +108,7 @@ class DetrBuilder:
         graph = self.graph
         depth = x.shape[1] // HEADS
 
+        # [tokens, channels] becomes [heads, tokens, depth].
         def by_head(tokens: Tensor) -> Tensor:
             return graph.transpose(graph.reshape(tokens, (-1, HEADS, depth)), (1, 0, 2))
 
