@@ -49,7 +49,7 @@ def _typed(name: str, declaration: Mapping[str, Any], value: Any, find_parameter
 
 def _number(name: str, value: Any) -> int | float:
     try:
-        return int(value)
+        return int(str(value))  # `int` would cut off the fraction of a default such as 0.5
     except ValueError:
         pass
     try:

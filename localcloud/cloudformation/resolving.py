@@ -160,7 +160,9 @@ class Resolver:
     def _stack_output(self, argument: Mapping[str, Any]) -> str:
         """Return the current value of another stack's output. Unlike an import, this does not lock the output."""
         named = {name: str(self.resolve(value)) for name, value in argument.items()}
-        if unknown := named.keys() - {"StackName", "OutputName", "Region"} or named.get("Region", REGION) != REGION:
+        supported = {"StackName": named.get("StackName"), "OutputName": named.get("OutputName"), "Region": REGION}
+        unknown = ", ".join(f"{name} is {value}" for name, value in named.items() if supported.get(name) != value)
+        if unknown:
             raise invalid(
                 f"Template error: Fn::GetStackOutput: the embedded cloud has one region and one account: {unknown}"
             )

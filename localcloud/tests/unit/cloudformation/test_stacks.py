@@ -142,6 +142,20 @@ def test_an_output_that_is_not_there_fails_the_stack(cloud, name):
     assert reason == f"Output Bucket not found in stack {name}."
 
 
+def test_an_output_of_another_region_is_refused_by_name(cloud, name):
+    stack = cloud.create(name, {"Group": group(WEAK | {"Region": "sa-east-1"})})
+    assert stack["StackStatus"] == "ROLLBACK_COMPLETE"
+    ((_, reason), *_) = cloud.failures(name)
+    assert reason.endswith("one region and one account: Region is sa-east-1")
+
+
+@pytest.mark.parametrize("default", [0.5, "0.5"])
+def test_a_parameter_keeps_its_fraction(cloud, name, default):
+    declared = {"Share": {"Type": "Number", "Default": default}}
+    cloud.create(name, {"Data": BUCKET}, Parameters=declared, Outputs={"Share": {"Value": {"Ref": "Share"}}})
+    assert cloud.outputs(name) == {"Share": "0.5"}
+
+
 TRANSITIONS = [{"StorageClass": "INTELLIGENT_TIERING", "TransitionInDays": 30}]
 
 
