@@ -44,6 +44,7 @@ class Session:
     def __init__(self, connect: "Callable[[], Connection]", reporter: Reporter) -> None:
         self._connect = connect
         self.reporter = reporter
+        # The tasks that this program has imported or offered to sites, by name. Such a task may have no file.
         self.imported: dict[str, Task] = {}
 
     @cached_property

@@ -57,6 +57,7 @@ def update_model_folder(folder: Path, *, is_placeholder: bool = False) -> Iterat
     """Yield an update of a user's folder to fill with a model. It replaces the model that is there, and no other file.
 
     The block writes into the update's `staged` folder, whose files go into the user's folder when the block has ended.
+    `is_placeholder` means that the caller has created the folder empty, so that it may be replaced as a whole.
 
     Raises:
         UsageError: the folder cannot be written, or a file of the user's is in the way.

@@ -146,6 +146,7 @@ def _describe_for_other_programs(model: StagedModel, folder: Path) -> None:
         except DataInvalid as error:  # such as that of a later release, whose files can still be downloaded
             model.note(f"The folder gets no description of the model: {error}")
             return
+    # A program that runs the model's files itself has to apply the thresholds, so they get a file with their rule.
     state_thresholds(model.folder)
     write_usage(model, folder)
 

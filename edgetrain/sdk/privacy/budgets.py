@@ -109,7 +109,9 @@ def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
         ),
         statistics=tuple(
             PrivateStatistics(
-                **share.model_dump(), epsilon=compute_gaussian_epsilon(share.noise_multiplier**-2, budget.delta)
+                # The cost of one release with Gaussian noise is 1 / noise_multiplier^2.
+                **share.model_dump(),
+                epsilon=compute_gaussian_epsilon(share.noise_multiplier**-2, budget.delta),
             )
             for share in budget.statistics
         ),

@@ -47,7 +47,11 @@ def evaluate_versions(
     where: Mapping[str, Any],
     thresholds: ThresholdsLike | None = None,
 ) -> EvaluationDocument:
-    """See `Deployment.evaluate`. `where` has the fields of a run's input that the user has given."""
+    """Measure one version, or two to compare them: on `data` of this machine, or else in a run for each.
+
+    A `version` is a number, `live`, or None for the newest. `where` has the fields of a run's input that the user has
+    given, such as `sites`. `thresholds` replace those of the versions.
+    """
     numbers: list[Any] = [*version] if isinstance(version, list | tuple) else [version]
     if "live" in numbers:
         live = require_live_version(
@@ -69,6 +73,7 @@ def evaluate_versions(
         where = {**where, "thresholds": thresholds}
     if data is None:
         return join_evaluations(*(_evaluate_in_run(session, manifest, where) for manifest in manifests))
+    # The examples are labelled as for the first of these, and may also have classes of the others.
     related = _read_specs(session.federation.models, manifests)
     return join_evaluations(
         *(_evaluate_here(session, manifest, task, data, related, thresholds) for manifest in manifests)
@@ -103,6 +108,7 @@ def _evaluate_here(
     related: Sequence[TaskSpec],
     thresholds: ThresholdsLike | None,
 ) -> Evaluation:
+    """Download a version, and measure it on this machine. The check of a trainer's `model.onnx` is stored with it."""
     from edgetrain.sdk.models.evaluating import evaluate_folder
     from edgetrain.sdk.models.exports import open_exporter
     from edgetrain.sdk.models.onnx_records import store_onnx_check
@@ -150,6 +156,7 @@ def measure_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any
         session.reporter.note(sentence)
     run = Run(session, start_or_resume(session.federation, run_input))
     session.reporter.note(f"Run {run.run_id} measures {manifest.task} version {manifest.version}.")
+    # This waits until the run has ended, and keeps only its last state.
     *_, progress = run.follow()
     if progress.status != "SUCCEEDED" or (document := run.read()).evaluation is None:
         raise run.error()

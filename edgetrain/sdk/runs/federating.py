@@ -31,6 +31,7 @@ def compose_run(
 ) -> WantedRun:
     """Combine a task, a whole input and options. A target without a metric gets the task's first one."""
     known = session.imported.get(task) if isinstance(task, str) else None
+    # A task without metrics is judged by its loss.
     metric = None if known is None else (*known.metrics, "loss")[0]
     return compose(None if task is None else format_task_argument(task), options, run_input, metric=metric)
 
@@ -39,6 +40,7 @@ def plan_run(session: Session, wanted: WantedRun) -> PlanDocument:
     """Estimate a run's time, data transfer and cost without starting it."""
     federation = session.federation
     wanted = use_task_devices(session, wanted)
+    # A task that only devices train has had no import, which would have built its program. The estimate needs one.
     if wanted.parsed.devices and not is_trained(federation.models, wanted.parsed.task):
         build_without_import(session, wanted.task, needs_labels=not wanted.parsed.sites)
     session.check_task(wanted.task)
@@ -69,9 +71,11 @@ def check_and_start(
         session.reporter.note(sentence)
     if wanted.parsed.promote and not federation.outputs.has_endpoint(run_input["task"]):
         session.reporter.note(f"No endpoint will answer with the promoted version until you {DEPLOY_ENDPOINTS}.")
-    if wanted.parsed.privacy is None and wanted.parsed.example_privacy is None:  # it has figures of the data
+    # This note says why the import chose the model. It has figures of the data, so a private run leaves it out.
+    if wanted.parsed.privacy is None and wanted.parsed.example_privacy is None:
         note_model(federation, run_input["task"], session.reporter.note)
     run_id = wanted.parsed.run_id
+    # Only a new run is asked about a change of interface: the input of an existing one is fixed.
     if wanted.parsed.promote and (run_id is None or federation.runs.find(keys.run_record(run_id)) is None):
         run_input = announce_change(federation, run_input, confirm, session.reporter.note)
     return Run(session, start_or_resume(federation, run_input), wanted.task)

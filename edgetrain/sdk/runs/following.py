@@ -55,6 +55,7 @@ class RunWatcher:
         self._clock = clock
         self._record: RunRecord | None = None
         self._done: list[RoundDocument] = []
+        # At most one entry: a round's number, tickets and receipts -> the names that were read in that state.
         self._awaited: dict[tuple[int, int, int], tuple[str, ...]] = {}
         self._history = RunHistory(federation.runs, federation.state_table, federation.tickets)
 
@@ -80,6 +81,7 @@ class RunWatcher:
         return RunProgress(
             run_id=record.run_id,
             status=execution.status,
+            # The total is taken from the row, because a resumption can raise it, while the record never changes.
             rounds=self._federation.state_table.run(record.run_id).rounds,
             done=tuple(self._done),
             live=live,
@@ -111,6 +113,8 @@ class RunWatcher:
     def _read_done(self, record: RunRecord, *, has_ended: bool) -> None:
         """Read the rounds that were evaluated since the last call."""
         while (finished := self._history.evaluated(record.run_id, len(self._done) + 1)) is not None:
+            # Sites or devices have yet to report this round's metrics. It would stay in the cache without them, so it
+            # waits.
             if finished.awaits_metrics and not has_ended:
                 return
             cohort = self._history.cohort(record.run_id, finished.closed.round)

@@ -37,6 +37,7 @@ def history_figure(
         means: The metrics that are only means over clients, which their axis then says.
     """
     measured = [name for name in metrics if name in history]
+    # Panel -> label -> the values by round. The score has no panel if no metric was measured.
     panels = {name: {"test set": history[name]} for name in measured if name == main_metric(measured)}
     for name, lines in panels.items():
         of_clients = {
@@ -48,6 +49,7 @@ def history_figure(
     panels["loss"] = {label: line for label, line in losses.items() if line is not None and not np.isnan(line).all()}
     figure = _Shown(figsize=(5 * len(panels), 3.8), layout="constrained")
     figure.suptitle(title)
+    # With `squeeze=False` the axes are [rows, columns] even for one panel, and `[0]` is the only row.
     for axes, (name, lines) in zip(figure.subplots(1, len(panels), squeeze=False)[0], panels.items(), strict=True):
         for (label, line), style in zip(lines.items(), ("-", ":", "--"), strict=False):
             axes.plot(

@@ -79,12 +79,15 @@ def compose(
     if "task" not in run_input:
         raise UsageError("the task is missing: expected --task, or --input FILE with a field `task`")
     given = {name: _plain(value) for name, value in options.items() if value is not None}
+    # The option `set` has values for the settings that a user's trainer declares as tunable.
     tunable_values = _parse_own_values(given.pop("set", {}))
     # Whole fields such as `client` come first, so that `epochs` is added to them.
     for name, value in sorted(given.items(), key=lambda item: not isinstance(item[1], dict)):
         _put(run_input, *_place_option(name, value, task, metric, has_devices="devices" in given))
     for name, value in tunable_values.items():
         _put(run_input, ["client", "tunable", name], value)
+    # `cohort` has the number of clients of each kind in a round. `lambda` are the imported clients, which functions
+    # train. If the user has named only devices, they get a default that `complete_input` fits to the data.
     cohort = run_input.get("cohort")
     fits_clients = (
         "devices" in given and isinstance(cohort, dict) and "lambda" not in cohort and run_input.get("rounds") != 0
@@ -112,8 +115,10 @@ def overridden(document: Mapping[str, Any], options: Mapping[str, Any]) -> dict[
     from edgetrain.server.validation.inputs import parse_input
 
     if document.keys() - RunInput.model_fields.keys():
+        # This is called only for its error, which names the unknown field. The task's name is a placeholder.
         parse_input({**document, "task": "checked"})
     keywords = {**document, **options}
+    # The option only names the strategy, so the document's other settings for it stay.
     if isinstance(document.get("strategy"), dict) and "strategy" in options:
         keywords["strategy"] = {**document["strategy"], "name": options["strategy"]}
     return keywords
@@ -173,6 +178,7 @@ def _place_option(
         value = [part.strip() for part in value.split(",")]
     if name == "target":
         value = parse_target(str(value) if metric is None or "=" in str(value) else f"{metric}={value}", task)
+    # The command line passes it as text. A text that is not a number is left for the check of the input.
     if name == "privacy_clip_norm" and isinstance(value, str) and (number := number_of(value)) is not None:
         value = number
     return (OPTIONS[name].field or name).split("."), value
@@ -211,12 +217,14 @@ def _first_metric(task: str | None) -> str:
     from edgetrain.tasks.registry import get_task_lazily
 
     try:
+        # A task without metrics is judged by its loss.
         return DEFAULT_METRIC if task is None else (*get_task_lazily(task).metrics, "loss")[0]
     except TaskNotFound:
         return DEFAULT_METRIC
 
 
 def _put(document: dict[str, Any], path: list[str], value: Any) -> None:
+    """Set a nested field, and create the dicts on its path."""
     for name in path[:-1]:
         inner = document.setdefault(name, {})
         if not isinstance(inner, dict):

@@ -178,6 +178,7 @@ class RunMethods:
         settings = Settings(large_batch, warm_up_epochs, instance, central_epochs)
         federation = self._session.federation
         with self._session.reporter.counting("Training centrally") as counted:
+            # The progress bar counts whole numbers, so epochs are given in hundredths.
             return compare(
                 federation, run_id, settings, lambda _way, done, total: counted(round(100 * done), round(100 * total))
             )

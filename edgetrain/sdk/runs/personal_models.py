@@ -112,6 +112,7 @@ def own_models(
     """Return the clients' models after a round of a run. A simulation with `personal` passes its own `step`."""
     run = read_run_record(federation.runs, run_id)
     counted = last_updates(federation.runs, run, round_number)
+    # `functions` is the number of imported clients in a round. Only their states are stored here.
     members = read_index_of(federation.data, run).clients if run.client.is_personal and run.input.functions else ()
     if step is None and run.input.personal:
         from edgetrain.sdk.simulation.local_step import open_local_step
@@ -135,6 +136,7 @@ def open_own_model(federation: Federation, manifest: Manifest, shared: ModelSour
 
     def make_weights(model: StagedModel) -> Tensors:
         own = models.weights(client, model.spec, model.weights)
+        # The local step has just chosen the client's model, and the user is told which one that is.
         if models.step is not None:
             model.note(models.describe(client).description)
         return own

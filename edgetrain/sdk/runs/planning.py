@@ -75,6 +75,8 @@ def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tupl
     wanted = parse_input(dict(run_input))
     if wanted.is_evaluation or _exists(federation, wanted.run_id):
         return ()
+    # `check_run` is called only if it may have something to say: about an earlier version's weights or thresholds,
+    # about a promotion after a run on devices, or about the task's defaults.
     may_ask_owners = wanted.promote and wanted.devices
     live = find_live_manifest(federation.models, federation.devices, wanted.task)
     has_predecessor = wanted.base_version is not None or (live is not None and TASK_THRESHOLDS in live.lineage)
@@ -109,6 +111,7 @@ def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str
     wanted = parse_input(dict(run_input))
     if not wanted.sites or _exists(federation, wanted.run_id):
         return []
+    # A site declares to the operator which masks it requires, and what its privacy budget is.
     declared = [row.declared for row in site_store(federation).named(wanted.sites) if row.declared is not None]
     if not any(one.budget or lacks_masks(wanted, one) for one in declared):
         return []

@@ -72,6 +72,7 @@ class Run:
                         on_round(round_)
                 seen = len(progress.done)
                 count(seen, progress.rounds or 0)
+        # A `complete` run had succeeded before this handle was made, so no new execution was started for it.
         if progress.status != "SUCCEEDED" and self.how != "complete":
             raise self.error()
         result = self._result()
@@ -145,6 +146,7 @@ class Run:
         spec = read_record(
             federation.models, keys.program_file(run.model.task, run.program_id, keys.SPEC_FILE), TaskSpec
         )
+        # A finished run has a version. Here and below, `or 0` is only for the type.
         refuse_deleted_version(federation.models.get, run.model.task, run.model.version or 0)
         published = keys.model_file(run.model.task, run.model.version or 0, keys.SPEC_FILE)
         # The version's thresholds may be an operator's, and then differ from the program's.
@@ -154,6 +156,8 @@ class Run:
         if spec.trainer is not None:
             manifest = find_model(federation, run.model.task, run.model.version)
             exporter = open_exporter(self._session, manifest, self._task or run.model.task)
+        # After `spec` follow: the task, the report, `model.tflite`, the personal models, a detector's description, a
+        # trainer's exporter, the reference for outliers, and the version's files for saving.
         return Result(
             run,
             weights,

@@ -27,6 +27,7 @@ def check_reachable(session: Session, run_input: Mapping[str, Any], *, require_e
     wanted = parse_input(dict(run_input))
     for sentence in describe_sleep(federation.tickets, wanted, time.time()):
         session.reporter.note(sentence)
+    # A run that has a record is only resumed, and is not checked again.
     if not needed_devices(wanted) or (
         wanted.run_id is not None and federation.runs.find(keys.run_record(wanted.run_id)) is not None
     ):
@@ -43,6 +44,8 @@ def check_reachable(session: Session, run_input: Mapping[str, Any], *, require_e
     if require_enrolled:
         later = "" if wanted.is_evaluation else ", or start the run with --detach and enrol them while it waits"
         raise InvalidRunInput(f"{lack}: {ENROL}{later}")
+    # `lack` begins with "a round needs", and gets a capital here. Without any sign of a device, the state machine waits
+    # for half of `device_wait_seconds`, rounded up.
     session.reporter.note(
         f"A{lack[1:]}: {ENROL}. The run fails if none comes within {-(-wanted.device_wait_seconds // 2)} seconds."
     )

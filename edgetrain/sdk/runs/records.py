@@ -73,6 +73,7 @@ def stop_run(federation: Federation, run_id: str) -> bool:
 def list_runs(federation: Federation) -> Iterator[RunSummary]:
     """List all runs, newest first."""
     for row in federation.state_table.runs():
+        # An aborted execution cannot update its row, so `settled` checks the status RUNNING with Step Functions.
         state = settled(federation.state_table, federation.executions.describe, row)
         yield RunSummary(
             run_id=row.run_id,
@@ -107,6 +108,7 @@ def read_run_state(federation: Federation, run_id: str) -> RunState:
     """
     row = find_row(federation.state_table, run_id) if is_id(run_id) else None
     if row is None:
+        # This raises for a run that does not exist at all. Otherwise StartRun has not written the row yet.
         _, status = _find_current_execution(federation, run_id)
         raise RunNotFound(
             f"run {run_id!r} has not finished its first step, and its status is {status}: "
@@ -200,11 +202,13 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
 
 def _conditions(federation: Federation, run: RunRecord) -> tuple[PrivacyCondition, ...]:
     """Return the conditions under which a run's epsilon holds. A run without privacy has none."""
+    # This is set if the run protects single examples. `privacy` protects whole clients.
     if run.example_uses is not None:
         return list_run_conditions(run, None, None)
     if run.input.privacy is None:
         return ()
     first = find_record(federation.runs, keys.round_privacy(run.run_id, 1), ReservedRound)
+    # Earlier releases did not record `origins`. The conditions are then derived from the data set.
     index = None if run.origins else find_record(federation.data, run.index_key, DataIndex)
     return list_run_conditions(run, None if first is None else first.privacy.model, index)
 
@@ -257,6 +261,7 @@ def _model(
     manifest_key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
     manifest = read_record(federation.models, manifest_key, Manifest)
     weights = next(entry for entry in manifest.files if entry.name == keys.WEIGHTS_FILE)
+    # The rounds up to the one whose model was published.
     published = rounds[: manifest.lineage.get("round", len(rounds))]
     measured = read_quality(federation.runs, row.run_id, len(published))
     index = find_record(federation.data, run.index_key, DataIndex)

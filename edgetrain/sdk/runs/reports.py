@@ -54,6 +54,7 @@ def write_training_page(federation: Federation, jobs: Jobs, training_id: str) ->
         ObjectNotFound: the training does not exist.
     """
     facts = read_training_facts(federation, jobs, training_id)
+    # A training without an outcome still runs, or was stopped before it could write one.
     if facts.outcome is None:
         execution = federation.executions.describe(facts.record.execution_arn)
         facts = replace(facts, was_stopped=execution is None or execution.status != "RUNNING")

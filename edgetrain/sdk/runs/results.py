@@ -93,10 +93,12 @@ class Result:
             open_source: Returns the version's files, for `save` and `export`.
         """
         self._open_files = open_source
+        # `for_client` sets this in a copy, whose `_trained` are then the client's weights. `_shared` stay the run's.
         self._client: str | None = None
         self._reference = {} if reference is None else {keys.REFERENCE_FILE: reference}
         self._detector = detector
         self._exporter = exporter
+        # The files with which a trainer's `model.onnx` is run. The first `predict` exports them.
         self._runnable: dict[str, bytes] = {}
         self.run = run
         self._trained = weights
@@ -147,6 +149,7 @@ class Result:
         clients. A trainer's `train_metrics` have their own names, after `train_` if a metric has the same.
         """
         rounds = self.run.rounds
+        # The last round comes first, so that the metrics have its order. A round may lack some.
         names = dict.fromkeys(name for round_ in reversed(rounds) for name in round_.metrics)
         metrics = {name: np.array([round_.metrics.get(name, np.nan) for round_ in rounds]) for name in names}
         for name in rounds[-1].personal_metrics:
@@ -181,6 +184,8 @@ class Result:
             return shared
         personal_models = self._own_models()
         about = personal_models.describe(self._client)
+        # If the strategy personalises, the choice `shared` means the strategy's model for this client, and not the
+        # run's.
         if shared is None or about.choice != "shared" or personal_models.settings.is_personal:
             return Verdict(is_poor=False, summary=f"{about.description} {NOT_OF_CLIENT}")
         return shared.model_copy(update={"summary": f"{about.description} {OF_ALL_CLIENTS} {shared.summary}"})
@@ -228,6 +233,8 @@ class Result:
         personal._frozen = (
             None if self._frozen is None else remake_model_file(self._frozen, self._spec, personal._trained)
         )
+        # An attached `model.onnx` has the shared weights, so `attached` now returns an empty dict, and `export` runs
+        # again.
         personal._exporter = self._exporter and replace(self._exporter, attached=dict)
         personal._runnable = {}
         return personal
@@ -262,6 +269,7 @@ class Result:
             from edgetrain.tasks.export.inlining import inline_our_layers
             from edgetrain.tasks.export.keras_files import keras_model
 
+            # Edgetrain's own layers are replaced by plain Keras, and each head gets its own output.
             whole = inline_our_layers(keras_model(task, self._spec, self.weights, self._frozen))
             return separate_outputs(whole, self._spec.heads)
 
@@ -325,6 +333,7 @@ class Result:
         """
         from edgetrain.sdk.models.saving import Format, save_model
 
+        # This only refuses a task without a trainer.
         self._require_exporter()
         save_model(replace(self._open_source(), clients={}), from_home(folder), Format())
 
@@ -364,6 +373,8 @@ class Result:
 
         rows = attach_options(rows, options)
         if thresholds is not None:
+            # A single number belongs to the rare class. The files below have no manifest that names it, so it is named
+            # here.
             verdict = self.run.model.verdict
             assessment = None if verdict is None else verdict.assessment
             thresholds = name_chosen_thresholds(

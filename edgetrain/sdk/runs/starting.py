@@ -35,6 +35,7 @@ def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[],
     run_input = deepcopy(wanted.input)
     seed = run_input.get("initial_seed")
     run_id = run_input.get("run_id")
+    # A run that has a record is being resumed, so its first weights exist already.
     record = None if run_id is None else find_record(federation.runs, keys.run_record(run_id), RunRecord)
     spec = find_current_spec(federation.models, run_input["task"])
     learner = None
@@ -49,6 +50,8 @@ def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[],
         check_combinations(Draft(wanted.parsed, spec=spec))
     if wanted.strategy_file is not None:
         upload_strategy(federation.models, wanted.strategy_file, run_input)
+    # The user has named only devices, and the number of imported clients (`lambda`) is chosen here: none for a trainer,
+    # all that fit into a round for a learner, and otherwise up to `CLIENTS`.
     if wanted.fits_clients and spec is not None and spec.trainer is not None:
         run_input["cohort"]["lambda"] = 0
     elif wanted.fits_clients:

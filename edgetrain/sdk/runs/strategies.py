@@ -17,6 +17,7 @@ from edgetrain.sdk.tasks.programs import current_program
 from edgetrain.server.state.current_task import file_of
 from edgetrain.storage.base import ObjectStore, read_record
 
+# The group of entry points under which an installed package offers strategies.
 GROUP: Final = "edgetrain.strategies"
 
 
@@ -26,6 +27,7 @@ def find_own_strategy(name: str | None) -> Path | None:
     Raises:
         UsageError: the file does not exist.
     """
+    # These are the built-in strategies.
     if name is None or name in STRATEGY_DEFAULTS:
         return None
     if name.endswith(".py") or "/" in name:
@@ -75,6 +77,7 @@ def _describe_strategy(file: Path, code: bytes, typed: dict[str, Any], tensor: s
     settings = read_strategy_settings(strategy)
     if typed.get("schedule") and RATE not in settings:
         raise StrategyInvalid(f"{file} has no setting {RATE}, which strategy.schedule requires")
+    # A rate of 1 changes nothing, so a strategy without that setting may get it.
     if typed.get(RATE, 1) != 1 and RATE not in settings:
         raise StrategyInvalid(f"{file} has no setting {RATE}: add this field to its class, or leave the rate out")
     if RATE in settings:

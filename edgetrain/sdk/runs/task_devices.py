@@ -35,6 +35,7 @@ def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
     parsed = wanted.parsed
     record = None if parsed.run_id is None else find_record(federation.runs, keys.run_record(parsed.run_id), RunRecord)
     if record is not None:
+        # The run exists. If the input names no clients, it gets the number of devices with which the run started.
         cohort = record.fill_defaults(parsed).cohort
         devices = 0 if parsed.names_clients or cohort is None else cohort.device
     elif falls_to_devices(federation, parsed):
@@ -70,6 +71,7 @@ def _wait_for_new_devices(session: Session, task: str) -> None:
     """Wait until the devices that have just enrolled ask for the task's work, or have had the time for it."""
     federation = session.federation
     now = time.time()
+    # Device -> the time until which it is awaited.
     due: dict[str, float] = {}
     for row in islice(federation.enrolled(), limits.SAMPLED_DEVICES):
         if row.is_site or row.revoked_at:

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from mypy_boto3_logs import CloudWatchLogsClient
 
 LOG_GROUP: Final = "/aws/sagemaker/TrainingJobs"
+# So much of a task's name is used in a generated id.
 TASK_CHARACTERS: Final = 20
 EPOCH: Final = re.compile(r"^epoch=(\d+) ")
 
@@ -137,6 +138,7 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
         trainings.runs, lambda arn: execution or trainings.executions.describe(arn), record
     )
     scored = find_record(trainings.runs, keys.training_file(training_id, keys.SCORED_FILE), ScoredModel)
+    # An execution that has ended without writing an outcome, as after a stop, counts as failed.
     ended_as: Final = "FAILED" if outcome is None else outcome.status
     return TrainingDocument(
         training_id=training_id,
@@ -174,6 +176,7 @@ def ended(trainings: Trainings, started: TrainingExecution) -> TrainingDocument:
         raise failure(None if execution is None else execution.error, None if execution is None else execution.cause)
     try:
         return read_training(trainings, started.training_id, execution)
+    # An execution that finds too little new feedback succeeds without writing a training's record.
     except TrainingNotFound as error:
         raise DataNotFound("there was no training: the number of new accepted images is below --min") from error
 

@@ -23,6 +23,7 @@ from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
 from edgetrain.storage.executions import StepFunctionsExecutions
 from edgetrain.storage.rows import TableRows
 
+# For each way to train: the function that advances its schedules, and the stack's output with its state machine.
 TICKS: Final = {"federated": "RunSchedules", "central": "RunCentralSchedules"}
 MACHINES: Final = {"federated": "StateMachineArn", "central": "CentralTrainingArn"}
 MIN_PAUSE_SECONDS: Final = 1
@@ -44,7 +45,8 @@ def pause_schedules(connection: Connection) -> None:
 def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     """Ask for an attempt now, or join the one in progress, and return it when it has ended.
 
-    An attempt is recognised by the time for which it was due. See `Schedules.run`.
+    An attempt is recognised by the time for which it was due. A paused schedule is resumed. `is_evaluation` chooses the
+    schedule that only measures.
     """
     from edgetrain.sdk.schedules.progress import describe_progress
     from edgetrain.server.operations.schedules.planning import make_attempt
@@ -52,15 +54,18 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     store = connect_schedules(session)
     now = format_time(datetime.now(UTC))
     name = choose_schedule(store, task, is_evaluation=is_evaluation)
+    # `asked_at` is a further due time. It is not set if an attempt is in progress, or has been asked for already.
     schedule = change_schedule(store, task, name, lambda row: {} if row.current or row.asked_at else {"asked_at": now})
     for one in store.schedules(task):
         if one.is_paused and one.purpose == schedule.purpose:  # also that of `-c retrain`, which cannot be set again
+            # Pausing with None ends the pause.
             update_attention(store, MonitoringStore(store.rows), store.set_paused(one, None))
     due_at = schedule.asked_at if schedule.current is None else schedule.current.due_at
     noted = set[str]()
     while True:
         invoke_tick(session.connection, TICKS[schedule.next_architecture], {"task": task})
         row = next((one for one in store.schedules(task) if one.name == schedule.name), None)
+        # The attempt is neither waiting nor in progress: it has ended, or the schedule has dropped it.
         if row is None or due_at not in (row.asked_at, row.current and row.current.due_at):
             break
         schedule = row
@@ -70,6 +75,7 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
                     noted.add(sentence)
                     session.reporter.note(sentence)
         time.sleep(max(MIN_PAUSE_SECONDS, session.poll_interval))
+    # The same due time always gives the same id, so this attempt is made only to look up the ended one.
     if (attempt := store.ended.find(make_attempt(schedule, due_at or now))) is not None:
         return attempt
     if row is not None and row.is_paused:
@@ -78,24 +84,27 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
 
 
 def set_pause(session: Session, task: str, *, is_evaluation: bool, is_paused: bool) -> ScheduleEntry:
-    """See `Schedules.pause` and `Schedules.resume`."""
+    """Pause or resume a task's schedule. `is_evaluation` chooses the one that only measures."""
     store = connect_schedules(session)
     change = pause_schedule if is_paused else resume_schedule
     return change(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), datetime.now(UTC))
 
 
 def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None:
-    """See `Schedules.remove`."""
+    """Remove a task's schedule, and stop its attempt. `is_evaluation` chooses the one that only measures."""
     store = connect_schedules(session)
     outputs = read_outputs(session.connection)
 
     def mark_removed(row: TaskSchedule) -> dict[str, Any]:
+        # The deployment's setting `-c retrain` makes this schedule, and the next tick would store it again.
         if row.name == "deployed" and MACHINES["central"] in outputs:
             raise UsageError(f"the schedule of task {task!r} is the deployment's setting: deploy without `-c retrain`")
         return {"is_removed": True, "rollout": None}
 
     schedule = change_schedule(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), mark_removed)
+    # The schedule has no `rollout` now, so this withdraws its permission to roll out.
     allow_rollouts(session.federation.models, schedule)
+    # With an attempt in progress, the row stays until a tick has charged that attempt's cost.
     if (attempt := schedule.current) is None:
         store.delete(schedule)
     elif (machine := outputs.get(MACHINES[attempt.architecture])) is not None:
@@ -110,7 +119,10 @@ def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None
 
 
 def _hand_over_release(session: Session, store: ScheduleStore, release: Attempt | None) -> None:
-    """Tell the user what a removed schedule will no longer do for its latest version."""
+    """Tell the user what a removed schedule will no longer do for its latest version.
+
+    `release` is the ended attempt whose version is in stages, live, or being withdrawn.
+    """
     if release is None:
         return
     if release.outcome == "in_stages":

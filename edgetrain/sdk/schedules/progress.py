@@ -26,6 +26,7 @@ def describe_progress(federation: Federation, attempt: Attempt, *, only_measures
     yield from _describe_last_round(federation, attempt.id)
     for run_id in attempt.evaluations[-1:]:
         yield f"Run {run_id} measures one of the versions."
+    # The training run has the attempt's id, and the runs that measure follow it. Only the last can have an open round.
     opened = federation.tickets.opened(attempt.task, (attempt.id, *attempt.evaluations)[-1])
     now = time.time()
     if opened is not None and opened.waits(now) and now > opened.round.opened_at + LONG_WAIT_SECONDS:

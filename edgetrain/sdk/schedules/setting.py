@@ -51,12 +51,16 @@ class WantedSchedule:
 
 
 def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> ScheduleEntry:
-    """See `Schedules.set`. With the same interval and no `at`, a schedule that is replaced keeps its times."""
+    """Check a schedule and the input of its attempts, and store it in place of an earlier one.
+
+    With the same interval and no `at`, a schedule that is replaced keeps its times.
+    """
     terms = parse_terms(wanted.every, wanted.at, wanted.monthly_dollars, wanted.total_epsilon, now)
     refuse_own_fields({**wanted.document, **wanted.options})
     outputs = _check_deployment(session, wanted)
     attempt_input = _check_training(session, wanted, outputs) if wanted.is_central else _check_run(session, wanted)
     schedule = make_schedule(session.federation, terms, attempt_input, wanted.rollout, is_central=wanted.is_central)
+    # Whether the schedule may roll out is stored in ModelsBucket, because its row is not trusted for that.
     allow_rollouts(session.federation.models, schedule)
     return store_schedule(connect_schedules(session), schedule, terms)
 
@@ -89,6 +93,7 @@ def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[s
     training = parse_as(TrainingInput, training_input)
     index = read_index(federation.data, task)
     refuse_without_privacy(federation.state_table.privacy_budget(task), INSTEAD_OF_CENTRAL)
+    # `pictures` is set only for a detector's data.
     if training.min_feedback is not None and index.pictures is None:
         raise UsageError(f"--min-feedback: task {task!r} is no detector, so it gets no feedback: leave it out")
     least = budgets.price_job(training.instance_type or outputs["TrainingInstanceType"], budgets.MIN_JOB_SECONDS)
@@ -105,6 +110,8 @@ def _check_run(session: Session, wanted: WantedSchedule) -> dict[str, Any]:
     if "min_feedback" in wanted.options:
         raise UsageError("--min-feedback is for central training: add --central")
     federation = session.federation
+    # `consent` has `accept_interface_change`, if it was given. Each attempt decides on that and on `promote`, so both
+    # are left out of the checks.
     document, consent = split_consent(wanted.document, wanted.options, has_stages=wanted.rollout is not None)
     options = {name: value for name, value in wanted.options.items() if name not in DECIDED_BY_ATTEMPTS}
     typed = compose(wanted.task, options, document)

@@ -65,7 +65,7 @@ from edgetrain.tasks.base import Task
 
 #: Clients have no deadline here.
 PATIENCE_SECONDS: Final = 1e9
-#: The run's document has all refusals.
+#: The most refusals and notes that are shown. The run's document has all refusals.
 MAX_NOTES: Final = 5
 #: Batches that take less are sent to a process together, because sending one takes two milliseconds.
 SHORT_SECONDS: Final = 0.04
@@ -98,7 +98,7 @@ class HoldingCache(ProgramCache):
         self._inputs = 0
 
     def read_examples(self, stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
-        """See `ProgramCache`. A trainer's code gets its own examples each time."""
+        """Return a client's examples, from memory if they are held. A trainer's code gets a fresh copy each time."""
         if member.sha256 in self._examples:
             return self._examples[member.sha256]
         examples = super().read_examples(stores, program, member)
@@ -139,7 +139,7 @@ class SharedStores:
         self._stores = stores
 
     def open_stores(self, run_id: str, client: str) -> RoundStores:
-        """See `ClientSessions`."""
+        """Return the same stores for every client."""
         return self._stores
 
 
@@ -185,6 +185,8 @@ def start_workers(
         has_trainer: Whether the task has its own trainer. It always runs in the pool.
         needs_updates: Whether each client's update has to be stored. If not, a learner's total is computed at once.
     """
+    # The inner functions share this state. `choose_way` sets `joined` or `is_light` in the first round; without either,
+    # the pool trains. `joined` is given up after an error, and `is_light` if a round takes too long.
     state_table = cast("MemoryStateTable", stores.state_table)
     runs = cast("FolderStore", stores.runs)
     cores = usable_cores()
@@ -194,6 +196,7 @@ def start_workers(
     joined: JoinedSums | None = None
     is_light = False
     variables = _make_trainer_variables() if has_trainer else {}
+    # A trainer's processes have `OPENMP` threads each. `one_core` below holds a limit of the libraries to one thread.
     pool = Processes(cores, processes or max(1, cores // int(variables.get(OPENMP, 1))), variables)
     with libraries_limited_to(cores), closing(pool), ExitStack() as one_core:
 
@@ -241,6 +244,8 @@ def start_workers(
             for receipts, refusals, notes in train_batches(cohort, batches):
                 for receipt in receipts:
                     seconds += receipt.seconds or 0.0
+                    # Another process may have written the update. This gives the store its checksum, so that it need
+                    # not compute it.
                     runs.know(receipt.key, receipt.sha256)
                     state_table.put_receipt(receipt)
                 for refusal in refusals:
@@ -261,6 +266,7 @@ def _is_light(run: RunRecord, spec: TaskSpec, examples: int) -> bool:
     """Return whether a run's clients have little to compute, and run no code of the user's."""
     if spec.features is not None or spec.learner is not None or run.input.strategy.code is not None:
         return False
+    # The work of a client with the mean number of examples, rounded up.
     work = spec.parameters * examples_trained(-(-examples // (run.clients or 1)), run.client)
     return work <= min(MAX_LIGHT_CLIENT, MAX_LIGHT_ROUND / run.input.clients_per_round)
 

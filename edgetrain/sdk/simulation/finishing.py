@@ -120,6 +120,7 @@ def _save_personal_models(result: Result, outcome: Outcome, step: LocalStep, fol
         # Saving would make them, too, but without a progress bar.
         with reporter.counting("personal models") as count:
             for done, client in enumerate(clients, 1):
+                # The local step keeps the result, so the returned weights are not needed.
                 outcome.personal_models.weights(client, spec=outcome.spec, shared=outcome.weights)
                 count(done, len(clients))
         result.save(folder)

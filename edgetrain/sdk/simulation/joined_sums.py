@@ -30,6 +30,7 @@ from edgetrain.storage.base import read_record, write_record
 
 #: Small clients are joined, and large ones divided, into groups of about this many inputs. Threads share the groups.
 GROUP_INPUTS: Final = 2**21
+# A group has this many rows even if its examples are so wide that it then has more inputs.
 MIN_GROUP_ROWS: Final = 8192
 
 
@@ -87,6 +88,7 @@ class JoinedSums:
         total = np.zeros(self._held.learner.sums, "<i8")
         loss = seconds = 0.0
         with ThreadPoolExecutor(usable_cores()) as pool:
+            # Groups that are not kept are read and summed one at a time.
             groups = enumerate(self._groups or self._read_groups(cohort.clients))
             results = pool.map(compute, groups) if len(self._groups) > 1 else map(compute, groups)
             for sums, examples, duration in results:
@@ -96,6 +98,7 @@ class JoinedSums:
         self._record(cohort, total, loss, seconds)
 
     def _read_groups(self, members: Sequence[ClientData]) -> Iterator[Examples]:
+        """Yield all examples in groups. Small clients are joined, and for trees large ones are divided."""
         spec = self._program.spec
         size = max(GROUP_INPUTS // spec.x.size, MIN_GROUP_ROWS)
         waiting: list[Examples] = []
@@ -126,6 +129,8 @@ class JoinedSums:
         run_id = cohort.run_id
         stored = runs.put_once(keys.partial_sum(run_id, cohort.round, 0), total.tobytes()).stored
         examples = sum(member.num_examples for member in cohort.clients)
+        # A client's sums are estimated as its share of the total. With fewer examples than this, they would fit into
+        # int32, and its update is counted with half the size of the total, which is in int64.
         most_in_int32 = examples * 2**31 / max(find_largest_magnitude(total), 1)
         receipts = tuple(
             Receipt(

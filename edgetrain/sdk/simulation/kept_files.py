@@ -99,9 +99,12 @@ def claim_folder(folder: Path, *, keeps_records: bool = False) -> Iterator[Claim
         make_folder(folder)
         handle = os.open(folder, os.O_RDONLY)
     try:
+        # This takes the lock, which lasts until the handle is closed. A folder that another simulation has locked must
+        # not be removed below, even if this call has created it.
         if _is_locked(handle):
             is_new = False
             raise UsageError(f"another simulation is using {folder}: choose a new or empty folder")
+        # An earlier save may have been interrupted in the middle of exchanging the files.
         recover_folder(folder)
         if keeps_records or _read_marker(folder):
             yield ClaimedFolder(folder, is_new, _clear_unfinished(folder))
@@ -137,6 +140,8 @@ def _clear_unfinished(folder: Path) -> tuple[str, ...]:
     """
     marker = folder / UNFINISHED_FILE
     text = _read_marker(folder)
+    # The marker's lines after the first name entries that the unfinished simulation has saved. Without a marker, no
+    # file is its own, so the folder has to be empty.
     own = {UNFINISHED_FILE, *BUCKETS, *text.splitlines()[1:]} if text else set()
     recorded = {RECORD_FILE, *find_own_files(folder)} if text else set()
     if any(Path(name).parts[0] not in own and name not in recorded for name in list_files(folder)):
@@ -258,10 +263,12 @@ def estimate_kept_bytes(run: CheckedRun) -> int:
     """Return about how large a run's data, updates, sums and models are together."""
     run_input = run.input
     spec = run.spec.exchanged(run.client)
+    # A number of an update has 4 bytes, 1 in int8, and 8 with masks. Each tile stores a sum with 8 bytes for each.
     update = spec.parameters * (1 if run_input.update_format == "int8" else 4)
     if run_input.secure_aggregation:
         update = spec.parameters * 8
     sums = 8 * spec.parameters * -(-run_input.clients_per_round // run_input.updates_per_tile)
     examples = sum(member.num_examples for member in (*run.index.clients, *run.index.client_tests))
+    # The bytes of all examples are estimated by those of the test set.
     data = run.index.test.size * examples // max(run.index.test_examples, 1)
     return data + run_input.rounds * (run_input.clients_per_round * update + sums + spec.model_bytes)

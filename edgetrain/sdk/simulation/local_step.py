@@ -89,6 +89,7 @@ class LocalStep:
         has_taken_part = client in self._members
         training = side.read(self._members[client] if has_taken_part else self._tests[client])
         held_out = side.read(self._tests[client]) if has_taken_part and client in self._tests else None
+        # If clients keep their own moving means and variances, the shared model first gets those of this client.
         shared = adapt_norm_statistics(self._run, side.program, dict(shared), training)
         with libraries_limited_to(1):  # so that the number of cores cannot change the last bits
             personal = make_personal_model(

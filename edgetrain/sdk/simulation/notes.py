@@ -35,12 +35,15 @@ def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIn
     rounds = result.run.rounds
     if verdict is not None:
         yield from verdict.sentences()
+    # `list_caveats` adds one more than `caveats`, about testing on known clients. A verdict with a result for new
+    # clients does not need it.
     has_folds = verdict is not None and verdict.new_clients is not None
     for caveat in index.caveats if has_folds else index.list_caveats(None):
         if verdict is None or caveat not in verdict.summary:
             yield caveat
     if verdict is not None and not spec.is_standalone and _is_weak(verdict):
         yield from _advise_wide_columns(task)
+    # The rest is only for trees, which each round extends, and only if `patience` has not ended the run.
     if not spec.is_standalone or verdict is None or verdict.assessment is None or result.run.model.stopped_because:
         return
     metric = spec.score

@@ -155,6 +155,7 @@ def prepare_run(
         index=index,
         has_owners=not isinstance(source, Split) and getattr(source, "has_owners", True),
         options=run_options,
+        # The name is cut, so that the id stays within the 64 characters that it may have.
         run_id=named_id or f"{task.name[:50]}-{secrets.token_hex(4)}",
         run_input=run_input,
         is_named=bool(named_id),
@@ -204,8 +205,10 @@ def _import_data(
         built=built,
     )
     index = read_index(workspace.stores.data, task.name)
+    # Otherwise the numbers of examples are known only from the trainer's results.
     if all(member.is_counted for member in index.clients):
         held_out = sum(member.num_examples for member in index.client_tests)
+        # The common test set may have only a sample of the examples that the clients have held out.
         is_sampled = held_out > index.test_examples and index.test_row_owners
         sample = f" (a sample of {held_out:,})" if is_sampled else ""
         reporter.note(f"Read {imported.describe_sizes()}{sample}.{describe_skew(given, index)}")

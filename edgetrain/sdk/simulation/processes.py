@@ -67,6 +67,7 @@ def shares(cores: int, processes: int, jobs: int) -> list[int]:
     If all jobs run at once, the first get the remainder, because they are the largest.
     """
     each, more = divmod(cores, max(1, min(processes, jobs)))
+    # The condition counts as 1 for a job that gets one of the remaining cores.
     return [max(1, each + (number < more and jobs <= processes)) for number in range(jobs)]
 
 

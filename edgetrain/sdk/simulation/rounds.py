@@ -47,6 +47,7 @@ def execute_rounds(
                 on_round(round_document(record, cohort, FinishedRound.of(evaluated)))
             if workspace.tidy is not None:
                 best = None if evaluated.best is None else evaluated.best.round
+                # This deletes the earlier rounds' models, except the best one, which may still be published.
                 workspace.tidy.after_round(run.run_id, number, best)
 
         yield execute_run(

@@ -158,6 +158,7 @@ def simulate(
         if kept_folder is not None:
             claimed = stack.enter_context(claim_folder(kept_folder, keeps_records=keeps_records))
         stack.enter_context(limited_to(cores))
+        # Tables are read more than once, and are parsed only the first time.
         stack.enter_context(keep_parsed_files())
         run = prepare_run(stack, given, run_options, checked, claimed if keeps_records else None, reporter)
         with execute_rounds(run, processes, on_round, reporter) as published:

@@ -30,6 +30,8 @@ class TidyFolder(PrivateFolder):
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
+        # Key -> the body and the description of each object that is in memory. `_updates` has the keys of this round's
+        # updates among them, and `_held_bytes` their size.
         self._records: dict[str, tuple[bytes, StoredObject | None]] = {}
         #: An earlier round that is still on the disk, because it is the best so far.
         self._best: int | None = None
@@ -37,21 +39,21 @@ class TidyFolder(PrivateFolder):
         self._held_bytes = 0
 
     def get(self, key: str, *, version_id: str | None = None) -> bytes:
-        """See `ObjectStore`."""
+        """Return an object's bytes, from memory or else from its file."""
         return self._records[key][0] if key in self._records else super().get(key, version_id=version_id)
 
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
-        """See `ObjectStore`."""
+        """Return an object's description, or None if it is neither in memory nor a file."""
         return self._records[key][1] if key in self._records else super().find(key, version_id=version_id)
 
     def open(self, key: str, *, version_id: str, size: int) -> ByteSource:
-        """See `ObjectStore`."""
+        """Open an object for reading in parts, from memory or else from its file."""
         if key in self._records:
             return MemorySource(self._records[key][0])
         return super().open(key, version_id=version_id, size=size)
 
     def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
-        """See `ObjectStore`."""
+        """Store an object unless it exists: in memory if it is `IN_MEMORY` or an update that fits, else as a file."""
         if (
             key.split("/")[-2] == "updates"
             and not key.endswith(".json")
@@ -76,14 +78,17 @@ class TidyFolder(PrivateFolder):
         while self._updates:
             self._records.pop(self._updates.pop(), None)
         self._held_bytes = 0
+        # These two keys are made only for the names of their folders.
         for key in (keys.update(run_id, number, "any"), keys.partial_sum(run_id, number, 0)):
             self.recycle(key.rpartition("/")[0] + "/")
         for earlier in (self._best, number - 1):
             if earlier is not None and earlier != best:
                 self._free(run_id, earlier)
+        # If this round is the best, the next call sees it as `number - 1`, so it need not be remembered.
         self._best = None if best == number else best
 
     def _free(self, run_id: str, number: int) -> None:
+        """Delete a round's model and folder, after moving its records into memory. Round 0 has only the first model."""
         (self._folder / keys.global_model(run_id, number)).unlink()
         if number:
             folder = keys.closed_round(run_id, number).rpartition("/")[0] + "/"

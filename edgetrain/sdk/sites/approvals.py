@@ -49,6 +49,7 @@ class ShownPrograms:
 
 def collect_last_programs(records: Iterable[AuditRecord]) -> dict[str, str]:
     """Return the last program of each task that these records, oldest first, are about."""
+    # `not accepted` records that the operator has refused an answer. It repeats earlier work, and is not a new offer.
     offers = (record.about for record in records if record.about is not None and record.event != "not accepted")
     return {work.task: work.program for work in offers if work.program is not None}
 
@@ -84,6 +85,7 @@ def read_approvals(store: ObjectStore | None, policy: SitePolicy) -> tuple[Appro
         for task, rules in policy.tasks.items()
         for program in rules.programs
     ]
+    # An approval is an empty object, whose key ends with the task and the hash, separated by a slash.
     stored = (
         key.removeprefix(layout.APPROVALS).partition("/")
         for key in (store.keys(layout.APPROVALS) if store is not None else ())

@@ -50,6 +50,7 @@ def choose_sites(store: SiteStore, task: str, named: Sequence[str] | None) -> tu
         raise SiteInvalid(f"no site has joined for task {task}: see `edgetrain sites list`, or invite one")
     if unknown := [name for name in named or () if name not in joined]:
         raise SiteInvalid(f"site {unknown[0]!r} has not joined for task {task}: expected some of {', '.join(joined)}")
+    # If all sites are suspended, all are chosen, so that the error below names the cause.
     chosen = named or [name for name, row in joined.items() if row.suspended_at is None] or list(joined)
     if suspended := [name for name in chosen if joined[name].suspended_at is not None]:
         raise SiteInvalid(f"site {suspended[0]} is suspended: lift that with `edgetrain sites restore {suspended[0]}`")
@@ -80,6 +81,8 @@ class Questions:
         self._sites = tuple(sites)
         self._seconds = seconds
         self._pause = pause
+        # Peers are sites whose owners have pinned each other's keys, and which mask without a keeper. This is the hash
+        # of their group, or None. The keeper is used only without peers, and for enough sites.
         self._peers = group_of(sorted(store.named(sites), key=lambda row: row.name), SiteInvalid)
         self._keeper = keeper if len(sites) >= MIN_MASKED and self._peers is None else None
 
@@ -108,6 +111,8 @@ class Questions:
 
     def tally(self, question: TallyQuestion) -> Int64:
         """Return the sum of all sites' answers."""
+        # `fewest` is the number of all sites, so that no sum of only some of them can be unmasked. Each question has a
+        # new nonce, and so new masks.
         masks: Masks | PeerMasks | None = None
         if self._peers is not None:
             masks = PeerMasks(
@@ -138,6 +143,7 @@ class Questions:
     ) -> tuple[SiteTerms, Sequence[SiteOutcome]]:
         """Give all sites one question, wait for them, and return the question's terms and their outcomes."""
         now = time.time()
+        # Sites take work only as a round of a run, so the question poses as the first round of a new one.
         name = fresh_run_id("describe", datetime.now(UTC))
         terms = SiteTerms(
             work=work, task=self._task, run_id=name, round=1, sites=self._sites, masks=masks, question=question
@@ -156,9 +162,12 @@ class Questions:
         while not all(one.has_ended for one in outcomes_of(self._store, terms)) and time.time() < now + self._seconds:
             self._pause()
         outcomes = outcomes_of(self._store, terms)
+        # `failure` is an error's name and its sentence. The sentence is written for runs, whose option has another
+        # name.
         if failed := by_cause(
             (one.site, one.failure[1].replace("--device-wait", "--wait")) for one in outcomes if one.failure is not None
         ):
+            # With this refusal, a site's policy does not let it share statistics.
             if any(one.result is not None and one.result.refusal == "shares" for one in outcomes):
                 raise SitesFailed(f"not all sites have answered: {failed}. {FROM_BOUNDS.format(task=self._task)}")
             others = (

@@ -101,6 +101,8 @@ def check_task(
         DataFileInvalid: they cannot be read, do not fit the task, or are too few for the policy.
     """
     rules = policy.tasks[task]
+    # The data are read first. The rest of the function collects the notes, with those on the reading first. `as_placed`
+    # makes them name the policy's place, and not the local copy.
     folder, _ = open_data(task, rules)
     notes = list(_warnings(policy, rules, spec))
     try:
@@ -121,6 +123,7 @@ def check_task(
     elif examples is None:
         notes.insert(0, unread)
     else:
+        # The policy's minimums count `people`: single examples, unless `persons` groups them by person or by recording.
         unit = rules.read.name_counted(are_grouped=examples.persons is not None)
         if examples.people < rules.min_examples:
             counted = "training examples" if examples.persons is None else f"{unit} to train on"
@@ -161,6 +164,7 @@ def _notes_on_size(policy: SitePolicy, rules: TaskPolicy, examples: ClientExampl
     suggested = None if examples is None else suggest_size(rules, examples)
     if declared is None and policy.max_example_epsilon is not None:
         yield exact_count_words(suggested)
+    # The declared number is used in place of the exact one, which would reveal something. A factor of two is accepted.
     if declared is not None and examples is not None and not declared / 2 <= examples.people <= declared * 2:
         yield (
             f"declared_examples is {declared:,}, which is far from the data, so steps have the wrong length: "
@@ -189,6 +193,8 @@ def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tupl
         DataFileInvalid: the task has no program, and its data cannot be read as tables.
     """
     is_shared = "statistics" in rules.shares
+    # `columns_of` fills this with the columns that it leaves out, each with the reason. Without a program, the tables
+    # are read even if nothing is shared, because that is then the only check of the data.
     withheld = dict[str, str]()
     if spec is not None and not is_shared:
         return None, []
@@ -222,7 +228,10 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
         masked = describe_masking(policy)
     noise = [f"by DP-SGD within epsilon {policy.max_example_epsilon:g}"] if policy.max_example_epsilon else []
     noise += [f"with noise within epsilon {policy.max_epsilon:g}"] if policy.max_epsilon else []
+    # Such a run first measures how the inputs and labels have to be scaled.
     scales = spec is not None and spec.has_dp_sgd and policy.max_example_epsilon is not None
+    # With a budget for examples, the layer of `Linear` is trained by DP-SGD, so updates leave, and not a learner's
+    # sums.
     if spec is not None and trains_layer(policy, spec):
         spec = spec.model_copy(update={"learner": None})
     size = "" if spec is None else f" of {spec.exchanged(spec.client).parameters:,} numbers"
@@ -262,6 +271,7 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
         f"their counts and sums {masked}",
         "loss": ", ".join(["the training loss", *(spec.trainer.train_metrics if spec and spec.trainer else ())]),
     }
+    # Exact sums have no noise, so they are not listed for a site with a budget.
     if not noise:
         sums = "a learner's" if spec is None or spec.learner is None else f"{spec.learner.sums:,}"
         sentences["sums"] = f"{sums} exact sums over the training examples in each round, {masked}"
@@ -283,6 +293,7 @@ def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> I
         yield uncovered
     if spec is None or spec.trainer is None or policy.max_example_epsilon is None:
         return
+    # Nothing keeps the trainer from taking part under the budget, so its own code adds the noise.
     if find_task_obstacle(spec) is None:
         yield (
             f"The privacy budget trusts {spec.trainer.file}: read whether its train clips each example's gradient, "

@@ -26,6 +26,7 @@ def find_kms_keys(owner: Connection, rules: TaskPolicy, most: int | None = None)
     Asking for it needs no right on the key.
     """
     s3 = owner.client("s3")
+    # The data of a site in an account are always in S3. The empty texts are only for the type.
     bucket, prefix = rules.in_s3 or ("", "")
 
     def fetch_key_id(name: str) -> Any:

@@ -15,7 +15,8 @@ from edgetrain.sdk.sites.homes import PRIVATE, Server
 def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Terms:
     """Return the terms that a policy gives a task.
 
-    Raises `SiteInvalid` if the policy is invalid, lacks the task, or names an AWS account.
+    With `no_metrics`, the device shares no metrics, even if the policy allows that. Raises `SiteInvalid` if the policy
+    is invalid, lacks the task, or names an AWS account.
     """
     policy = read_policy(file)
     beside = file.absolute().parent
@@ -23,6 +24,7 @@ def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Ter
         raise SiteInvalid(f"{file} is for a site in account {policy.account}: expected a policy without an account")
     if task not in policy.tasks:
         raise SiteInvalid(f"{file} has no task {task}: expected one of {', '.join(policy.tasks)} (--task)")
+    # The device keeps its audit log where a site on a server would: in a hidden folder next to the policy.
     home = Server(policy, beside).folder
     home.parent.mkdir(exist_ok=True, mode=PRIVATE)
     return Terms(task, policy, home, no_metrics)

@@ -13,8 +13,9 @@ from edgetrain.contracts import Asked, SitePolicy, SiteStep
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.folder import DurableFolder
 
-#: Beside a server's policy: its key, its work in progress and its audit log.
+#: The folder next to a server's policy, with its key, its work in progress and its audit log.
 STATE_FOLDER: Final = ".edgetrain-site"
+# The mode of that folder: only its owner may enter it.
 PRIVATE: Final = 0o700
 
 
@@ -46,19 +47,20 @@ class Server:
     def __init__(self, policy: SitePolicy, beside: Path) -> None:
         self.policy_in_force = policy.sha256
         self._beside = beside
+        # A device's policy need not have a name.
         self.folder = beside / STATE_FOLDER / (policy.name or "device")
 
     @cached_property
     def store(self) -> ObjectStore:
-        """See `Home`."""
+        """The site's folder. Its private parent is created on first use."""
         self.folder.parent.mkdir(exist_ok=True, mode=PRIVATE)
         return DurableFolder(self.folder)
 
     def tell_courier(self, request: SiteStep) -> Asked:
-        """See `Home`."""
+        """Run the courier, which has the site's keys and talks to the operator, in this process."""
         return Courier(self.store, UrllibHttp()).serve(request)
 
     @contextmanager
     def data(self) -> Iterator[OpenData]:
-        """See `Home`."""
+        """Yield what opens a task's data where they are. Relative paths begin at the policy's folder."""
         yield in_folders(self._beside)

@@ -59,12 +59,12 @@ class InAccount:
 
     @cached_property
     def store(self) -> ObjectStore:
-        """See `Home`."""
+        """The site's bucket. Raises `NotDeployed` if its stack is missing."""
         return S3ObjectStore(self.connection.client("s3"), self._output("Bucket"))
 
     @property
     def policy_in_force(self) -> str | None:
-        """See `Home`."""
+        """The SHA-256 of the policy with which the stack was deployed; None if it is not deployed."""
         return self._outputs().get(f"{SITE_OUTPUT_PREFIX}Policy")
 
     @property
@@ -81,11 +81,12 @@ class InAccount:
         )
 
     def tell_courier(self, request: SiteStep) -> Asked:
-        """See `Home`."""
+        """Invoke the site's courier, the function that has its keys and talks to the operator."""
         payload = json.dumps(
             {
                 **request.model_dump(exclude={"policy"}),
                 "policy": json.loads(request.policy.as_deployed()),
+                # The function by which the operator wakes the site. The step `join` needs its ARN.
                 "wake": self._output("Wake"),
             }
         )
@@ -93,6 +94,7 @@ class InAccount:
             reply = self.connection.client("lambda").invoke(FunctionName=self._output("Courier"), Payload=payload)
         if "FunctionError" in reply:
             fault = json.loads(reply["Payload"].read())
+            # The deployed function does not know a step or a field of this request.
             if fault.get("errorType") == "ValidationError":
                 raise SiteInvalid(f"an earlier version of Edgetrain has deployed the site: run {self.how_to_deploy}")
             kind = SiteInvalid if fault.get("errorType") == SiteInvalid.__name__ else TransientError
@@ -101,7 +103,10 @@ class InAccount:
 
     @contextmanager
     def data(self) -> Iterator[OpenData]:
-        """See `Home`. The data may have only the keys that the policy names. The copies are deleted afterwards."""
+        """Yield what copies a task's data from S3 to this machine. The copies are deleted afterwards.
+
+        The data may be encrypted only with the keys that the policy names.
+        """
         s3 = self.connection.client("s3")
         remedies = Remedies(
             bucket=f"expected a bucket of account {self._account} that you may read",
@@ -153,11 +158,13 @@ class InAccount:
                 f"the site's trial of reading its data did not finish ({cause}): "
                 f"see execution {attempt} of its state machine"
             )
+        # A trial stores an output only if the reading has failed. The reason is in the notes for the owner.
         if find_output(self.store, attempt) is not None:
             raise DataFileInvalid(read_record(self.store, layout.notes(attempt), SiteNotes).notes[0])
 
     def _check_region(self, s3: Any, rules: TaskPolicy) -> None:
         bucket, _ = rules.in_s3 or ("", "")
+        # S3 returns no location for a bucket in us-east-1.
         region = s3.get_bucket_location(Bucket=bucket).get("LocationConstraint") or "us-east-1"
         if region != s3.meta.region_name:
             raise DataFileInvalid(

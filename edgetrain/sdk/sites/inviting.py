@@ -51,6 +51,7 @@ def invite(
     """
     check_epsilon(epsilon)
     sites = site_store(session)
+    # This checks the arguments, and returns the account's number.
     number = check_invitation(sites, name, account, len(tasks))
     api = session.federation.outputs.api_url
     if api is None:

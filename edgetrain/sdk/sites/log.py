@@ -40,6 +40,8 @@ def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str] | None =
 
     `noted` may have the keys of all stored notes, which saves a request for each record without any.
     """
+    # No notes are stored under the empty name. `not accepted` means that the operator has refused an answer, whose own
+    # record has the notes already.
     attempt = "" if record.about is None or record.event == "not accepted" else record.about.attempt
     found = [
         find_record(store, key, SiteNotes) or SiteNotes()
@@ -56,6 +58,7 @@ def newest_programs(store: ObjectStore) -> dict[str, tuple[AuditedWork, TaskSpec
     The `task.json` is None if the site's copy has expired.
     """
     newest: dict[str, AuditedWork] = {}
+    # The log is read newest first. Records of a device's shared counts are skipped, so that they cannot fill the limit.
     for record in itertools.islice((one for one in AuditLog(store).records() if one.counts is None), LOOKED_AT):
         if record.about is not None and record.about.program is not None and record.event != "not accepted":
             newest.setdefault(record.about.task, record.about)

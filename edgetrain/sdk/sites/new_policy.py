@@ -41,15 +41,18 @@ def write_first_policy(
 ) -> None:
     """Write the policy for an invitation, and the invitation itself if it is not a file.
 
-    For `epsilon` see `edgetrain.new_site`.
+    `epsilon` is the privacy budget for each example. None takes the invitation's proposal, and False means no budget. A
+    function gets the proposal, and returns the budget or None.
 
     Raises:
-        SiteInvalid: see `edgetrain.new_site`.
+        SiteInvalid: the invitation is invalid or has expired, `data` or `epsilon` does not fit, or the file exists or
+            cannot be written.
     """
     invitation = given if isinstance(given, Invitation) else read_invitation(given)
     check_current(invitation, now)
     check_api_url(invitation.api)
     saved = given if isinstance(given, Path) else file.with_name(f"{invitation.name}.json")
+    # A single place is for the first task. If the invitation has more, the check below asks for theirs.
     named = data if isinstance(data, Mapping) else dict.fromkeys(list(invitation.tasks)[:1], data)
     if named.keys() != invitation.tasks.keys():
         wanted = " ".join(f"--data {task}=PLACE" for task in invitation.tasks)
@@ -71,6 +74,7 @@ def write_first_policy(
     budget = None if chosen is False else chosen
     check_epsilon(budget)
     beside = os.path.relpath(saved.absolute(), file.absolute().parent)
+    # The policy is made twice. A first one says how to read the data, and the final one adds their sizes and keys.
     text_of = partial(first_policy, invitation, beside, places, epsilon=budget and float(budget))
     policy = policy_of(tomllib.loads(text_of()), "the new policy")
     sizes = _count_sizes(policy, invitation, file.parent, data_dir, say) if budget else {}

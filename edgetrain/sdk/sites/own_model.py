@@ -77,6 +77,7 @@ def _stage_trees(spec: TaskSpec, weights: bytes) -> Callable[[Path], None]:
         files = {
             keys.SPEC_FILE: f"{spec.model_dump_json(indent=2)}\n".encode(),
             keys.WEIGHTS_FILE: weights,
+            # Trees are exported from their weights, so no earlier file is needed.
             keys.MODEL_FILE: remake_model_file(b"", spec, decode(weights)),
         }
         write_files(folder, files)

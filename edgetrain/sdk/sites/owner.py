@@ -203,6 +203,7 @@ class Site:
 
     def pause(self) -> None:
         """Refuse all work from now on, also work in progress."""
+        # The site is paused while this object exists.
         self._home.store.put(layout.PAUSED, b"")
         self._record("paused")
 
@@ -236,6 +237,7 @@ class Site:
         chosen = task or (next(iter(tasks)) if len(tasks) == 1 else None)
         if chosen is None or chosen not in tasks:
             raise SiteInvalid(f"the task is {task!r}: expected one of {', '.join(tasks)} (--task)")
+        # The phases are: find the program, show and add what the policy lacks for it, and store the approval.
         if program is None:
             work, spec = newest_programs(self._home.store).get(chosen, (None, None))
             if work is None or work.program is None:
@@ -416,6 +418,7 @@ class Site:
         rules = self.policy.tasks[task]
         programs, specs = self._programs()
         spec = specs[task] if programs.get(task) == program else None
+        # This is the program's `task.json`, or else a text that says why there is none.
         described = spec or self._fetch_spec(task, program)
         if isinstance(described, TaskSpec):
             return list_needs(self.policy, rules, described)
@@ -450,6 +453,7 @@ class Site:
             self._note(f"{SUMS}.")
         if (uncovered := describe_uncovered(self.policy, added)) is not None:
             self._note(f"{uncovered}.")
+        # Only a device's policy names no API.
         if self.policy.api is None:
             self._note("A device follows that after its next start.")
         self._note_changes()
@@ -475,6 +479,7 @@ class Site:
     def _declare(self) -> None:
         """Let a site that has joined, and that applies this policy, tell the operator what a run must bring."""
         if self._home.policy_in_force == self.policy.sha256 and membership.has_joined(self._home.store):
+            # Without a code, `join` only repeats the site's declaration.
             self._home.tell_courier(SiteStep(step="join", policy=self.policy))
         self._note_changes()
 
@@ -503,6 +508,7 @@ class Site:
             self._note(f"The programs that you have seen cannot be noted ({error}): approve only by a hash.")
 
     def _note_changes(self) -> None:
+        """Tell the owner if the site's stack was deployed with another policy than the file has now."""
         if isinstance(self._home, InAccount) and self._home.policy_in_force not in (None, self.policy.sha256):
             self._note(
                 f"{self.file} has changed, and the site still has the earlier policy: run {self._home.how_to_deploy}."

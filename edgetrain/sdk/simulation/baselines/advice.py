@@ -21,6 +21,7 @@ from edgetrain.tasks.base import Task
 Changes = Mapping[str, str | int | float | None]
 #: The fields of a run's input that replace a task's own way to train.
 TRAINING: Final = ("client", "strategy", "local_layers")
+# The most clients in a round that an advice proposes.
 MAX_COHORT: Final = 100
 
 
@@ -45,6 +46,7 @@ def list_advice(
         given: The names of the options that the user has set.
         can_regenerate: Whether a new task from these data would train with `fedsgd`.
     """
+    # The run's strategy gives each client its own model already.
     if found.is_personal:
         return
     if found.pooled.outcome == "better" and spec.learner is None:
@@ -54,11 +56,13 @@ def list_advice(
     is_on_own_tests = bool(found.alone.clients)  # test clients get no personal model
     if found.alone.outcome == "better" and is_on_own_tests and not run.input.personal:
         text = "Clients do better alone, so try a personal model for each:"
+        # A weight's name without its last part is its layer's. The parts are separated by slashes, or else by dots.
         layers = [
             *dict.fromkeys(tensor.name.rpartition("/" if "/" in tensor.name else ".")[0] for tensor in spec.learned)
         ]
         if find_personal_obstacle(spec) is None:
             yield text, {"personal": True}
+        # The task cannot have the local step, so each client is advised to keep its own last layer.
         elif len(layers) > 1:
             yield text, {"local_layers": layers[-1]}
     if found.new_client.outcome == "worse" and not found.new_client.is_due_to_size:
@@ -90,6 +94,7 @@ def advise_trees(trees: Baseline, spec: TaskSpec, task: str, options: Mapping[st
         metric = spec.score
         score, run = (format_metric(metric, one[metric]) for one in (trees.metrics, trees.federated))
         dropped = [name for name, value in options.items() if value is not None and name not in ("seed", "personal")]
+        # The dropped options get None, which leaves them out.
         changes = {**dict.fromkeys(dropped), "task": task, "model": Trees.name}
         text = (
             f"Boosted trees do better on the same test examples: their {metric} is {score}, "
@@ -105,17 +110,20 @@ def _approach_pooled(
     start = "To come closer to pooled data, try"
     defaults = spec.run_defaults
     if can_regenerate and not spec.has_fedsgd:
+        # The new task gets the first number from 2 that no file has. The name is cut so that it stays a valid id.
         name = next(
             one for one in (f"{run.task[:50]}{number}" for number in count(2)) if not Path(f"{one}.py").exists()
         )
         changes = {**_leave_out(given, (*TRAINING, "rounds", "clients_per_round")), "task": name}
         return f"{start} a newly generated task, whose clients take one step in a round:", changes
     if defaults is not None:
+        # The user's number of rounds is dropped only if the task's own is larger.
         is_short = run.input.rounds < (defaults.fedsgd or defaults).rounds
         if without_options := _leave_out(given, (*TRAINING, "rounds") if is_short else TRAINING):
             return f"{start} the task's own settings:", without_options
     if run.input.clients_per_round < (cohort := min(found.clients, MAX_COHORT)):
         return f"{start} more clients in a round:", {"clients_per_round": cohort}
+    # The three options that are left out could end the run early. ADR 72 has the trial of three times the rounds.
     return f"{start} more rounds:", {
         **_leave_out(given, ("target", "budget_dollars", "patience")),
         "rounds": min(3 * run.input.rounds, limits.MAX_ROUNDS),

@@ -33,12 +33,14 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     The margin of their difference comes from leaving out one group at a time.
     """
     name = spec.score
+    # [groups, 2, numbers], with the baseline's model first and the run's second.
     tallies = np.array(pairs)
     metric = metric_of(name)
     baseline, run = (metrics_of(spec, total) for total in tallies.sum(0))
     if name not in baseline or name not in run:
         return Baseline(reason=f"{name} cannot be computed over these test examples")
 
+    # By how much the baseline is better on these groups. For an error, less is better.
     def compute_lead(groups: Array) -> float:
         first, second = (metrics_of(spec, total).get(name, math.nan) for total in tallies[groups].sum(0))
         return second - first if metric.is_error else first - second
@@ -47,9 +49,12 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     lead = compute_lead(np.arange(len(pairs)))
     is_enough = len(pairs) > 1 and examples >= MIN_EXAMPLES
     margin = compute_margin(compute_lead, np.arange(len(pairs))) if is_enough else math.nan
+    # An error has the unit of the labels, so what is small depends on its size. An error rate is treated as a score.
     small = SMALL_ERROR * abs(run[name]) if metric.is_error and not metric.is_share else SMALL_SCORE
     row = Baseline(metrics=baseline, federated=run, examples=examples, outcome="unclear")
     if not math.isfinite(margin):
+        # Without a margin, the only conclusion is for a learner: its sums are exact, so equal tallies show the same
+        # model.
         is_same_model = np.array_equal(tallies[:, 0], tallies[:, 1]) and spec.learner is not None
         return row.model_copy(update={"outcome": "similar"}) if is_same_model else row
     if name == "balanced_accuracy":
@@ -82,6 +87,7 @@ def compare_personal(spec: TaskSpec, found: Mapping[str, list[Pair]], switched: 
         found: Each client's cross-fitted tallies.
         switched: The clients that have left the run's model in the end.
     """
+    # `row` has all clients' personal models, and `delivered` has ties for the clients that keep the run's.
     row, delivered = (
         compare_tallies(spec, [pair for pairs in tallies.values() for pair in pairs])
         for tallies in (found, keep_run(found, except_for=switched))
@@ -126,5 +132,6 @@ def count_gains(spec: TaskSpec, clients: Sequence[Sequence[Pair]]) -> dict[str, 
         baseline, run = (
             metrics_of(spec, total, only_defined=True).get(name, math.nan) for total in np.sum(pairs, axis=0)
         )
+        # By how much the run's model is worse than the baseline's at this client. NaN is neither below nor above 0.
         losses.append(metric_of(name).worsening(run, baseline))
     return {"gaining": sum(loss < 0 for loss in losses), "losing": sum(loss > 0 for loss in losses)}

@@ -75,6 +75,8 @@ class FinishedRun:
             return False
         if record.learner is not None:
             return True
+        # A network counts as pooled only by default, with the task's own `fedsgd` and no option that changes training.
+        # `statistics` are moving means and variances, which are not sums of gradients.
         if self.is_asked or defaults is None or defaults.fedsgd is None or self.facts.spec.statistics:
             return False
         given = {name for name, value in self.options.items() if value is not None}
@@ -102,6 +104,7 @@ def is_default(run: FinishedRun, reporter: Reporter) -> bool:
     if is_forecast(run.facts.spec) and len(run.facts.data.clients) == 1:
         return False
     examples = sum(member.num_examples for member in run.facts.data.clients)
+    # `seen` is an example after the frozen layers, which is the form in which it is pooled.
     if examples > MAX_EXAMPLES or examples * run.facts.spec.seen.size > MAX_INPUTS:
         reporter.note(
             f"With {examples:,} examples, the run is compared with pooled data and clients alone only if you "
@@ -134,6 +137,8 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
     """
     record = run.facts.record
     personal = ["personal"] if record.input.personal else []
+    # Each row begins as interrupted, and stays so if Ctrl-C comes before it is measured. The block below measures the
+    # rows, and the rest of the function adds the conclusion and the advice.
     by_name = dict.fromkeys(("federated", *personal, "pooled", "alone", "new_client"), INTERRUPTED)
     if not has_all_rows:
         by_name |= dict.fromkeys(("pooled", "alone", "new_client"), NOT_ASKED)
@@ -174,6 +179,8 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
             for done, name in enumerate(wanted, 1):
                 by_name[name] = _attempt(steps[name])
                 count(done, len(wanted))
+            # A learner begins with few clients. If they decide nothing, both rows that use this sample are measured
+            # again.
             if by_name["alone"].outcome == "unclear" and rows.enlarge_sample():
                 by_name |= {name: _attempt(steps[name]) for name in (*personal, "alone")}
             if by_name["alone"].outcome == "unclear" and rows.can_test_more_clients():
@@ -235,6 +242,7 @@ def _advise(run: FinishedRun, table: Baselines) -> Iterator[Advice]:
     can_regenerate = run.has_owners and spec.has_table_defaults and origin is not None and origin.kind == "clients"
     given = [name for name, value in run.options.items() if value is not None]
     for text, changes in list_advice(table, run.facts.record, spec, given, can_regenerate=can_regenerate):
+        # These three are left out of the check: the first two are not options of a run, and the id is taken.
         options = {
             name: value
             for name, value in {**run.options, **changes}.items()
@@ -242,6 +250,7 @@ def _advise(run: FinishedRun, table: Baselines) -> Iterator[Advice]:
         }
         try:
             wanted = compose(spec.task, options, metric=table.metric)
+            # The call only checks. It cannot check an input that still names a strategy's file.
             if wanted.strategy_file is None:
                 check_run(StoredContext(run.stores, None, is_simulated=True), wanted.input)
         except EdgetrainError as error:

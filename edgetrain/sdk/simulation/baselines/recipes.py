@@ -31,6 +31,8 @@ def list_pooled(run: RunRecord, spec: TaskSpec, rounds: int, examples: int) -> l
     of_run = _follow_run(run, spec, rounds)
     cohort = run.input.clients_per_round
     if spec.has_table_defaults:
+        # The candidates for a table are one epoch in a round, several epochs if the examples are few, and the run's own
+        # single steps if it takes such. The longest training in epochs is last, and callers rely on that.
         lengths = sorted({1, min(MAX_EPOCHS, ceil(ROUND_EXAMPLES / examples))})
         settings = (
             spec.client.changed({"epochs": epochs, "schedule": Schedule(name="cosine", final=0)}) for epochs in lengths
@@ -55,6 +57,8 @@ def list_pooled(run: RunRecord, spec: TaskSpec, rounds: int, examples: int) -> l
         and not of_run.client.full_batch
         and of_run.client.batch_size < examples
     ):
+        # A pooled round uses all clients' examples, and a round of the run only those of its cohort. So that share of
+        # the rounds is enough, but at least `ROUNDS` are trained if the run had as many.
         rounds = max(min(rounds, ROUNDS), ceil(rounds * cohort / (run.clients or cohort)))
     return [Recipe(of_run.input, of_run.client, rounds, of_run.is_local)]
 
@@ -73,5 +77,6 @@ def _follow_run(run: RunRecord, spec: TaskSpec, rounds: int) -> Recipe:
         seed=run_input.seed,
         max_abs_delta=run_input.max_abs_delta,
     )
+    # `proximal_mu` pulls a client towards the shared model, which a single owner does not have.
     client = merged_settings(run_input, spec.client).changed({"proximal_mu": 0.0})
     return Recipe(plain, client, rounds, is_local=not run_input.strategy.has_server_optimizer)

@@ -120,15 +120,18 @@ class Rows:
         self._index = side.index
         self._members = {member.client: member for member in side.index.clients}
         self._tests = [test for test in side.index.client_tests if test.client in self._members]
+        # If half of the test set has chosen the run's round, only the other half gives the metrics.
         self._test_part = TEST_HALF if side.run.divides_test_set else slice(None)
         self.is_personal = side.run.client.is_personal and bool(self._tests)
-        #: By client: the model that the local step has trained alone, and the personal model's tallies by group.
-        #: A learner's models are small, and are kept for a larger sample.
+        #: By client: the model that was trained alone, and the personal model.
+        #: Only a learner's are kept, because they are small, and are needed again for a larger sample.
         self._trained_alone: dict[str, Tensors] = {}
         self._personal: dict[str, PersonalModel] = {}
         self._is_enlarged = False
+        # By client: the pairs of tallies of its personal model, and of the one that it has trained alone.
         self._of_personal: dict[str, list[Pair]] = {}
         self._of_alone: dict[str, list[Pair]] = {}
+        # Whether the run is measured on each client's test set, and not on one common set.
         self._is_by_client = self.is_personal or (side.spec.reads_own_data and not has_public_test(side.index))
 
     def measure_federated(self) -> Baseline:
@@ -149,6 +152,7 @@ class Rows:
             return Baseline(metrics=metrics, federated=metrics, examples=examples)
         if not self._tests:
             return Baseline(reason="there are no test examples")
+        # Only the run's side of the comparison is used, which has the clients' own models if there are any.
         row = self._compare_on_clients(self._weights)
         return row.model_copy(update={"metrics": row.federated, "margin": None, "outcome": None})
 
@@ -159,6 +163,7 @@ class Rows:
         if self._spec.reads_own_data:
             return Baseline(reason="the trainer reads its own data, which Edgetrain cannot join")
         model = self._weights
+        # A learner's model of all clients is exactly the pooled one, so nothing is trained for it.
         if not (self._is_pooled and self._spec.learner):
             examples = join_examples([self._side.read(member) for member in self._index.clients])
             if self._is_pooled:
@@ -176,6 +181,8 @@ class Rows:
 
     def _compare_on_test_set(self, program: Program, model: Tensors) -> Baseline:
         test = self._test_set
+        # If whole clients are the test set, each row has its client's number, and a client's rows stay in one group.
+        # Otherwise the rows are dealt out in turn.
         owners = self._index.test_row_clients[self._test_part]
         groups = np.unique(owners, return_inverse=True)[1] if owners else np.arange(len(test[0]))
         row = compare_tallies(self._spec, self._tally(program, model, self._weights, test, groups % GROUPS))
@@ -188,6 +195,7 @@ class Rows:
 
         Federating would give the same ones.
         """
+        # As in a generated task for trees: thresholds replace the weights of classes, and the trees have version 2.
         weights, thresholds = replace_class_weights(self._spec.class_weight, self._spec.thresholds)
         as_generated = self._spec.model_copy(update={"class_weight": weights, "thresholds": thresholds})
         try:
@@ -199,12 +207,14 @@ class Rows:
         members = self._index.clients
         spec = self._spec
         seed = self._run.input.seed
+        # The probability with which a row is used. From 1 on, all are.
         share = MAX_TREE_NUMBERS / (sum(one.num_examples for one in members) * (spec.x.size + len(spec.labels)))
         rng = np.random.default_rng(seed)
         first = program.learner.make_initial_model()
         x, y = join_examples(
             [select_rows(self._side.read(one), rng.random(one.num_examples) < share) for one in members]
         )
+        # `[0]` drops the number of finished rounds.
         model = train_alone(program, first, x, y, spec.client, program.learner.rounds, seed=seed, client="pooled")[0]
         return self._compare_on_test_set(program, model)
 
@@ -220,6 +230,7 @@ class Rows:
         recipe = choose_alone(self._run, self._spec, self._rounds)
         pairs_by_client = self._of_alone
         tests, groups = self._sample_alone(self._tests)
+        # The own models on other clients' rows, which can be compared with the verdict's result for new clients.
         for_others: list[Tally] = []
         for test in tests:
             model = self._trained_alone.pop(test.client, None)
@@ -239,7 +250,8 @@ class Rows:
     def _sample_alone(self, tests: Sequence[ClientData]) -> tuple[Sequence[ClientData], int]:
         """Return the test sets of the clients that get their own model, and the number of groups for each test set."""
         sample = self._sample(tests, self._count_clients_alone(tests))
-        # The clients of a sample stand for the others, so each is one group.
+        # The clients of a sample stand for the others, so each is one group. If all clients are measured, their
+        # examples are divided into about `GROUPS` groups in all.
         return sample, ceil(GROUPS / len(sample)) if len(sample) == len(tests) else 1
 
     def enlarge_sample(self) -> bool:
@@ -272,6 +284,8 @@ class Rows:
             of_run = (
                 self._adapt(of_run, (personal.tested.x, dict(personal.tested.y))) if personal.tested.size else of_run
             )
+            # The tested examples are dealt into groups in turn, as in `_tally_client`, so that both rows have the same
+            # groups.
             parts = [
                 np.arange(first, personal.tested.size, groups) for first in range(min(groups, personal.tested.size))
             ]
@@ -293,6 +307,7 @@ class Rows:
         if not self._of_personal or self._of_personal.keys() != self._of_alone.keys():
             return None
         pairs = [
+            # The first tally of each pair is that of the row's own model.
             (personal[0], alone[0])
             for client, groups in self._of_personal.items()
             for personal, alone in zip(groups, self._of_alone[client], strict=True)
@@ -328,6 +343,7 @@ class Rows:
         if self._is_thorough and not is_first_look:
             return self._max_alone
         wanted = 2 * MIN_EXAMPLES if is_first_look else ALONE_TEST_EXAMPLES
+        # The number of clients that have `wanted` test examples together, by their mean size.
         needed = wanted * len(tests) // sum(test.num_examples for test in tests)
         if self._is_enlarged and needed >= NEARLY_ALL * len(tests):
             needed = len(tests)
@@ -343,8 +359,11 @@ class Rows:
             return Baseline(reason=reason)
         recipe = Recipe(self._run.input, self._run.client, self._rounds)
         pairs_by_client = dict[str, list[Pair]]()
+        # The same models at clients that did take part. They show how much of a loss is due to having fewer examples.
         known = list[Pair]()
         order = np.random.default_rng(self._run.input.seed).permutation(len(self._tests))
+        # Each fold is a set of clients that is left out. With many clients, the folds are smaller parts of them, and
+        # the loop ends as soon as enough clients and examples have been new.
         for fold in np.array_split(order, min(len(order), MAX_FOLDS, max(MIN_FOLDS, len(order) // MIN_NEW))):
             new = {self._tests[at].client: self._tests[at] for at in fold[:MAX_TESTED]}
             others = ((name, self._side.read(member)) for name, member in self._members.items() if name not in new)
@@ -403,6 +422,7 @@ class Rows:
         name = self._spec.score
         sign = 1 if metric_of(name).is_error else -1
         metrics = metrics_on(self._side.program, model, *examples)
+        # A model without the score ranks last, and the loss breaks ties.
         return sign * metrics.get(name, sign * inf), metrics["loss"]
 
     def _choose_recipe(self, recipes: Sequence[Recipe], examples: Examples) -> Recipe:
@@ -428,6 +448,7 @@ class Rows:
         return np.asarray(rng.permutation(sum(sizes)) % VALIDATION == 0)
 
     def _sample(self, tests: Sequence[ClientData], most: int) -> Sequence[ClientData]:
+        # The round number is always 0, so a larger sample of the same clients contains a smaller one.
         return select_uniform_sample(tests, min(most, len(tests)), self._run.input.seed, 0)
 
     def _compare_on_clients(self, model: Tensors) -> Baseline:
@@ -448,6 +469,7 @@ class Rows:
         return self._tally(self._side.program, model, of_run, examples, np.arange(len(examples[0])) % groups)
 
     def _adapt(self, model: Tensors, examples: Examples) -> Tensors:
+        """Give a model the moving means and variances of these examples, if the run's clients keep their own."""
         return adapt_norm_statistics(self._run, self._side.program, dict(model), examples)
 
     def _tally(
@@ -456,6 +478,7 @@ class Rows:
         """Measure both models on each group of examples. A trainer's own data stay whole."""
 
         def measure(runner: Program, weights: Tensors, part: Examples) -> Tally:
+            # `after_round` only tells a trainer's own data which round's model is measured.
             return tally_of(runner, weights, after_round(part[0], self._rounds), part[1])
 
         parts = (

@@ -41,7 +41,8 @@ from edgetrain.storage.base import write_record
 class Recipe:
     """How a model is trained: with this run input and these client settings, for `rounds` rounds.
 
-    With `is_local`, a single client can do that without a server. For `stops_early`, see `train_alone`.
+    With `is_local`, a single client can do that without a server. With `stops_early`, a learner on few examples
+    leaves out the rounds that hardly lower its loss.
     """
 
     input: RunInput
@@ -83,6 +84,7 @@ class SideRuns:
 
     def _convert(self, examples: Examples) -> Examples:
         x, y = examples
+        # `features_of` returns a function from row numbers to their features, which is asked for all rows.
         return examples if self._backbone is None else (self._backbone.features_of(as_array(x))(np.arange(len(x))), y)
 
     def train(self, recipe: Recipe, client: str, examples: Examples) -> Tensors:
@@ -113,6 +115,7 @@ class SideRuns:
     def federate(self, recipe: Recipe, clients: Iterable[tuple[str, Examples]]) -> Tensors:
         """Return the global model of these clients, which the steps of a run compute in a temporary folder."""
         run_id = self.run.run_id
+        # Whichever program the clients ask for, they get this one, which takes the examples as `read` returns them.
         programs = HoldingCache(lambda *_: self.program)
         with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
             runs = TidyFolder(Path(folder, "runs"))
@@ -144,8 +147,10 @@ class SideRuns:
         sizes = [member.num_examples for member in members]
         fitted = {
             "clients_per_round": min(recipe.input.clients_per_round, len(members)),
+            # A pooled owner may have more examples than the run allows. The limit rises to the next power of two.
             "max_examples": max(recipe.input.max_examples, 1 << (max(sizes) - 1).bit_length()),
             "secure_aggregation": False,
+            # Both become None, because the run's values may not fit these clients.
             **dict.fromkeys(("cohort", "min_clients")),
         }
         first = make_first_global_model(self._first, self.spec.exchanged(recipe.client))
@@ -154,9 +159,11 @@ class SideRuns:
             "client": recipe.client,
             "initial_sha256": stores.runs.put_once(keys.global_model(self.run.run_id, 0), first).stored.sha256,
             "clients": len(members),
+            # It stays None unless the run's strategy needs the total.
             "examples": self.run.examples and sum(sizes),
             "masks": None,
             "learner": self.spec.learner,  # a private run of `Linear` has none
         }
         write_record(stores.runs, keys.run_record(self.run.run_id), self.run.model_copy(update=changes))
+        # The steps find the index in this cache, so it need not be stored.
         stores.indexes[self.run.index_key] = self.index.model_copy(update={"clients": tuple(members)})
