@@ -23,7 +23,10 @@ DIALECT = "https://json-schema.org/draft/2020-12/schema"
 
 
 def schemas() -> dict[str, dict[str, Any]]:
-    """Return file name -> schema. All fields are required, because null fields are printed as well."""
+    """Return file name -> schema.
+
+    A field that is printed even if it is null is required. Only those that may be left out of a document are not.
+    """
     return {
         f"{name}.schema.json": {"$schema": DIALECT, **document.model_json_schema(mode="serialization")}
         for name, document in (
