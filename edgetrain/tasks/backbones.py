@@ -143,9 +143,14 @@ def motion(
             that fits better.
         clip: Whether readings beyond 50 deviations are clipped. False compresses large readings instead, which suits a
             scale that may be far off, such as that of a small sample.
-    """
-    from edgetrain.tasks.pretrained.motion import build_network
 
+    Raises:
+        TaskInvalid: the window has fewer than 4 samples.
+    """
+    from edgetrain.tasks.pretrained.motion import MIN_LENGTH, build_network
+
+    if length < MIN_LENGTH:
+        raise TaskInvalid(f"backbones.motion got windows of {length} samples: expected at least {MIN_LENGTH}")
     return build_network(length, means, deviations, trends=trends, clip=clip)
 
 

@@ -128,7 +128,7 @@ def _find_equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str
         return None
     # The trial uses a new metric, so that the state of the user's object does not change.
     fresh = (
-        keras.metrics.MeanMetricWrapper(named)
+        keras.metrics.MeanMetricWrapper(named, **wrapped_arguments(metric))
         if named is not type(metric)
         else type(metric).from_config(metric.get_config())
     )
@@ -162,9 +162,9 @@ def _keras_named(name: str) -> str | None:
 
 
 def _has_defaults(metric: Any) -> bool:
-    return type(metric) is keras.metrics.MeanMetricWrapper or bool(
-        metric.get_config() == type(metric)(name=metric.name).get_config()
-    )
+    if type(metric) is keras.metrics.MeanMetricWrapper:
+        return not wrapped_arguments(metric)
+    return bool(metric.get_config() == type(metric)(name=metric.name).get_config())
 
 
 def _sample(outputs: Outputs) -> tuple[Any, Any]:

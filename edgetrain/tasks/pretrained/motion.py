@@ -24,6 +24,8 @@ POOL = 8
 NEIGHBOURS: Final = 5
 KERNELS = 256
 TAPS = 9
+#: A kernel spans at most half of a window, and needs two taps.
+MIN_LENGTH: Final = 4
 MAX_MIXED_CHANNELS = 3
 #: The share of kernels that see a channel's level, such as gravity, and the range of the other kernels' thresholds.
 WITH_LEVEL: Final = 0.25

@@ -82,6 +82,14 @@ def test_an_adapted_normalization_and_a_loss_object_with_settings():
     assert [*found.values()] == pytest.approx(model.evaluate(x, hot, verbose=0), abs=1e-5)
 
 
+def test_a_wrapped_function_of_keras_keeps_its_arguments():
+    top_two = metrics.MeanMetricWrapper(metrics.sparse_top_k_categorical_accuracy, name="best_two", k=2)
+    model = compiled(dense(layers.Dense(7, "softmax")), "sparse_categorical_crossentropy", metrics=[top_two])
+    y = np.arange(COUNT) % 7
+    found = trained_alike(model, X, y)
+    assert [*found.values()] == pytest.approx(model.evaluate(X, y, verbose=0), abs=1e-5)
+
+
 def test_class_weights_times_the_weights_of_examples():
     model = compiled(dense(layers.Dense(3)), losses.SparseCategoricalCrossentropy(True))
     weights = RNG.integers(0, 4, COUNT) / 100

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from edgetrain import backbones
+from edgetrain.errors import TaskInvalid
 
 pytestmark = pytest.mark.tensorflow
 
@@ -52,3 +53,9 @@ def test_onnx_computes_the_features_and_the_gelu_that_whisper_needs(tmp_path):
     np.testing.assert_allclose(
         load_onnx_runtime().InferenceSession(file).run(None, {"input": x})[0], model(x), atol=1e-4
     )
+
+
+def test_a_window_that_is_too_short_for_a_kernel_is_refused():
+    with pytest.raises(TaskInvalid, match="windows of 3 samples: expected at least 4"):
+        backbones.motion(3, [0], [1])
+    assert backbones.motion(4, [0], [1]).input_shape == (None, 4, 1)
