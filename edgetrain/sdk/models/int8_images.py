@@ -20,8 +20,8 @@ from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
 from edgetrain.errors import DataFileInvalid, DataNotFound, PictureInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.federated.headers import read_header
-from edgetrain.federated.privacy.origins import PRIVACY
 from edgetrain.inputs.images.decoding import read_rgb, resize
+from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.state.current_task import find_index
 from edgetrain.storage.base import ObjectStore, find_record, open_verified, read_verified
 
@@ -53,7 +53,7 @@ def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec)
     """
     name = f"version {manifest.version} of task {manifest.task}"
     lineage = manifest.lineage
-    if PRIVACY in lineage or "epsilon" in lineage:
+    if is_private(manifest):
         raise UsageError(
             f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' "
             f"images: {REMEDY}"

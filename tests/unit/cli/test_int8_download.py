@@ -99,6 +99,11 @@ def test_images_that_are_not_in_the_cloud(edgetrain_, federation, tmp_path, writ
     assert ("AP was not measured" in edgetrain_(*words).stderr) == (not counts[1])
 
 
+def test_a_version_that_protects_single_examples_is_not_calibrated_on_them(edgetrain_, federation, index):
+    publish(federation.models, dataset_id=index.dataset_id, example_uses={})
+    assert "its epsilon would not cover a calibration" in edgetrain_(*WORDS).sentence
+
+
 def test_refusals(edgetrain_, federation, index, tmp_path):
     publish(federation.models, dataset_id=index.dataset_id, epsilon=2.0)
     assert "its epsilon would not cover a calibration" in edgetrain_(*WORDS).sentence
