@@ -22,7 +22,7 @@ class Place:
     def bucket_location(self) -> dict[str, dict[str, str]]:
         """Return the parameters with which CreateBucket creates a bucket in this region.
 
-        S3 takes none for its oldest one.
+        CreateBucket takes no such parameter for us-east-1, S3's oldest region.
         """
         return {} if self.region == "us-east-1" else {"CreateBucketConfiguration": {"LocationConstraint": self.region}}
 

@@ -52,6 +52,7 @@ COLLECTIONS: Final = (2000, 10, 50)
 #: Timeouts in seconds: for a start, including the restoration of data, and for a stop before the process is killed.
 START_SECONDS: Final = 300.0
 STOP_SECONDS: Final = 15.0
+# Seconds between checks for a process's end or a free lock, and the length of each sleep while waiting for a signal.
 LOOK_SECONDS: Final = 0.02
 SIGNAL_SECONDS: Final = 0.2
 #: How long a start waits for the lock: a killed cloud holds it until its last thread has ended.
@@ -91,6 +92,7 @@ def start(data_dir: Path, *, port: int = DEFAULT_PORT, settings: Settings = DEFA
     except BaseException:
         _stop_processes(stopped)
         raise
+    # `running.failures` has the first account's incomplete stacks. The other accounts' failures are added.
     return replace(running, failures=(*running.failures, *failures))
 
 
@@ -125,6 +127,7 @@ def start_account(
             raise UsageError(
                 f"account {account} is in {existing}, not in {region}", "an account has only one region here"
             )
+        # The record of IAM's decisions and a changed quota of Lambda apply only to the first account.
         further = replace(settings, decisions=None, replayable=False, lambda_concurrency=DEFAULTS.lambda_concurrency)
         return status(folder) or _start_process(folder, 0, further)
 
@@ -132,6 +135,7 @@ def start_account(
 def _restart(folder: Path, settings: Settings) -> str | None:
     """Start an additional account that exists. Return what failed, if anything did."""
     try:
+        # `start_account` accepts the data directory of any account of the cloud. This one is named by its id.
         failures = start_account(folder, folder.name, settings=settings).failures
     except (CloudAlreadyRunning, CloudDidNotStart, StoreUnreadable) as error:
         failures = (str(error),)
@@ -163,6 +167,7 @@ def _start_process(data_dir: Path, port: int, settings: Settings) -> RunningClou
                 env=FEW_ARENAS | os.environ | variables | {REPORT_FD: str(writing)},
             )
         finally:
+            # With only the child holding the writing end, reading returns at once if the child dies.
             os.close(writing)
         try:
             return _await_report(child, report, log, data_dir)
@@ -173,6 +178,7 @@ def _start_process(data_dir: Path, port: int, settings: Settings) -> RunningClou
 
 
 def _await_report(child: "subprocess.Popen[bytes]", report: Any, log: Path, data_dir: Path) -> RunningCloud:
+    # Killing the child closes the pipe, which ends the blocking read with an empty line.
     timer = threading.Timer(START_SECONDS, child.kill)
     timer.start()
     try:
@@ -185,6 +191,7 @@ def _await_report(child: "subprocess.Popen[bytes]", report: Any, log: Path, data
     status = json.loads(line)
     if "error" in status:
         child.wait()
+        # `main` reports the name of a class in `errors`, and the same error is raised here.
         raise getattr(errors, status["error"])(status["fact"], status["remedy"])
     # The process continues independently. Setting its return code prevents a warning of the interpreter.
     child.returncode = 0
@@ -262,6 +269,7 @@ def serve(
     data_dir.mkdir(parents=True, exist_ok=True)
     if system.PORTABLE:  # each function process needs several descriptors
         system.allow_many_files()
+    # A signal raises `_Interrupted` in this thread, which is the normal way for the cloud to end.
     with _only_one(data_dir), _signals() as signals, suppress(_Interrupted):
         from localcloud.server import CloudServer, stop_servers, web_server
 
@@ -285,7 +293,10 @@ def _serve(
     from localcloud.cloud import EmbeddedCloud
     from localcloud.iam.composed import ObservationFile
 
+    # Objects, items and moto's records are restored before the servers answer, and the stacks after that. The pid file
+    # comes last, so that `status` finds only a cloud that is ready.
     path = settings.decisions
+    # `observe` gets IAM's decisions, and `record` the requests to DynamoDB. Both write to the same file.
     observe = None if path is None else ObservationFile(Path(path), replayable=settings.replayable)
     record = observe.append if observe is not None and settings.replayable else None
     cloud = EmbeddedCloud(data_dir, server.endpoint, web.endpoint, settings, observe, record)
@@ -312,6 +323,7 @@ def _serve(
         on_ready(running)
         signals.wait()
     finally:
+        # A further signal must not interrupt the clean-up.
         signals.ignore()
         (data_dir / PID_FILE).unlink(missing_ok=True)
         cloud.close()
@@ -368,6 +380,7 @@ def _only_one(data_dir: Path) -> Iterator[None]:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 break
             except OSError as error:
+                # This raises at once if the lock's holder is a running cloud. Otherwise, the lock may soon be free.
                 _refuse_second(data_dir)
                 if time.monotonic() >= end:
                     raise CloudAlreadyRunning(f"an embedded cloud is starting or stopping on {data_dir}") from error
@@ -385,6 +398,7 @@ def main(arguments: list[str]) -> int:
     data_dir = Path(arguments[0])
     port = int(arguments[1])
     settings = Settings.from_json(arguments[2])
+    # The variable is removed, so that this process's children do not inherit it.
     report = int(os.environ.pop(REPORT_FD))
 
     def send_report(message: dict[str, Any]) -> None:

@@ -45,6 +45,7 @@ class PublicHosts:
                 return self.web
             if match["api"] and not origins:
                 return f"{self.endpoint}{APIS}/{match['api']}"
+            # Sign-in pages, buckets and the origin of an API are all served at the cloud's endpoint.
             return self.endpoint
 
         return _HOSTS.sub(local, text) if "https://" in text else text

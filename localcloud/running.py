@@ -81,6 +81,7 @@ def is_running(cloud: RunningCloud) -> bool:
 
 
 def write_pid_file(running: RunningCloud) -> None:
+    # The file is written under another name and then renamed, because `status` deletes a half-written one.
     new = running.data_dir / f"{PID_FILE}.new"
     new.write_text(json.dumps(description_of(running)) + "\n")
     new.replace(running.data_dir / PID_FILE)

@@ -48,6 +48,7 @@ class _Headers(dict[bytes, bytes]):
     """Headers that keep all values of repeated ones. cheroot only does this for headers that it knows as lists."""
 
     def __setitem__(self, name: bytes, value: bytes) -> None:
+        # `lists` has the headers whose values cheroot has already joined before it sets them.
         if name in self and name not in SINGLE and name not in lists:
             separator = b"; " if name == b"Cookie" else b","
             value = separator.join((self[name], value))
@@ -100,6 +101,7 @@ class _Reader(io.BufferedReader):
 
     def has_data(self) -> bool:
         """Return whether the next request has already begun to arrive."""
+        # Bytes that were received but not yet read are in the buffer, where polling the socket would not find them.
         return self._received.size > self.bytes_read
 
     def _counted(self, read: bytes) -> bytes:
@@ -141,6 +143,7 @@ class _Gateway(Gateway_10):
     def get_environ(self) -> Environ:  # type: ignore[override] # its stub says None
         environ: Environ = super().get_environ()  # type: ignore[no-untyped-call]
         names = (name for name in self.req.inheaders if b"_" in name and name.lower().startswith(METADATA))
+        # WSGI maps both `-` and `_` to `_`. `Request.headers` looks up the original names in this mapping.
         environ[SPELLINGS] = {
             "HTTP_" + n.decode("latin-1").upper().replace("-", "_"): n.decode("latin-1") for n in names
         }
@@ -184,6 +187,7 @@ class CloudServer:
         try:
             self._server.prepare()
         except OSError as error:
+            # cheroot reports a failed bind as a new error without a number, so its text is checked, too.
             if error.errno != errno.EADDRINUSE and "in use" not in str(error):
                 raise
             raise PortInUse(

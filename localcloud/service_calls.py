@@ -51,6 +51,8 @@ def to_model(shape: Any, value: Any) -> Any:
     Null values are omitted. Streamed content is always JSON, so a string keeps its quotation marks.
     """
     if shape.type_name == "structure" and isinstance(value, dict):
+        # Step Functions capitalises all member names, even for APIs that do not. Unknown names are passed on unchanged,
+        # so that botocore rejects them.
         names = {upper(name): name for name in shape.members}
         return {
             names.get(name, name): to_model(shape.members[names[name]], member) if name in names else member

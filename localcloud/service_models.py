@@ -90,6 +90,7 @@ def _problems(shape: Any, value: Any, path: str) -> Iterator[str]:
     if not _has_type(shape.type_name, value):
         yield f"Value at '{path}' failed to satisfy constraint: Member must be a {shape.type_name}"
         return
+    # The model marks some members as sensitive, and their values stay out of the message.
     shown = "" if shape.metadata.get("sensitive") else _shown(value)
     yield from (f"Value {shown}at '{path}' failed to satisfy constraint: {limit}" for limit in _limits(shape, value))
     if shape.type_name == "structure":
@@ -108,6 +109,7 @@ def _problems(shape: Any, value: Any, path: str) -> Iterator[str]:
 
 
 def _has_type(name: str, value: Any) -> bool:
+    # In Python, a boolean is also an integer. It must count as a boolean, and as nothing else.
     return isinstance(value, TYPES[name]) and (name == "boolean") == isinstance(value, bool)
 
 

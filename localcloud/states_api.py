@@ -95,6 +95,7 @@ class CloudIntegrations:
                 self._require(role, need)
             return self._s3.read(bucket, key)
         except S3Error as error:
+            # A role that may not list the bucket gets AccessDenied instead, and does not learn that the key is missing.
             if error.code == "NoSuchKey":
                 self._require(role, existence_need(bucket, key))
             raise ServiceError(error.code, error.message, status_code=error.status) from error
@@ -124,6 +125,7 @@ class CloudIntegrations:
         try:
             self._authoriser.require(self._role(role), need)
         except NotAuthorised as error:
+            # S3's name for this error differs from other services'. KMS permissions are checked here only for S3.
             code = "AccessDenied" if need.action.startswith(("s3:", "kms:")) else "AccessDeniedException"
             raise ServiceError(code, str(error), status_code=403) from error
 
@@ -151,6 +153,7 @@ class StatesApi:
             return Refused("InvalidDefinition", str(error)).reply(JSON_1_0)
         except Refused as refused:
             return refused.reply(JSON_1_0)
+        # All other operations, and definitions that were found valid, go to moto, which stores the state machines.
         return call(self._moto, request.environ)
 
 

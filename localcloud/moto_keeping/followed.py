@@ -12,6 +12,7 @@ class Followed(UserDict[str, Any]):
     """
 
     def __init__(self, records: "dict[str, Any] | Followed", note: Callable[[str], None]) -> None:
+        # If `records` is another `Followed`, its dictionary is shared, and only the new `note` is called.
         super().__init__()
         # No copy, because another thread may be adding a record.
         self.data = records.data if isinstance(records, Followed) else records

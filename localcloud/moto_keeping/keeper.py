@@ -48,6 +48,7 @@ class MotoKeeper:
         self._kept: dict[str, KeptBackend] = {}
         #: By `id`: names of records that rows can refer to, because they have their own row or are AWS's.
         self._names: dict[int, Any] = {}
+        # Back ends that could not be serialised, so that the warning is logged once for each.
         self._missed: set[str] = set()
         #: True during a deployment, and until the stacks are restored.
         self._is_deploying = True
@@ -95,8 +96,13 @@ class MotoKeeper:
             self._settle()
 
     def _changes(self, services: Set[str] | None) -> list[Change]:
-        """Return the changes that bring the store up to date with these services (None: all)."""
+        """Return the changes that bring the store up to date with these services (None: all).
+
+        A back end that cannot be serialised is skipped with a warning.
+        """
         current = backends()
+        # All back ends are tracked first, not only the wanted ones, because a record may refer to another back end,
+        # whose name must then be in `_names`.
         for name, backend in current.items():
             self._track(name, backend)
         changes = []
@@ -123,6 +129,7 @@ class MotoKeeper:
         return self._kept[name]
 
     def _settle(self) -> None:
+        # The bodies that the replaced rows referred to may be released only once the new rows are on disk.
         self._store.settle()
         self._bodies.release()
 
@@ -167,6 +174,7 @@ class MotoKeeper:
     def _forget(self, rows: list[Row]) -> None:
         """Reset services that the stacks will create again."""
         for row in rows:
+            # The first three fields of a row (kind, owner, name) identify it in the store.
             self._store.delete(*row[:3])
             self._bodies.name_in(row, frozenset())
             if row.kind == BACKEND:
@@ -176,6 +184,8 @@ class MotoKeeper:
         """Convert keys and user pools from the format of earlier versions."""
         for service in DATA:  # requests must not find fields that are not tracked yet
             backend_of(f"{service}/{REGION}")
+        # Reading adds the old rows' records to moto's back ends. They are then saved in the current format, in the same
+        # transaction that deletes the old rows.
         older = list(read_first_format(self._store))
         changes = self._changes(DATA)
         with self._store.together():

@@ -63,6 +63,7 @@ class KeptBackend:
         self._store = store
         self._known = known
         self._bodies = bodies
+        # The text of the back end's own row, as it was last saved or read.
         self._text = ""
         self._fields: dict[str, Field] = {}
         self._next_place = 0
@@ -79,6 +80,8 @@ class KeptBackend:
         self._follow()
         for (owner, name), part in parts.items():
             self._add(owner, name, part)
+        # A second loop, because all parts must be in `_known` first: the state of a part does not include the other
+        # parts that it refers to.
         for part in parts.values():
             part.state = state_of(part.record, self._known, WRITTEN_EMPTY)
 
@@ -100,6 +103,7 @@ class KeptBackend:
         whole, bodies = self._written(BACKEND, self._name, "", lambda writer: writer.fields(self._backend))
         if whole.text != self._text:
             rows.append((whole, bodies))
+        # The rows are taken as saved only after all of them were serialised, so that a failure loses no change.
         for (_, _, part), state in zip(changed, states, strict=True):
             part.state = state
         self._text = whole.text
@@ -128,6 +132,7 @@ class KeptBackend:
             owner = f"{self._name}/{path}"
             records = vars(holder)[name]
             current_owners.add(owner)
+            # The field is already followed, unless it is new or moto has assigned another dictionary to it.
             if owner in self._fields and self._fields[owner].records is records:
                 continue
             followed = vars(holder)[name] = Followed(records, partial(self._use, owner))
@@ -140,6 +145,7 @@ class KeptBackend:
 
     def _use(self, owner: str, name: str) -> None:
         """Record that this thread may change a part."""
+        # The dictionary serves as an ordered set. A thread has no `names` before its first use.
         try:
             self._used.names[owner, name] = None
         except AttributeError:
@@ -159,6 +165,7 @@ class KeptBackend:
         used_parts = [
             (owner, name, self._fields[owner].parts.get(name)) for owner, name in used if owner in self._fields
         ]
+        # `now` has the record's live fields, and `then` the copies of them from when its row was last written.
         return [
             (owner, name, part)
             for owner, name, part in used_parts
@@ -186,5 +193,6 @@ class KeptBackend:
         part = self._fields[owner].parts.pop(name)
         self._known.pop(id(part.record), None)
         self._gone.append(Row(PART, owner, name, ""))
+        # Other parts refer to such a record (users to their group), and change with it without being looked up.
         if type(part.record).__name__ in NAMED:
             self._must_compare_all = True

@@ -76,6 +76,8 @@ class Reading:
         }
         for (owner, name), part in sorted(self.parts.items(), key=lambda item: item[1].place):
             fields[owner][name] = part.record
+            # A group is saved without its users. Each user is therefore added back to the groups that it names. Other
+            # types have no mirrored field, and the empty name gives no iteration.
             field, opposite_field = MIRRORED.get(type(part.record).__name__, ("", ""))
             for other in getattr(part.record, field, ()):
                 getattr(other, opposite_field).add(part.record)

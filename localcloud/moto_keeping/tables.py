@@ -30,7 +30,7 @@ PARTS: Final = {
     "KmsBackend": ("keys",),
     "LogsBackend": ("groups",),
 }
-#: Fields with records that have parts, by type of the back end.
+#: By type of the back end: the field whose records have parts themselves, as a user pool has users.
 HOLDERS: Final = {"CognitoIdpBackend": "user_pools"}
 #: Fields that are saved from the opposite side of the relation: a group's users are the users with that group.
 MIRRORED: Final = {"CognitoIdpUser": ("groups", "users")}
@@ -45,11 +45,13 @@ EMPTIED: Final = frozenset(
         "SageMakerModelBackend.training_jobs",
     }
 )
-#: Fields that are saved as if they were empty.
+#: Fields that are saved as if they were empty: those above, a group's users (see `MIRRORED`), and the fields whose
+#: records have their own rows.
 WRITTEN_EMPTY: Final = frozenset(
     {*EMPTIED, "CognitoIdpGroup.users", *(f"{kind}.{field}" for kind, fields in PARTS.items() for field in fields)}
 )
-#: Prefixes of read-only operations.
+#: Prefixes of operations that change no row. Those of the last two lines are not read-only, but what they change is
+#: either not saved (log streams, metrics) or not kept in moto's records (invocations, events, executions).
 READS: Final = (
     *("BatchGet", "Decrypt", "Describe", "Encrypt", "Filter", "Generate", "Get", "List", "ReEncrypt", "Search", "Sign"),
     *("Simulate", "Test", "Validate", "Verify"),

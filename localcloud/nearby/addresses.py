@@ -57,6 +57,7 @@ def check_own(host: str) -> None:
     """
     with socket.socket(socket.AF_INET) as probe:
         try:
+            # The system refuses to bind an address of another machine. Port 0 stands for any free port.
             probe.bind((host, 0))
             address = probe.getsockname()[0]
         except OSError:
@@ -94,6 +95,7 @@ def make_certificate(host: str, folder: Path) -> Certificate:
     )
     files = Certificate(folder / "certificate.pem", folder / "key.pem")
     files.certificate.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+    # The file gets its restricted mode before the key is written to it.
     files.key.touch(mode=0o600)
     files.key.write_bytes(
         key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())

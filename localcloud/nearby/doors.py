@@ -54,8 +54,10 @@ def is_for_the_page(request: Request) -> bool:
     """Return whether a request from the network may reach the cloud's endpoint.
 
     The endpoint treats any unknown access key as the administrator's.
-    Therefore, only presigned URLs of temporary sessions are forwarded, because the cloud verifies their signatures.
+    Therefore, only Cognito's sign-in paths and S3's presigned URLs of temporary sessions are forwarded. The cloud
+    verifies the signatures of those URLs.
     """
+    # Either header marks a call of an AWS API, whatever its path.
     if request.header("authorization").startswith("AWS") or request.header("x-amz-target"):
         return False
     if SIGN_IN.fullmatch(request.path):
@@ -74,6 +76,7 @@ class Door:
         self._host = parts.netloc
         self._allowed = allowed
         self._cloud = HTTPConnectionPool(parts.hostname or "", parts.port, maxsize=32)
+        # Each origin is also translated in its percent-encoded form, in which it appears in queries and forms.
         self._outwards = {**outside, **{quote(inner, ""): quote(outer, "") for inner, outer in outside.items()}}
         self._inwards = {outer: inner for inner, outer in self._outwards.items()}
 
@@ -92,6 +95,7 @@ class Door:
             for name, value in answer.headers.items()
             if name.lower() not in HOPS | {"set-cookie"}
         }
+        # Cookies are passed separately, because the header repeats and a dictionary would keep only one value.
         cookies = tuple(answer.headers.getlist("set-cookie"))
         body = answer.data
         if WRITTEN.match(answer.headers.get("content-type", "")):
@@ -108,6 +112,7 @@ class Door:
         headers = {
             name: _with_origins(value, self._inwards) for name, value in request.headers("").items() if name not in HOPS
         }
+        # WSGI keeps the content type apart from the other headers, so `request.headers` does not return it.
         if kind := request.header("content-type"):
             headers["content-type"] = kind
         query = _with_origins(str(request.environ.get("QUERY_STRING", "")), self._inwards)
@@ -129,6 +134,7 @@ class Door:
 def _with_origins(text: str, names: Mapping[str, str]) -> str:
     """Replace each origin in a text according to `names`."""
     origins = "|".join(map(re.escape, names))
+    # No digit may follow, so that an origin with the port 4566 does not match one with 45661.
     return re.sub(rf"(?:{origins})(?!\d)", lambda match: names[match[0]], text)
 
 
@@ -143,6 +149,7 @@ def open_doors(endpoint: str, web: str, host: str) -> Iterator[str]:
         servers = [any_server(port, host=host, certificate=certificate) for port in PORTS]
         outside = {inside: server.endpoint for inside, server in zip((web, endpoint), servers, strict=True)}
         try:
+            # All three sequences have the web app first and the endpoint second.
             for server, inside, allowed in zip(servers, outside, (_anything, is_for_the_page), strict=True):
                 server.start(Door(inside, outside, allowed))
             yield outside[web]

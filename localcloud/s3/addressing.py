@@ -32,6 +32,7 @@ def use_path_style(request: Request) -> Request:
     bucket = next((host[: -len(name) - 1] for name in LOCAL_HOSTS if host.endswith("." + name)), "")
     raw = str(request.environ.get("REQUEST_URI") or "").split("?", 1)[0]
     environ = dict(request.environ)
+    # `bucket` is "s3" for a host such as `s3.localhost`, which names the service and no bucket.
     if bucket and bucket != "s3":
         environ["PATH_INFO"] = f"/{bucket}{environ.get('PATH_INFO') or '/'}"
         environ["HTTP_HOST"] = "localhost"
@@ -72,6 +73,7 @@ def operation_of(request: Request, address: Address) -> str:
         return "Other"
     if method == "PUT":
         return "CopyObject" if request.header("x-amz-copy-source") else "PutObject"
+    # `PostKey` is not one of S3's operations. It names a plain POST to a key, which `S3Api` refuses.
     return {"GET": "GetObject", "HEAD": "HeadObject", "DELETE": "DeleteObject", "POST": "PostKey"}.get(method, "Other")
 
 

@@ -112,11 +112,15 @@ class S3Api:
         """
         address = Address(bucket, key)
         request = Request({"REQUEST_METHOD": "GET", "PATH_INFO": f"/{bucket}/{key}"})
+        # The values for the policy's conditions. On AWS, a service calls over TLS, so the same is claimed here.
         context = {"aws:sourcearn": source_arn, "aws:securetransport": "true", "s3:tlsversion": "1.3"}
         try:
+            # `resource_policy` is not moto's attribute: `_set_policy` adds it, so a bucket may lack it.
             policy: BucketPolicy | None = getattr(objects.bucket_named(bucket), "resource_policy", None)
             question = Question("s3:GetObject", address.arn, context, None if policy is None else policy.policy)
             principal = Principal(service=service)
+            # The service has no policies of its own, hence the empty `Permissions`. For an encrypted object, `opens`
+            # checks that the KMS key's policy allows it, too.
             may_read = decide(question, principal, Permissions()).allowed
             if not may_read or not all(opens(need, principal, context) for need in self.key_needs(bucket, key)):
                 raise S3Error(403, "AccessDenied", "Access Denied")
@@ -174,6 +178,7 @@ class S3Api:
         return self._with_body(request, address, uploads.upload_part)
 
     def _with_body(self, request: Request, address: Address, write: Callable[..., Reply]) -> Reply:
+        # Unsupported headers and a missing bucket raise here, before the body is stored.
         writes.refuse_unsupported(request)
         objects.bucket_named(address.bucket)
         received = receive(request, self.blobs)
@@ -181,6 +186,7 @@ class S3Api:
             with self._locks.key(address.bucket, address.key):
                 return write(request, address, received, self.blobs)
         finally:
+            # This deletes the temporary file only if the write has not moved it into the store.
             self.blobs.discard(received.blob)
 
     def _after_saving(self, address: Address, reply: Reply) -> Reply:
@@ -224,6 +230,8 @@ class S3Api:
     def _copy(self, request: Request, address: Address) -> Reply:
         source, version_id = copy_source(request.header("x-amz-copy-source"))
         writes.refuse_unsupported(request)
+        # The request's own body is not used, but must be consumed. The source's lock is released before the target's is
+        # taken, so that two opposite copies cannot deadlock.
         request.body()
         with self._locks.key(source.bucket, source.key):
             copied = copies.take(request, source, version_id, self.blobs)
@@ -246,6 +254,7 @@ class S3Api:
     # --- requests for moto
 
     def _delete_bucket(self, request: Request, address: Address) -> Reply:
+        # The body is read into memory first, so that a slow client cannot block all keys.
         request.body()
         with self._locks.all():  # no object may be added to a bucket while it is deleted
             reply = call(self._moto, request.environ)
@@ -275,7 +284,10 @@ class S3Api:
         return call(self._moto, environ)
 
     def _pass_body(self, request: Request) -> None:
-        """Pass a verified and decoded body to moto."""
+        """Pass a verified and decoded body to moto.
+
+        An aws-chunked body (`STREAMING-...`) is decoded here, so the headers that announce that encoding are replaced.
+        """
         received = receive(request, self.blobs)
         try:
             request.replace_body(received.blob.content())

@@ -77,6 +77,7 @@ class DiskBuffer:
         self._position = 0
 
     def seek(self, position: int, whence: int = 0) -> int:
+        # Any non-zero `whence` is taken as "from the end". Seeking from the current position is not supported.
         self._position = self.blob.size + position if whence else position
         return self._position
 
@@ -111,7 +112,7 @@ class BlobStore:
         self._references: Counter[str] = Counter()
 
     def receive(self, pieces: Iterable[bytes]) -> Blob:
-        """Store a body. The caller keeps it with `own`; otherwise it is discarded without affecting equal bodies."""
+        """Write a body to a temporary file, and hash it. The caller then keeps it with `own`, or calls `discard`."""
         sha256 = hashlib.sha256()
         md5 = hashlib.md5(usedforsecurity=False)
         size = 0
@@ -122,6 +123,7 @@ class BlobStore:
                 with ThreadPoolExecutor(1) as beside:  # MD5 takes as long as all the rest
                     hashing: Future[None] | None = None
                     for piece in pieces:
+                        # MD5 needs the pieces in order, so the previous one must be finished first.
                         if hashing is not None:
                             hashing.result()
                         if len(piece) < THREAD_BYTES:
@@ -154,6 +156,7 @@ class BlobStore:
         return buffer
 
     def _owned(self, blob: Blob, *, replaces: bool) -> DiskBuffer:
+        # The received file is moved to its name, or is dropped if an equal body is there and `replaces` is false.
         path = self.path_of(blob.sha256)
         with self._lock:
             if replaces or self._references[blob.sha256] == 0:
@@ -182,6 +185,7 @@ class BlobStore:
         # It may be a part of an upload, which is not synced.
         self._files.sync(path)
         self._files.sync_folder(path.parent)
+        # The MD5 is unknown here, and stays empty. The caller stores moto's large values, which need no ETag.
         return DiskBuffer(Blob(path, sha256, path.stat().st_size, b""), self)
 
     def release(self, blob: Blob) -> None:

@@ -10,6 +10,7 @@ from localcloud.s3.blobs import Blob, BlobStore
 from localcloud.s3.errors import S3Error, body_hash_mismatch, invalid_request
 from localcloud.wsgi import CHUNK, Request
 
+# Limits the search for the end of a chunk's header or a trailer, so that a malformed body cannot fill the memory.
 MAX_LINE_BYTES: Final = 4096
 
 
@@ -39,8 +40,10 @@ def receive(request: Request, store: BlobStore) -> Received:
     Raises:
         S3Error: EntityTooLarge, IncompleteBody, a malformed aws-chunked body, or a wrong checksum.
     """
+    # `_unwrapped` fills this while the body is read, because trailers follow the content.
     trailers: dict[str, str] = {}
     is_chunked = request.header("x-amz-content-sha256").startswith("STREAMING-")
+    # The Content-Length of an aws-chunked body includes its framing, so another header has the content's length.
     declared = request.header("x-amz-decoded-content-length" if is_chunked else "content-length")
     if declared and int(declared) > limits.S3_BODY_BYTES:
         raise S3Error(400, "EntityTooLarge", "Your proposed upload exceeds the maximum allowed size")
@@ -91,9 +94,12 @@ def _check_length(declared: str, blob: Blob) -> None:
 def _check(
     request: Request, trailers: dict[str, str], algorithm: str | None, digest: bytes, blob: Blob
 ) -> Checksum | None:
+    # `digest` is the body's hash with `algorithm`. It is returned for the object, even if the client only named the
+    # algorithm and sent no value to compare.
     if md5 := request.header("content-md5"):
         checksums.check_content_md5(md5, blob.md5)
     signed = request.header("x-amz-content-sha256")
+    # 64 characters are a SHA-256 in hex. The header's other values, such as `UNSIGNED-PAYLOAD`, have no hash.
     if len(signed) == 64 and signed != blob.sha256:
         raise body_hash_mismatch()
     if algorithm is None:
@@ -143,6 +149,8 @@ class _Lines:
 def _unwrapped(lines: _Lines, trailers: dict[str, str]) -> Iterator[bytes]:
     """Decode an aws-chunked body. Its trailing headers are added to `trailers`."""
     while True:
+        # A chunk is `SIZE[;chunk-signature=...]` with the size in hex, the content, and a line end. Size 0 marks the
+        # last one. The chunks' signatures are not verified.
         head = lines.line().split(b";", 1)[0].strip()
         try:
             size = int(head, 16)

@@ -48,6 +48,8 @@ class ReflectedCrc:
     """A CRC that Python's standard library lacks. It processes a few MB/s, so it is used only on request."""
 
     def __init__(self, polynomial: int, width: int) -> None:
+        # `polynomial` is in bit-reversed form, and `width` in bits. The CRC starts as all ones, and is inverted at the
+        # end.
         self._table = _table(polynomial)
         self._ones = (1 << width) - 1
         self._bytes = width // 8
@@ -76,8 +78,8 @@ ALGORITHMS: Final[dict[str, Callable[[], Hash]]] = {
     "SHA1": _sha1,
     "SHA256": hashlib.sha256,
 }
-#: The only checksum of a multipart object that covers the whole content.
-#: The others are checksums of the parts' checksums.
+#: The only algorithm whose checksum of a multipart object covers the whole content by default.
+#: The default of the others is a checksum of the parts' checksums.
 ALWAYS_WHOLE: Final = "CRC64NVME"
 PREFIX: Final = "x-amz-checksum-"
 #: Headers with the same prefix that are not checksums.
@@ -113,6 +115,7 @@ def check_content_md5(sent: str, md5: bytes) -> None:
         wanted = base64.b64decode(sent, validate=True)
     except binascii.Error:
         wanted = b""
+    # An MD5 digest has 16 bytes.
     if len(wanted) != 16:
         raise S3Error(400, "InvalidDigest", "The Content-MD5 you specified was invalid.")
     if wanted != md5:

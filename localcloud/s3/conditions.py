@@ -35,6 +35,7 @@ def is_not_modified(request: Request, version: Any) -> bool:
     """
     etag = version.etag
     modified = _utc(version.last_modified)
+    # As HTTP prescribes, a condition on the ETag takes precedence over the corresponding one on the date.
     if wanted := request.header("if-match"):
         if not _lists_etag(wanted, etag):
             raise precondition_failed()
@@ -61,4 +62,5 @@ def _moment(header: str) -> datetime | None:
 
 
 def _utc(moment: datetime) -> datetime:
+    # moto's times are in UTC without a time zone, and HTTP dates have only whole seconds.
     return moment.replace(tzinfo=UTC, microsecond=0)

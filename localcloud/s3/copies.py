@@ -1,4 +1,4 @@
-"""CopyObject and UploadPartCopy. A copy of a whole object shares its file."""
+"""CopyObject and UploadPartCopy. A copy of a whole object ends up sharing its file: equal bodies are stored once."""
 
 import re
 from collections.abc import Mapping
@@ -15,7 +15,7 @@ from localcloud.s3.errors import invalid_argument, invalid_request, precondition
 from localcloud.wsgi import Reply, Request
 
 RANGE: Final = re.compile(r"bytes=(\d+)-(\d+)")
-#: Conditions on the source -> the corresponding headers of a read.
+#: Conditions of a read. With the prefix `x-amz-copy-source-`, they apply to the source of a copy.
 CONDITIONS: Final = ("if-match", "if-none-match", "if-modified-since", "if-unmodified-since")
 SYSTEM_METADATA: Final = (
     "content-type",
@@ -29,14 +29,14 @@ SYSTEM_METADATA: Final = (
 
 @dataclass(frozen=True)
 class Taken:
-    """The source of a copy: its record, and an exclusive reference to its body."""
+    """The source of a copy: its record, and a temporary copy of its body, which the caller has to discard."""
 
     version: Any
     blob: Blob
 
 
 def take(request: Request, source: Address, version_id: str | None, store: BlobStore) -> Taken:
-    """Take a reference to the source's body, under the source's lock.
+    """Copy the source's body, or the requested range of it, to a temporary file. Call this under the source's lock.
 
     Raises:
         S3Error: the source does not exist, or does not meet a condition of the request.
@@ -46,6 +46,7 @@ def take(request: Request, source: Address, version_id: str | None, store: BlobS
     prefix = "x-amz-copy-source-"
     conditions = {name: request.header(prefix + name) for name in CONDITIONS}
     condition_headers = {f"HTTP_{name.upper().replace('-', '_')}": value for name, value in conditions.items() if value}
+    # The conditions are evaluated as those of a GET. If that would be answered with 304, a copy fails with 412.
     if is_not_modified(Request({"REQUEST_METHOD": "GET", **condition_headers}), version):
         raise precondition_failed()
     start, length = _range(request.header("x-amz-copy-source-range"), version.size)
@@ -69,6 +70,7 @@ def copy_object(request: Request, address: Address, taken: Taken, store: BlobSto
     replaces = request.header("x-amz-metadata-directive").upper() == "REPLACE"
     description = _described(request, source, replaces=replaces)
     is_same = source.bucket_name == address.bucket and source.name == address.key
+    # Copying the current version onto itself is allowed only if the request changes something about it.
     changes = (
         replaces or description.storage_class != source.storage_class or request.header("x-amz-server-side-encryption")
     )

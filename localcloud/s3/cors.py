@@ -82,6 +82,7 @@ def with_cors(request: Request, address: Address, reply: Reply) -> Reply:
     origin = request.header("origin")
     if not origin:
         return reply
+    # moto may have added CORS headers. They are dropped, so that only the rules here decide.
     headers = {n: v for n, v in reply.headers.items() if not n.lower().startswith("access-control-")}
     rule = next((rule for rule in _rules(address) if rule.takes(origin, request.method, ())), None)
     return Reply(reply.status, headers if rule is None else {**headers, **rule.answer(origin, ())}, reply.body)

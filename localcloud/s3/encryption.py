@@ -58,7 +58,10 @@ def of_version(version: Any) -> Encryption:
 
 
 def arn_of(name: str | None) -> str | None:
-    """Return the ARN of the key that a name currently refers to, or the name itself if there is none."""
+    """Return the ARN of the key that a name currently refers to, or the name itself if there is none.
+
+    Return None for no name and for S3's default key, which need no permission.
+    """
     if not name or name.endswith(MANAGED):
         return None
     key = find_key(name)
@@ -80,6 +83,7 @@ def needs(encryption: Encryption, action: str, bucket: str, key: str) -> Iterato
         raise S3Error(400, "KMS.KMSInvalidStateException", f"{kms_key.arn} is pending deletion.")
     if not kms_key.enabled:
         raise S3Error(400, "KMS.DisabledException", f"{kms_key.arn} is disabled.")
+    # This is the encryption context that policies can test. With a Bucket Key, it names the bucket, not the object.
     context_arn = bucket_arn(bucket) if encryption.by_bucket else bucket_arn(bucket, key)
     yield use_of(kms_key, action, "s3", aws_s3_arn=context_arn)
 

@@ -52,6 +52,8 @@ class ObjectKeeper:
         """Save the current versions of a key."""
         record = objects.backend().buckets.get(bucket)
         versions = objects.versions_of(record, key) if record is not None else []
+        # A `FakeKey` is a version with a body, as opposed to a delete marker. The row holds its own references, so that
+        # the files outlast the deletion of the versions from memory.
         named = [self._blobs.hold(version.buffer.blob) for version in versions if isinstance(version, FakeKey)]
         before = self._named.pop((bucket, key), [])
         if versions:
@@ -67,6 +69,8 @@ class ObjectKeeper:
 
     def keep_bucket(self, request: Request, address: Address, body: bytes) -> None:
         """Save a successful request that created a bucket or changed one of its settings."""
+        # The query names the setting, such as `cors=`, and is empty for the bucket's creation. Only the last request of
+        # each slot is kept.
         slot = "&".join(f"{name}={value}" for name, value in sorted(request.query.items()))
         if request.method == "DELETE":
             self._requests.forget(address.bucket, slot)
@@ -99,11 +103,13 @@ class ObjectKeeper:
             bucket.keys.setlist(row.name, versions)
             held = [self._blobs.hold(version.buffer.blob) for version in versions if isinstance(version, FakeKey)]
             self._named[row.owner, row.name] = held
+            # A key counts as an object unless its current version, the last one, is a delete marker.
             count += isinstance(versions[-1], FakeKey)
         self._blobs.sweep()
         return count
 
     def _restored(self, bucket: Any, key: str, row: Mapping[str, Any]) -> Any:
+        # Only a delete marker has no body.
         if "sha256" not in row:
             return _marker(key, row)
         blob = Blob(self._blobs.path_of(row["sha256"]), row["sha256"], row["contentsize"], bytes.fromhex(row["md5"]))

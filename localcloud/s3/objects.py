@@ -28,8 +28,10 @@ from localcloud.s3.blobs import DiskBuffer
 from localcloud.s3.body import Checksum
 from localcloud.s3.errors import S3Error, no_such_bucket
 
+# S3's version id of an object that was written while versioning was off or suspended.
 NULL: Final = "null"
 TICK: Final = timedelta(milliseconds=1)
+# S3's checksum types: over the whole content, or over the checksums of a multipart upload's parts.
 WHOLE: Final = "FULL_OBJECT"
 COMPOSITE: Final = "COMPOSITE"
 Event = s3_notifications.S3NotificationEvent
@@ -58,6 +60,7 @@ class StoredObject(FakeKey):  # type: ignore[misc] # moto is untyped
     def __init__(
         self, name: Any, buffer: DiskBuffer, *, bucket: Any, version_id: str, etag: str, about: Described
     ) -> None:
+        # `name` is the key. For a part of an upload, which is stored in this class too, it is the part's number.
         encrypted = about.encrypted or encryption.of_bucket(bucket)
         super().__init__(
             name=name,
@@ -96,7 +99,10 @@ class StoredObject(FakeKey):  # type: ignore[misc] # moto is untyped
         return buffer
 
     def set_checksum(self, checksum: Checksum | None, kind: str = WHOLE, parts: int = 0) -> None:
-        """Store the checksum in moto's attributes."""
+        """Store the checksum in moto's attributes.
+
+        `kind` is `WHOLE` or `COMPOSITE`. `parts` is the number of parts, which S3 appends to a composite checksum.
+        """
         if checksum is not None:
             self.checksum_algorithm = checksum.algorithm
             self.checksum_value = checksum.value
@@ -146,6 +152,7 @@ def add(bucket: Any, version: Any) -> None:
     ]
     if kept:  # moto finds the latest version by its time in milliseconds
         version.last_modified = max(version.last_modified, kept[-1].last_modified + TICK)
+    # A replaced version releases its body when it is garbage-collected, through the finaliser of moto's record.
     bucket.keys.setlist(version.name, [*kept, version])
 
 
@@ -173,6 +180,7 @@ def delete(bucket: Any, key: str, version_id: str | None) -> Deleted:
     """Delete a key (in a versioned bucket, by adding a delete marker), or permanently delete one version."""
     if version_id is not None:
         return _delete_version(bucket, key, version_id)
+    # The status is None only if the bucket never had versioning. With suspended versioning, a marker is added.
     if bucket.versioning_status is None:
         if versions_of(bucket, key):
             gone = latest_of(bucket, key)

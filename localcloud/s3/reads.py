@@ -45,6 +45,7 @@ def read_object(request: Request, address: Address) -> Reply:
     start, length = (0, version.size) if selected is None else selected
     if selected is not None:
         headers["Content-Range"] = f"bytes {start}-{start + length - 1}/{version.size}"
+        # The stored checksum covers the whole object, so a client would find it wrong for a range.
         if length != version.size:
             headers = {name: value for name, value in headers.items() if not name.startswith("x-amz-checksum-")}
     headers["Content-Length"] = str(length)
@@ -103,7 +104,10 @@ def _overridden(headers: dict[str, str], query: Mapping[str, str]) -> dict[str, 
 
 
 def _selected(request: Request, version: Any, headers: dict[str, str]) -> tuple[int, int] | None:
-    """Return start and length of the requested range, or None for the whole body."""
+    """Return start and length of the requested range, or None for the whole body.
+
+    With `partNumber`, the range is that part of a multipart object, and the number of parts is added to `headers`.
+    """
     if number := request.query.get("partNumber"):
         return _part(number, version, headers)
     size: int = version.size
@@ -118,6 +122,7 @@ def _selected(request: Request, version: Any, headers: dict[str, str]) -> tuple[
 
 
 def _part(number: str, version: Any, headers: dict[str, str]) -> tuple[int, int]:
+    # An object that was written in one piece counts as one part.
     sizes: tuple[int, ...] = version.part_sizes or (version.size,)
     if not number.isdecimal() or not int(number):
         raise invalid_argument("Part number must be an integer between 1 and 10000, inclusive")

@@ -33,6 +33,7 @@ def new_part(request: Request, address: Address, received: Received, store: Blob
     """Add a part to the upload in the request, replacing a part with the same number."""
     bucket = objects.bucket_named(address.bucket)
     upload = upload_of(bucket, address, request.query["uploadId"])
+    # As on AWS, uploading a part needs `kms:Decrypt`. `kms:GenerateDataKey` was checked when the upload began.
     encryption.require_key(request, _encrypted(bucket, upload), encryption.READS, address.bucket, address.key)
     number = _part_number(request.query.get("partNumber", ""))
     part = objects.StoredObject(
@@ -45,8 +46,10 @@ def new_part(request: Request, address: Address, received: Received, store: Blob
     )
     part.set_checksum(received.checksum)
     if number in upload.parts:
+        # This releases the body of the replaced part.
         upload.parts[number].dispose()
     upload.parts[number] = part
+    # moto keeps the parts' numbers in a separate, sorted list.
     if number not in upload.partlist:
         insort(upload.partlist, number)
     return part
@@ -65,6 +68,7 @@ def complete_upload(request: Request, address: Address, body: bytes, store: Blob
     bucket = objects.bucket_named(address.bucket)
     upload_id = request.query["uploadId"]
     current = objects.current_object(bucket, address.key)
+    # A repeated request: the upload was already completed, and the current object is its result.
     if upload_id not in bucket.multiparts and current is not None and current.upload_id == upload_id:
         return _completed(address, current)
     upload = upload_of(bucket, address, upload_id)
@@ -117,6 +121,7 @@ def _chosen_parts(upload: Any, body: bytes) -> list[Any]:
                 "One or more of the specified parts could not be found. The part may not have "
                 "been uploaded, or the specified entity tag may not match the part's entity tag.",
             )
+        # Only the last part may be below the minimum size, so a part is checked once another one follows it.
         if chosen and chosen[-1].size < S3_UPLOAD_PART_MIN_SIZE:
             raise S3Error(
                 400, "EntityTooSmall", "Your proposed upload is smaller than the minimum allowed object size."
@@ -130,6 +135,7 @@ def _chosen_parts(upload: Any, body: bytes) -> list[Any]:
 
 def _joined(bucket: Any, upload: Any, parts: list[Any], store: BlobStore) -> objects.StoredObject:
     """Create a version from all parts, with S3's ETag and checksum for multipart uploads."""
+    # moto keeps these headers of CreateMultipartUpload among the upload's metadata.
     algorithm = upload.metadata.get("x-amz-checksum-algorithm")
     kind = upload.metadata.get("x-amz-checksum-type") or (
         objects.WHOLE if algorithm in {None, checksums.ALWAYS_WHOLE} else objects.COMPOSITE
@@ -150,6 +156,7 @@ def _joined(bucket: Any, upload: Any, parts: list[Any], store: BlobStore) -> obj
                 of_parts.update(of_part.digest())
 
     blob = store.receive(pieces())
+    # The ETag is the MD5 of the parts' MD5 digests, followed by a hyphen and the number of parts.
     md5s = hashlib.md5(b"".join(part.buffer.blob.md5 for part in parts), usedforsecurity=False)
     about = objects.Described(
         metadata={n: v for n, v in upload.metadata.items() if not n.lower().startswith("x-amz-checksum-")},
@@ -181,6 +188,7 @@ def _check_whole(request: Request, version: objects.StoredObject) -> None:
     size = request.header("x-amz-mp-object-size")
     # A checksum in this request is that of the object, or else that of the request's own XML.
     differs = any(stored.get(name, value) != value for name, value in sent.items() if name in stored)
+    # The header `x-amz-checksum-type` shows that it is the object's. A refused version releases its body.
     if (differs and request.header("x-amz-checksum-type")) or (size and int(size) != version.size):
         version.buffer.close()
         raise S3Error(400, "BadDigest", "The checksum or the size you specified did not match the whole object's.")

@@ -49,7 +49,9 @@ def check_sizes(request: Request, address: Address) -> None:
 
 def described(request: Request) -> objects.Described:
     """Read the description of a new object from the request's headers."""
+    # `request.headers` does not return the content type, which WSGI keeps apart. The default is S3's.
     sent = request.headers("") | {"content-type": request.header("content-type", "binary/octet-stream")}
+    # moto selects the headers that are metadata. Those that describe only this request are then dropped.
     metadata = {
         name: value
         for name, value in metadata_from_headers(sent).items()
@@ -142,6 +144,7 @@ def elements(body: bytes, name: str) -> Iterator[dict[str, str]]:
 
 def local_name(element: "ET.Element[Any]") -> str:
     """Return an element's name without its namespace."""
+    # ElementTree writes a tag as `{namespace}name`.
     return str(element.tag).rsplit("}", 1)[-1]
 
 

@@ -113,6 +113,7 @@ class SageMakerApi:
         """Let moto handle tags, and save those of training jobs."""
         job = JOB_ARN.fullmatch(str(parameters.get("ResourceArn")))
         if job is not None:
+            # The result is not needed: the call refuses the request if the job does not exist.
             self._training.call("DescribeTrainingJob", {"TrainingJobName": job["name"]})
         reply = call(self._moto, request.environ)
         if job is not None and reply.succeeded:
@@ -121,6 +122,7 @@ class SageMakerApi:
 
     def _create(self, request: Request, parameters: Mapping[str, Any]) -> Reply:
         name = parameters["EndpointName"]
+        # The record of an endpoint that failed at the restart makes way, so that its stack can create it again.
         if name in self._failed:
             self._failed.remove(name)
             del records.endpoints()[name]
@@ -129,11 +131,13 @@ class SageMakerApi:
         config, variant = self._config(parameters["EndpointConfigName"])
         reply = call(self._moto, request.environ)
         if reply.succeeded:
+            # moto has only made the record. The endpoint counts as in service once its containers answer.
             records.enter(records.find_endpoint(name), "Creating")
             self._endpoints.bring(name, parameters["EndpointConfigName"], config, variant)
         return reply
 
     def _update(self, _: Request, parameters: Mapping[str, Any]) -> Reply:
+        # moto is not called: the record gets the new configuration only when the new containers are in service.
         name = parameters["EndpointName"]
         record = self._at_rest(name)
         if record.endpoint_status != "InService":
@@ -156,6 +160,7 @@ class SageMakerApi:
         return reply
 
     def _at_rest(self, name: str) -> Any:
+        # An endpoint is at rest if it exists, and is neither being created nor updated.
         record = records.find_endpoint(name)
         if record is None:
             raise invalid(f'Could not find endpoint "{records.endpoint_arn(name)}".')
@@ -203,6 +208,7 @@ class SageMakerApi:
 def _payload(request: Request, *, serverless: bool) -> bytes:
     most = limits.SAGEMAKER_SERVERLESS_PAYLOAD_BYTES if serverless else limits.SAGEMAKER_REALTIME_PAYLOAD_BYTES
     announced = int(request.header("content-length") or 0)
+    # A body that is announced as too large is not read. A chunked one announces no length, and is measured.
     body = b"" if announced > most else request.body()
     if max(announced, len(body)) > most:
         raise Refused("ValidationError", f"The request's body has more than {most} bytes.", 413)

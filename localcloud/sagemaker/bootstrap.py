@@ -18,6 +18,7 @@ def main() -> None:
     functions = os.path.join(os.path.dirname(here), "functions", "bootstrap.py")  # noqa: PTH118, PTH120
     # That file is run by its path, because this project is not imported here.
     runpy.run_path(functions, run_name="bootstrap")["die_with_parent"](int(pipe))
+    # Python put this file's folder first on the path. The image's program expects its working directory there.
     sys.path[0] = os.getcwd()  # noqa: PTH109
     if program[0] == "-m":
         sys.argv = program[1:]

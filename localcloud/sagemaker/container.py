@@ -48,6 +48,8 @@ class Container(ImageProcess):
         """Start the process. It accepts requests once `is_ready` returns true."""
         port = free_port()
         self._pool = urllib3.HTTPConnectionPool(LOOPBACK, port, maxsize=CONNECTIONS, retries=False)
+        # A process has no network of its own, so these variables tell the program where to listen. Edgetrain's server
+        # reads them in training_jobs/serve/settings.py.
         where = {"SAGEMAKER_BIND_TO_PORT": str(port), "SERVE_HOST": LOOPBACK}
         super().__init__(replace(program, variables={**program.variables, **where}), write_log)
 

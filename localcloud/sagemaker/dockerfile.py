@@ -41,7 +41,9 @@ def stages(text: str) -> dict[str, list[Instruction]]:
     for instruction in instructions(text):
         if instruction.word == "FROM":
             words = instruction.text.split()
+            # `FROM base AS name`. A stage without a name is known by its number, as in Docker.
             name = words[2] if len(words) == 3 and words[1].upper() == "AS" else str(len(by_name))
+            # If the base is an earlier stage, a copy of its instructions comes first. An external image adds none.
             current = by_name[name] = list(by_name.get(words[0], []))
         else:
             current.append(instruction)

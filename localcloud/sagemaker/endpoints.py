@@ -75,6 +75,8 @@ class Endpoints:
         self._endpoint_url = endpoint_url
         self._lock = threading.Lock()
         self._standing: dict[str, Standing] = {}
+        # `_standing` has the fleet in service of each endpoint, and this set also those that are starting or draining,
+        # so that `close` finds them all.
         self._fleets: set[Fleet] = set()
         self._threads: set[threading.Thread] = set()
         self._closed = False
@@ -90,7 +92,10 @@ class Endpoints:
         self._in_thread(lambda: self._bring(name, config_name, config, variant))
 
     def remove(self, name: str) -> None:
-        """Stop an endpoint's containers after their current requests."""
+        """Stop an endpoint's containers after their current requests.
+
+        This returns at once, and the containers are drained in a thread.
+        """
         with self._lock:
             served = self._standing.pop(name, None)
         if served is not None:
@@ -151,6 +156,7 @@ class Endpoints:
 
     def _bring(self, name: str, config_name: str, config: Mapping[str, Any], variant: Variant) -> None:
         record = records.find_endpoint(name)
+        # `SageMakerApi` has set it to Creating or Updating, which decides the status after a failure.
         previous_status = record.endpoint_status
         try:
             fleet = self._start(name, variant)

@@ -111,6 +111,8 @@ class Replica:
                 if self._stopped.is_set():
                     return
                 logger.warning("a container ended (exit status %s): another is started", status)
+            # A container that ran for `SETTLED_SECONDS` resets the count. One that ended sooner, or did not start,
+            # moves on to the next pause, and the last pause repeats.
             failures = 0 if time.monotonic() - began > SETTLED_SECONDS else failures + 1
             pause = BACK_OFF_SECONDS[min(failures, len(BACK_OFF_SECONDS)) - 1] if failures else 0.0
             if self._stopped.wait(pause):
@@ -121,6 +123,7 @@ class Replica:
                 return
 
     def _set_state(self, *, is_ready: bool = False, failure: str | None = None) -> None:
+        # Both fields are set each time, so an argument that is left out resets its field.
         with self._changed:
             self.is_ready = is_ready
             self.failure = failure
@@ -185,8 +188,10 @@ class Fleet:
         while True:
             container = self._next(deadline)
             try:
+                # The read timeout must be positive, even if the deadline has just passed.
                 return container.ask(headers, body, max(0.001, deadline - time.monotonic()))
             except NotReached:
+                # The request did not arrive, so this does not count as a break.
                 time.sleep(0.01)
             except Broken:
                 breaks += 1

@@ -41,6 +41,7 @@ class ImageProgram:
         if self.sets_modes:
             return
         for path in self.context.rglob("*"):
+            # The permissions of other users: read (4), and for a folder also search (1).
             needed = 0o005 if path.is_dir() else 0o004
             if path.stat().st_mode & needed != needed:
                 raise CannotRun(
@@ -97,12 +98,14 @@ def find_program(uri: str, images: Images) -> ImageProgram:
         raise CannotRun(f"the image {uri} does not belong to an assembly that the embedded cloud can run")
     try:
         by_name = stages((image.context / image.dockerfile).read_text())
+        # Without a target, Docker builds the last stage.
         stage = list(by_name.values())[-1] if image.target is None else by_name[image.target]
         program, *arguments = entry_point(stage)
     except DeploymentFailed as error:
         raise CannotRun(str(error)) from error
     if program not in PYTHONS:
         raise CannotRun(f"the image's program is {program}: expected {' or '.join(sorted(PYTHONS))}")
+    # A heuristic: any recursive chmod counts, whatever its modes and paths.
     sets_modes = any(instruction.word == "RUN" and "chmod -R" in instruction.text for instruction in stage)
     return ImageProgram(tuple(arguments), image.context, environment(stage), sets_modes)
 

@@ -48,6 +48,7 @@ class ImageProcess:
         self._last: list[str] = []
         self._write_log = write_log
         self._when_ended = when_ended
+        # The lifeline is a pipe's descriptor, with which bootstrap.py makes the process end when the cloud does.
         child = spawn(
             lambda lifeline: [sys.executable, BOOTSTRAP, str(lifeline), *program.arguments],
             folder=program.folder,
@@ -119,6 +120,7 @@ class ImageProcess:
             return
         if max(self._usage.resident_bytes(), self._usage.peak_bytes()) > self._memory_mb * limits.MIB:
             self._log.write(f"The container was killed: it used more than its {self._memory_mb} MB of memory.")
+            # Removing the limit ends the measurements, so that the message is written once.
             self._memory_mb = None
             self.kill()
 
@@ -133,8 +135,10 @@ class ImageProcess:
             if any(descriptor == self._ending for descriptor, _ in ready):
                 self._child.kill_group()
                 poll.unregister(self._ending)
+            # `drain` returns false at the end of the pipe, which comes only when the child processes have ended, too.
             if not self._log.drain():
                 break
+        # Without arguments, this passes on a last line that has no line end.
         self._log.write()
         self._log.close()
         self._process.wait()

@@ -70,6 +70,7 @@ def read_variant(config: Mapping[str, Any], find_model: Callable[[str], Any]) ->
     model = find_model(variant["ModelName"])
     if model is None:
         raise ValueError(f"Could not find model {variant['ModelName']!r}.")
+    # A model has either `PrimaryContainer` or the list `Containers`.
     container = model.primary_container or next(iter(model.containers), None)
     if container is None or len(model.containers) > 1 or "Image" not in container:
         raise ValueError("the embedded cloud supports only models with one container and an image")

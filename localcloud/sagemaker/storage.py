@@ -78,7 +78,7 @@ class RoleStorage:
         return self._authoriser.role_of_service(self._role_arn, SAGEMAKER, "SageMaker")
 
     def keys(self, bucket: str, prefix: str) -> list[str]:
-        """See `Storage`."""
+        """Return the keys that begin with `prefix`, sorted. The role needs permission to list the bucket."""
         self._require(existence_need(bucket, prefix))
         try:
             return find_keys(bucket, prefix)
@@ -86,18 +86,18 @@ class RoleStorage:
             raise _refused(error) from error
 
     def read(self, bucket: str, key: str) -> bytes:
-        """See `Storage`."""
+        """Return a small object."""
         return b"".join(self._pieces(bucket, key))
 
     def fetch(self, bucket: str, key: str, path: Path) -> None:
-        """See `Storage`."""
+        """Download an object to a file, which is created only after the role's permission was checked."""
         pieces = self._pieces(bucket, key)
         with path.open("wb") as file:
             for piece in pieces:
                 file.write(piece)
 
     def store(self, path: Path, bucket: str, key: str, kms_key: str | None = None) -> None:
-        """See `Storage`."""
+        """Upload a file, encrypted with `kms_key` or else S3's own KMS key. A large file is uploaded in parts."""
         encrypted = {"ServerSideEncryption": "aws:kms"} | ({} if kms_key is None else {"SSEKMSKeyId": kms_key})
         named = {"Bucket": bucket, "Key": key}
         with path.open("rb") as file, self._acting():
@@ -108,7 +108,7 @@ class RoleStorage:
                 self._store_parts(first, file, named, encrypted)
 
     def delete(self, bucket: str, key: str) -> None:
-        """See `Storage`."""
+        """Delete an object, if it exists."""
         with self._acting():
             self._client("s3").delete_object(Bucket=bucket, Key=key)
 

@@ -54,6 +54,7 @@ class TrainingApi:
     def _create(self, parameters: dict[str, Any]) -> dict[str, Any]:
         try:
             plan = read_plan(parameters)
+            # For a name that is taken, `create` must report that, and not a problem with the input.
             if self._jobs.find(plan.name) is None:
                 self._check_input(plan)
             return {"TrainingJobArn": self._jobs.create(parameters).arn}
@@ -73,6 +74,7 @@ class TrainingApi:
         for channel in plan.channels:
             place = channel.place
             try:
+                # A manifest is not checked here. It is read when the job downloads its input.
                 is_there = channel.is_manifest or bool(storage.keys(place.bucket, place.key))
             except StorageRefused:
                 is_there = False
@@ -99,7 +101,7 @@ class TrainingApi:
         return {}
 
     def _list(self, parameters: dict[str, Any]) -> dict[str, Any]:
-        """Return a page of jobs, the newest first.
+        """Return a page of jobs, by default the newest first.
 
         The status filter is applied after paging, so a page can be shorter.
         """
@@ -108,6 +110,7 @@ class TrainingApi:
         summaries = [job for job in summaries if all(FILTERS[name](job, value) for name, value in wanted.items())]
         order = ORDERS[parameters.get("SortBy", "CreationTime")]
         summaries.sort(key=lambda job: job[order], reverse=parameters.get("SortOrder", "Descending") == "Descending")
+        # The token is the offset into the sorted list.
         start = _start(parameters.get("NextToken"))
         most = parameters.get("MaxResults", PAGE)
         page = [

@@ -8,6 +8,7 @@ from typing import Any, Final
 from localcloud.sagemaker.storage import Storage, StorageRefused
 from localcloud.sagemaker.training.plan import Channel, Place, Plan
 
+# SageMaker's names for a job's first host, and for the instance group of a job with one instance type.
 HOST: Final = "algo-1"
 GROUP: Final = "homogeneousCluster"
 
@@ -60,6 +61,7 @@ def fetch_object(storage: Storage, place: Place, folder: Path, name: str) -> Non
     Raises:
         InputFailed: the object cannot be read, or the name is not a valid file name.
     """
+    # Such a part could lead outside the folder. An empty part comes from `//`, which the message then shows.
     if odd := {"", ".", ".."} & set(name.split("/")):
         problem = f"has an illegal char sub-sequence '{odd.pop() or '//'}' in it"
         raise InputFailed(f"Data download failed:Failed to download data. S3 key: {place} {problem}")

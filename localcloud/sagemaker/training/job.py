@@ -83,4 +83,5 @@ class Job:
         limits = [(self.plan.most_running - self._record.seconds_at_work(now), "MaxRuntimeExceeded")]
         if self.plan.most_waiting is not None:
             limits.append((self._record.created + self.plan.most_waiting - now, "MaxWaitTimeExceeded"))
+        # The pairs are compared by their seconds, so the earlier limit wins. Negative seconds mean that it has passed.
         return min(limits)

@@ -88,6 +88,7 @@ class TrainingJobs:
         interrupted = self._interrupted
         self._interrupted = []
         for job in interrupted:
+            # The status in which the cloud left the job is closed, so that the downtime does not count as running time.
             job.change(lambda record, now: record.cut_off(now))
             self._start_thread(job)
 
@@ -104,6 +105,7 @@ class TrainingJobs:
     # --- helpers
     def _add(self, job: Job) -> None:
         self._jobs[job.record.name] = job
+        # moto handles the operations on tags, and needs a record of the job for them.
         records.know_job(job.record.name, job.record.arn, job.record.tags)
 
     def _put(self, record: Record) -> None:

@@ -89,6 +89,7 @@ class Life:
                 failure = self._on_an_instance()
             except _Interrupted:
                 self._job.enter("Interrupted", "Training job interrupted")
+                # The pause before the next instance ends early if the job is stopped or the cloud ends.
                 self._job.wait(lambda: self._job.must_end, PAUSE_SECONDS)
                 if self._job.is_left:
                     return
@@ -118,8 +119,10 @@ class Life:
         return None
 
     def _train(self, scratch: Path) -> None:
+        # The phases are SageMaker's secondary statuses: Starting, Downloading, Training and Uploading.
         self._job.enter("Starting", "Preparing the instances for training")
         storage = self._around.storage(self._plan.role_arn)
+        # With network isolation, the program gets no credentials. Its input and output are still copied for it.
         credentials = None if self._plan.is_isolated else self._around.credentials(self._plan.role_arn)
         named = {"TRAINING_JOB_NAME": self._plan.name, "TRAINING_JOB_ARN": self._job.record.arn}
         program = find_program(self._plan.image, self._around.images).with_word(
@@ -139,6 +142,7 @@ class Life:
         self._job.enter("Training", "Training image download completed. Training in progress.")
         status = self._run(program, checkpoints)
         self._job.enter("Uploading", "Uploading generated training model")
+        # A program that was asked to stop has not failed, whatever its exit status, and its model is uploaded.
         has_failed = status != 0 and self._job.record.ending is None
         try:
             checkpoints.finish()
@@ -146,6 +150,7 @@ class Life:
             if not has_failed:
                 store_archive(base / "model", "model.tar.gz", self._plan, storage)
         except OutputFailed as error:
+            # If the program has failed, its own reason is reported instead of the upload's.
             if not has_failed:
                 raise
             logger.warning("training job %s, which has failed: %s", self._plan.name, error)
@@ -169,10 +174,13 @@ class Life:
             _Interrupted: it was killed, as with a spot interruption, or the cloud ends.
         """
         job = self._job
+        # The stream's name ends with the start of the status Training, so that a later instance gets its own stream.
         stream = f"{self._plan.name}/{HOST}-{int(job.record.transitions[-1].started)}"
         process = self._around.start(program, lambda events: self._printed(stream, events), job.notify)
         checkpoints.start()
         try:
+            # Wait for the program's end, a request to stop, or the next time limit. A program that still runs then gets
+            # SIGTERM and a grace period, unless the cloud ends, in which case it is killed at once.
             seconds, ending = job.limit()
             if not job.wait(lambda: process.has_ended() or job.must_end, max(0.0, seconds)):
                 job.change(lambda record, now: record.asked_to_end(ending, now))
@@ -182,6 +190,7 @@ class Life:
         finally:
             process.kill()
         status = process.wait()
+        # Any SIGKILL of a spot job that was not asked to end counts as an interruption: `kill -9` simulates one.
         is_spot_interruption = status == -signal.SIGKILL and self._plan.is_spot and job.record.ending is None
         if job.is_left or is_spot_interruption:
             checkpoints.leave()
@@ -196,5 +205,6 @@ class Life:
 def _reason(file: Path, status: int) -> str:
     """Return the content of `output/failure`, and the exit status in the form that containers report."""
     reason = file.read_text(errors="replace") if file.is_file() else ""
+    # Python reports a signal as its negative number, and containers as 128 plus that number.
     code = f", exit code: {status if status >= 0 else 128 - status}"
     return f"AlgorithmError: {reason}"[: REASON_CHARACTERS - len(code)] + code

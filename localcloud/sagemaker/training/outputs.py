@@ -72,6 +72,7 @@ class Checkpoints:
         """
         if self._plan.checkpoints is None:
             return
+        # This appends a slash, so that other keys with the same beginning do not match.
         place = self._plan.checkpoints.below("")
         for key in keys_below(self._storage, place):
             fetch_object(self._storage, Place(place.bucket, key), self._folder, name_below(place.key, key))
@@ -85,6 +86,7 @@ class Checkpoints:
     def leave(self) -> None:
         """Stop uploading. Files that are not yet in S3 are lost, as with an interrupted instance."""
         self._left.set()
+        # The thread has no id if it was never started.
         if self._thread.ident is not None:
             self._thread.join()
 
@@ -127,6 +129,7 @@ class Checkpoints:
         return sizes
 
     def _delete_others(self, files: dict[str, tuple[int, int]]) -> None:
+        # A file that this instance has downloaded or uploaded is deleted in S3 if it is no longer in `files`.
         assert self._plan.checkpoints is not None  # noqa: S101 (the caller has checked it)
         for name in self._copied.keys() - files.keys():
             place = self._plan.checkpoints.below(name)
@@ -143,6 +146,6 @@ class Checkpoints:
                 continue
             try:
                 _store(self._folder / name, self._plan.checkpoints.below(name), self._plan, self._storage)
-            except FileNotFoundError:
+            except FileNotFoundError:  # the program has deleted or renamed it meanwhile
                 continue
             self._copied[name] = state

@@ -62,7 +62,11 @@ class Channel:
 
 @dataclass(frozen=True, kw_only=True)
 class Plan:
-    """A job for this cloud. `checkpoint_folder` is relative to `/opt/ml`, and times are in seconds."""
+    """A job for this cloud. `checkpoint_folder` is relative to `/opt/ml`, and times are in seconds.
+
+    `most_running` is MaxRuntimeInSeconds, which counts only the time on instances. `most_waiting` is
+    MaxWaitTimeInSeconds of a spot job, which counts from its creation. `is_isolated` is EnableNetworkIsolation.
+    """
 
     name: str
     image: str
@@ -173,6 +177,7 @@ def _expression(defined: Mapping[str, str]) -> "re.Pattern[str]":
 def _channel(parameters: Mapping[str, Any], mode_of_all: str) -> Channel:
     name = parameters["ChannelName"]
     source = parameters["DataSource"].get("S3DataSource")
+    # `mode_of_all` is the algorithm's TrainingInputMode, which a channel may override.
     mode = parameters.get("InputMode") or mode_of_all
     if source is None or source["S3DataType"] not in S3_TYPES:
         raise ValueError(f"Channel {name!r}: the embedded cloud reads {' and '.join(sorted(S3_TYPES))} of S3DataSource")

@@ -18,6 +18,7 @@ ENDS: Final = {
 }
 #: Secondary statuses in which an instance is running.
 AT_WORK: Final = frozenset({"Downloading", "Training", "Stopping", "Uploading"})
+# The maximum length of FailureReason in SageMaker's API.
 REASON_CHARACTERS: Final = 1024
 
 
@@ -108,9 +109,11 @@ class Record:
         The time since its last change does not count.
         """
         last = self.transitions[-1]
+        # After an orderly end of the cloud, the job's thread has already closed the status at the right time.
         if last.status == "Interrupted":
             return self
         closed = replace(self, transitions=(*self.transitions[:-1], replace(last, ended=last.started)))
+        # A job that was being stopped gets no further instance, and so does not become Interrupted.
         return closed if self.ending else closed.entering("Interrupted", "Training job interrupted", now)
 
     def measured(self, metrics: tuple[Metric, ...]) -> "Record":
@@ -127,6 +130,7 @@ class Record:
         """Record the end of the job: failed, stopped, or completed."""
         last = "Failed" if failure is not None else self.ending or "Completed"
         ended = self.entering(last, ENDS[last][1], now)
+        # The last status has no duration: it ends when it begins.
         transitions = (*ended.transitions[:-1], replace(ended.transitions[-1], ended=now))
         return replace(ended, transitions=transitions, failure=None if failure is None else failure[:REASON_CHARACTERS])
 
