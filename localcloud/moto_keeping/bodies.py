@@ -18,13 +18,15 @@ class Bodies:
         self._buffers: dict[str, DiskBuffer] = {}
         #: By `id`: bodies with known names. The reference prevents the `id` from being reused.
         self._known: dict[int, tuple[bytes | mmap, str]] = {}
-        #: Row -> names of its bodies.
+        # A row's kind, owner and name (`row[:3]`, which identify it) -> names of its bodies.
         self._rows: dict[tuple[str, str, str], Set[str]] = {}
 
     def keep(self, body: bytes | mmap, named: set[str]) -> str:
         """Store a body. Return its name once it is on disk, and add the name to `named`."""
+        # moto's records pass the same object at every save, so a body is hashed only the first time.
         _, sha256 = self._known.get(id(body)) or (body, hashlib.sha256(body).hexdigest())
         if sha256 not in self._buffers:
+            # An equal body may already be stored, for example as the S3 object from which a function's code came.
             stored = self._blobs.hold_lastingly(sha256)
             self._buffers[sha256] = stored or self._blobs.own_lastingly(self._blobs.receive([bytes(body)]))
         self._known[id(body)] = (body, sha256)
@@ -46,6 +48,7 @@ class Bodies:
                 f"{path}, a body in moto's records, is missing or incomplete",
                 "put the file back as it was, or choose another --data-dir",
             )
+        # The blob's MD5 stays empty, because only S3's objects need one.
         self._buffers[sha256] = self._blobs.hold(Blob(path, sha256, len(body), b""))
         self._known[id(body)] = (body, sha256)
         named.add(sha256)

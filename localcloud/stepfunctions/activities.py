@@ -81,6 +81,7 @@ class Activities:
         Raises:
             Refused: InvalidToken.
         """
+        # Without a token, the page starts after the empty ARN. The extra row shows whether there is a next page.
         position = read_token(token, "activities", 1) or [""]
         rows = self._journal.activities("arn > ? order by arn limit ?", *position, limit + 1)
         next_token = write_token("activities", [rows[limit - 1].arn]) if len(rows) > limit else None
@@ -99,6 +100,7 @@ class Activities:
             HistoryFull: there was no room for the event of its start.
         """
         self._tasks[arn].append(task)
+        # After a restart, tasks arrive in any order, so they are sorted by the time when they were scheduled.
         self._tasks[arn].sort(key=lambda task: task.since)
         self._match(arn)
         try:
@@ -113,6 +115,7 @@ class Activities:
         Raises:
             Refused: ActivityDoesNotExist.
         """
+        # This raises if the activity does not exist.
         self.find(arn)
         worker = Worker(name)
         self._workers[arn].append(worker)
@@ -139,6 +142,7 @@ class Activities:
             try:
                 task.start(workers[0].name)
             except HistoryFull as full:
+                # Only this task's execution fails. The worker stays first in line for the next task.
                 task.taken.set_exception(full)
                 continue
             task.taken.set_result(None)

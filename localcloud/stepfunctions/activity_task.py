@@ -15,12 +15,13 @@ class ActivityAttempt(Attempt):
     def __init__(self, step: Step[definition.Task]) -> None:
         """Raise as `Attempt` does, and StateFailed if the activity does not exist."""
         self._activity = step.state.resource.arn or ""
+        # The note exists if this attempt was interrupted. It then continues even if the activity was deleted since.
         if "parameters" not in step.lane.notes and step.run.around.journal.activity(self._activity) is None:
             raise EvaluationFailed(RUNTIME, f"The activity {self._activity} does not exist.")
         super().__init__(step)
 
     async def result(self) -> Document:
-        """See `Attempt.result`."""
+        """Offer the task to workers, and return the output that one of them sends. Raises as `Attempt.result`."""
         return await self.answered(self._offer)
 
     async def _offer(self, waiting: Waiting) -> None:  # noqa: ARG002 - what `answered` calls

@@ -16,6 +16,7 @@ from localcloud.stepfunctions.replies import activity, describe, event, listed, 
 from localcloud.stepfunctions.requests import Request, named, page
 
 Reply = dict[str, Any]
+# The only encryption of activities here, and AWS's default.
 OWNED_KEY: Final = {"type": "AWS_OWNED_KEY"}
 
 
@@ -161,6 +162,7 @@ class StepFunctionsApi:
             raise invalid("Must specify exactly one of 'stateMachineArn' or 'mapRunArn'")
         if machine is not None:
             arn = named(request, "stateMachineArn", "stateMachine")
+            # This raises if the state machine does not exist.
             self._machine(arn)
         else:
             arn = named(request, "mapRunArn", "mapRun")
@@ -190,6 +192,7 @@ class StepFunctionsApi:
                 "name": row.machine_arn.rsplit(":", 1)[1],
                 "definition": queries.definition(row),
                 "roleArn": row.role_arn,
+                # The time of the state machine's last update is not recorded, so the execution's start stands in.
                 "updateDate": row.started,
             }
             if row.map_run_arn is not None:

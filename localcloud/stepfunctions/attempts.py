@@ -50,6 +50,8 @@ class Attempt(ABC):
                 RUNTIME, f"HeartbeatSeconds ({self._heartbeat}) must be smaller than TimeoutSeconds ({self._timeout})"
             )
         token = self._around.tokens.new(step.run.row.key) if self._resource.answered else None
+        # Only `.waitForTaskToken` shows the token as `$$.Task.Token`. An activity has no pattern, and its worker gets
+        # the token from GetActivityTask.
         context = {**step.context, "Task": {"Token": token}} if self._resource.pattern and token else step.context
         template = step.state.parameters
         self.parameters = step.checked(Document(data if template is None else template.fill(data, context)))
@@ -76,6 +78,7 @@ class Attempt(ABC):
     def add_event(self, moment: str, **details: Any) -> None:
         """Add the event for a step of the task: `Scheduled`, `Started`, `Submitted`, ..."""
         resource = self._resource
+        # A resource with an ARN is a function or an activity, whose events do not name a service.
         named = {} if resource.arn is not None else {"resourceType": resource.service, "resource": resource.shown}
         # The start of a function is the only event without details.
         event_details = {**named, **details} or (None if resource.service == "lambda" else {})
@@ -83,6 +86,7 @@ class Attempt(ABC):
 
     def has_event(self, moment: str) -> bool:
         """Return whether the event was added, by this engine or before an interruption."""
+        # The note `told` lists the events that `add_event_once` has added for this attempt.
         return moment in self._step.lane.notes.get("told", [])
 
     def add_event_once(self, moment: str, **details: Any) -> None:
@@ -97,6 +101,7 @@ class Attempt(ABC):
         limited = {name: seconds for name, seconds in limits.items() if seconds is not None}
         if self._resource.arn is not None:
             return {"resource": self._resource.arn, **input_details(self.parameters), **limited}
+        # The fourth part of an ARN is its region.
         region = self._step.run.row.arn.split(":")[3]
         return {"region": region, "parameters": self.parameters.text, **limited}
 
@@ -129,6 +134,7 @@ class Attempt(ABC):
             TimedOut: the timeout expired.
         """
         deadline = self._deadline()
+        # The heartbeat timeout starts afresh with each wait, and so after a restart, whereas the deadline is saved.
         if waiting is not None and not future.done():
             waiting.beat = self._around.clock()
         while not future.done():
