@@ -57,7 +57,9 @@ def read_project(folder: Path, app: str | None = None, context: Mapping[str, str
     return Project(
         folder=folder,
         app=command,
+        # If the caller names another app, the settings' build command is not run.
         build=settings.get("build") if app is None else None,
+        # Later sources take precedence: the user's settings, looked-up values, the project's, and the caller's.
         context={**of_user.get(CONTEXT, {}), **looked_up, **settings.get(CONTEXT, {}), **(context or {})},
         toolkit_stack={**of_user, **settings}.get("toolkitStackName"),
     )

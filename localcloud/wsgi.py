@@ -17,6 +17,7 @@ Environ = dict[str, Any]
 StartResponse = Callable[..., Any]
 Application = Callable[[Environ, StartResponse], Iterable[bytes]]
 
+# Bodies are read in pieces of 256 KiB.
 CHUNK: Final = 1 << 18
 RANGE: Final = re.compile(r"bytes=(\d*)-(\d*)")
 #: Control characters, which could end a header and inject another.
@@ -41,6 +42,7 @@ class Request:
     @cached_property
     def path(self) -> str:
         """Return the decoded path."""
+        # WSGI represents the path's bytes as Latin-1 characters, whereas clients send UTF-8.
         return str(self.environ.get("PATH_INFO", "")).encode("latin-1").decode("utf-8", "replace") or "/"
 
     @property
@@ -66,7 +68,10 @@ class Request:
         return str(self.environ.get(key, default))
 
     def headers(self, prefix: str) -> dict[str, str]:
-        """Return all headers whose names begin with `prefix`, in lower case."""
+        """Return all headers whose names begin with `prefix`, in lower case.
+
+        The result lacks Content-Type and Content-Length, which WSGI stores without the prefix `HTTP_`.
+        """
         start = "HTTP_" + prefix.upper().replace("-", "_")
         spelled = self.environ.get(SPELLINGS) or {}
         return {
@@ -159,6 +164,7 @@ def call(application: Application, environ: Environ) -> Reply:
         close = getattr(pieces, "close", None)
         if close is not None:
             close()
+    # An application may start its response again after an error, and the last call counts.
     status, headers = answered[-1]
     cookies = tuple(value for name, value in headers if name.lower() == "set-cookie")
     others = {name: value for name, value in headers if name.lower() != "set-cookie"}

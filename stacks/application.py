@@ -181,6 +181,7 @@ def add_stacks(
         domain_prefix=settings.sign_in_domain,
         requires_second_factor=settings.second_factor,
     ).identity
+    # `elsewhere` is the ARN of a keeper that another deployment has created, or None.
     mask_keeper = settings.keeper.elsewhere
     if settings.keeper.is_here:
         stack = MaskKeeperStack(
@@ -257,9 +258,11 @@ def add_stacks(
 def synthesise() -> None:
     """Write the cloud assembly to the folder that the CDK's command line expects, or to cdk.out/."""
     app = make_app()
+    # A policy makes this the application of a site, to which the operator's kept settings do not apply.
     target = read_target(app)
     policy = read_site_policy(app.node, target)
     if policy is None:
+        # This adds the settings that `edgetrain deploy` has kept to the context, so it must precede reading them.
         apply_kept_settings(app.node, target=target.name, prefix=read_stack_prefix(app))
     check_settings(app.node.get_all_context())
     settings = ApplicationSettings.of(app)

@@ -168,6 +168,7 @@ class CentralStack(Stack):
             image = ContainerImage.from_uri(self, settings.image_uri)
         job_role = self._create_job_role(storage, image)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
+        # `endpoints` is None in a deployment without serving, and `inference` then has no endpoints.
         inference = look_up_endpoints(self, endpoints)
         environments = {
             "StartTraining": {
@@ -179,6 +180,8 @@ class CentralStack(Stack):
             },
             "PromoteModel": inference.make_environment(self),
         }
+        # These values exist only in the stack, so they are added to `STATES` here. Only `PromoteModel` may use
+        # endpoints.
         states = {
             state: replace(
                 spec,
@@ -190,6 +193,7 @@ class CentralStack(Stack):
         self.functions = create_state_functions(
             self, states, target=target, layers=layers, storage=storage, lambdas=lambdas
         )
+        # The fields of `CentralFunctions` are the states' names in snake case, as are their folders.
         functions = CentralFunctions(**{to_folder_name(state): function for state, function in self.functions.items()})
         workflow = CentralWorkflow(self, "Training", functions=functions, job_role=job_role, storage=storage)
         self.state_machine = workflow.state_machine

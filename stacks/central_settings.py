@@ -14,6 +14,7 @@ from stacks.settings import read_matching_setting
 
 DEFAULT_INSTANCE: Final = "ml.m5.xlarge"
 DEFAULT_FEEDBACK: Final = 50
+# A rough check of EventBridge's syntax. The six fields of a cron expression take at least 11 characters.
 SCHEDULE: Final = r"rate\(\d+ (?:minute|hour|day)s?\)|cron\([^()]{11,}\)"
 
 

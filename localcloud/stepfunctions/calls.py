@@ -22,6 +22,7 @@ class Calls:
         return future
 
     def _done(self, future: "asyncio.Future[Any]") -> None:
+        # This runs when the call ends, whether or not a task still waits for it.
         self._slots.release()
         if not future.cancelled():
             future.exception()  # avoids a warning about an unretrieved exception in an abandoned call

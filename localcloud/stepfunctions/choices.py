@@ -50,6 +50,7 @@ def compile_rule(fields: Fields) -> Condition:
     operators = [name for name in fields.names() if name in _OPERATORS]
     if len(operators) != 1:
         fields.wrong("", "Expected exactly one comparison operator")
+        # These fields are marked as read, so that they are not also reported as unsupported.
         for operator in operators:
             fields.raw(operator)
         fields.raw("Variable")
@@ -97,6 +98,7 @@ def _test(fields: Fields, operator: str, variable: Path) -> Condition:
         return _match_test(fields, variable)
     of_path = operator.endswith("Path")
     kind, order = _COMPARISONS[operator.removesuffix("Path")]
+    # `read` gives None for a value of another type. The comparison is then false, and not an error.
     read = _TYPES[kind]
     compare = _ORDERS[order]
     if of_path:
@@ -164,6 +166,7 @@ def _present(path: Path, data: Any, context: Any) -> bool:
         value = path.find(data, context)
     except PathNotFound:
         return False
+    # A path with wildcards or filters never fails: it returns a list of matches, which may be empty.
     return path.definite or bool(value)
 
 

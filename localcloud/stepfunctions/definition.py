@@ -15,7 +15,11 @@ Condition = Callable[[Any, Any], bool]
 
 @dataclass(frozen=True, kw_only=True)
 class Retrier:
-    """An entry of `Retry`. Delays are in seconds, and `attempts` does not include the first attempt."""
+    """An entry of `Retry`. Delays are in seconds, and `attempts` does not include the first attempt.
+
+    The first delay is `interval`, and each further one is `rate` times longer, up to `longest`. With `jitter`, a random
+    delay between zero and that value is used.
+    """
 
     errors: tuple[str, ...]
     interval: float = 1
@@ -76,7 +80,10 @@ class Choice(State):
 
 @dataclass(frozen=True, kw_only=True)
 class Working(State):
-    """A state with a result. With `result_path` None, the result is dropped and the input is passed on."""
+    """A state with a result. With `result_path` None, the result is dropped and the input is passed on.
+
+    `parameters` is the template Parameters, and `selector` the template ResultSelector.
+    """
 
     result_path: Path | None
     parameters: Template | None = None
@@ -87,7 +94,10 @@ class Working(State):
 
 @dataclass(frozen=True, kw_only=True)
 class Pass(Working):
-    """Passes on its input, or a constant (`result`, a one-tuple if present)."""
+    """Passes on its input, or a constant (`result`, a one-tuple if present).
+
+    The tuple distinguishes a constant `null` from a state without Result.
+    """
 
     result: tuple[Any] | None
 
@@ -163,7 +173,10 @@ class ItemReader:
 
 @dataclass(frozen=True, kw_only=True)
 class ItemBatcher:
-    """Groups items into batches with a maximum number of items and bytes (None: no limit)."""
+    """Groups items into batches with a maximum number of items and bytes (None: no limit).
+
+    `common` is the template BatchInput, whose result every batch gets.
+    """
 
     most_items: int | Path | None
     most_bytes: int | Path | None
@@ -177,6 +190,7 @@ class Map(Working):
     processor: Flow
     items_path: Path
     item_selector: Template | None
+    # 0 means that the definition sets no limit.
     max_concurrency: int | Path
 
 

@@ -159,12 +159,15 @@ class Engine:
     def list(self, arn: str, **choices: Any) -> ExecutionPage:
         """Return executions of a state machine or a map run, and a token for the next page.
 
-        See `Queries.executions`.
+        `choices` are the arguments `status`, `redriven`, `limit` and `token` of `Queries.executions`.
         """
         return self.ask(lambda queries: queries.executions(arn, **choices))
 
     def history(self, arn: str, **choices: Any) -> EventPage:
-        """Return events of an execution, and a token for the next page. See `Queries.events`."""
+        """Return events of an execution, and a token for the next page.
+
+        `choices` are the arguments `backwards`, `limit` and `token` of `Queries.events`.
+        """
         return self.ask(lambda queries: queries.events(arn, **choices))
 
     def resume(self) -> None:
@@ -239,6 +242,7 @@ class Engine:
         arn = execution_arn(machine.arn, name)
         existing = self._journal.execution(arn)
         if existing is not None:
+            # As on AWS, repeating a start is harmless while the execution runs and the input's text is the same.
             if existing.status == "RUNNING" and existing.input == document.text:
                 return existing.arn, existing.started
             raise Refused("ExecutionAlreadyExists", f"Execution Already Exists: '{arn}'")
@@ -271,6 +275,7 @@ class Engine:
         run = redriven(self._around, row)
         self._live.play_on(run)
         self._changed(run.row)
+        # The time of the redrive is always set here. The default only satisfies the type checker.
         return run.row.redriven or 0.0
 
     def _stop(self, arn: str, error: str | None, cause: str | None) -> float:
@@ -323,6 +328,7 @@ def check_name(name: str) -> None:
 def _check_json(field: str, text: str, code: str, message: str) -> None:
     """Reject invalid JSON, and a text above the maximum payload size. Raises Refused."""
     try:
+        # Encoding raises a `ValueError` for lone surrogates, which are thus refused as invalid.
         text.encode()
         is_large = oversized(text)
         if not is_large:

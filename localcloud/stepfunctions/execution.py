@@ -37,6 +37,8 @@ async def execute(run: Run, flow: Flow, lane: Lane) -> None:
         cause = f"The execution reached the maximum number of history events ({HISTORY_EVENTS})."
         run.end("FAILED", error=RUNTIME, cause=cause, after=lane.last)
     except asyncio.CancelledError:
+        # If the execution was stopped or has timed out, its end is already recorded, and this has no effect. When the
+        # engine halts, it is not saved either, because the journal is frozen.
         run.end("ABORTED")
         raise
     except Exception as error:

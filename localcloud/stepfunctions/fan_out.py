@@ -56,6 +56,8 @@ async def _branches(step: Step[definition.Parallel]) -> Document:
         try:
             output = await run_flow(step.run, state.branches[index], lane, data, _without_state(step.context))
         except StateFailed:
+            # The failing branch gets an Aborted event only if it failed in a Task. The Parallel's own failure event
+            # then follows this branch's last event.
             lane.abort(frozenset({"Task"}))
             step.lane.last = lane.last
             raise
@@ -65,8 +67,10 @@ async def _branches(step: Step[definition.Parallel]) -> Document:
         return output.value
 
     results = await side_by_side(len(lanes), len(lanes), play)
+    # Events are numbered in order, so the next event follows the branch that ended last.
     step.lane.last = max(lane.last for lane in lanes)
     output = step.output(results)
+    # A side event does not become the lane's last one: the state's exit event has the same predecessor.
     step.lane.add_side_event("ParallelStateSucceeded")
     return output
 
@@ -77,6 +81,7 @@ def _branch_input(step: Step[definition.Parallel]) -> Document:
     data = step.effective_input()
     parameters = step.state.parameters
     if notes.get("started"):
+        # The result of Parameters is saved as `given`, because it may contain random values.
         return Document(data if parameters is None else notes["given"])
     document = step.checked(Document(data if parameters is None else parameters.fill(data, step.context)))
     step.lane.add("ParallelStateStarted")
@@ -115,6 +120,7 @@ async def _iterations(step: Step[definition.Map]) -> Document:
             output = await run_flow(step.run, state.processor, lane, document, _without_state(context))
         except StateFailed:
             lane.add_side_event("MapIterationFailed", details)
+            # The Map's own failure event follows the last event of the failed iteration.
             step.lane.last = lane.last
             raise
         except asyncio.CancelledError:
@@ -125,6 +131,7 @@ async def _iterations(step: Step[definition.Map]) -> Document:
         return output.value
 
     results = await side_by_side(len(items), min(most, INLINE_MAP_CONCURRENCY), play)
+    # Events are numbered in order, so the next event follows the iteration that ended last, if there is any.
     step.lane.last = max([step.lane.last, *(lane.last for lane in lanes)])
     output = step.output(results)
     step.lane.add_side_event("MapStateSucceeded")
@@ -132,6 +139,7 @@ async def _iterations(step: Step[definition.Map]) -> Document:
 
 
 def _without_state(context: dict[str, Any]) -> dict[str, Any]:
+    # The inner flow inherits the context object, and `run_flow` adds `State` for each of its own states.
     return {name: value for name, value in context.items() if name != "State"}
 
 

@@ -130,6 +130,7 @@ async def _wait(step: Step[definition.Wait]) -> Outcome:
     state = step.state
     data = step.effective_input()
     around = step.run.around
+    # The note `until` exists after a restart, so that the wait ends at its original time.
     until = step.lane.notes.get("until")
     seconds = _seconds(step, data) if until is None else until - around.clock()
     if seconds > limits.STATE_SECONDS:
@@ -142,6 +143,7 @@ async def _wait(step: Step[definition.Wait]) -> Outcome:
 
 
 def _seconds(step: Step[definition.Wait], data: Any) -> float:
+    # A definition has exactly one of seconds and timestamp. A timestamp in the past gives a negative result.
     state = step.state
     if isinstance(state.seconds, Path):
         value = step.found(state.seconds, data)

@@ -18,7 +18,9 @@ from localcloud.stepfunctions.places import Place
 _LAST: Final = {"ExecutionSucceeded", "ExecutionFailed", "ExecutionAborted", "ExecutionTimedOut"}
 #: Kinds of states that contain flows.
 _WITHIN: Final = {"Map", "Parallel"}
+# Kinds of states that have an event `...StateAborted`.
 _ABORTED: Final = frozenset({"Task", "Wait", "Map", "Parallel"})
+# The details of an event's input or output, which is never truncated here.
 WHOLE: Final = {"truncated": False}
 
 
@@ -86,7 +88,10 @@ class History:
         return self._places.get(path) or Place(self._execution, path, "", _NOTHING, last=last)
 
     def stand(self, places: list[Place]) -> None:
-        """Set the positions of all flows."""
+        """Set the positions of all flows.
+
+        A redrive calls this with the positions from which the flows continue.
+        """
         self._places = {place.path: place for place in places}
         for place in places:
             self.keep(place)
@@ -105,6 +110,7 @@ class History:
             self._journal.forget_places(self._execution, within)
 
 
+# The data of a flow that has not begun.
 _NOTHING: Final = Document(None)
 
 
@@ -112,6 +118,7 @@ class Lane:
     """A sequence of events in a history, with its position: that of a flow, a branch or an iteration."""
 
     def __init__(self, history: History, clock: Any, path: str = "", last: int = 0) -> None:
+        # `path` identifies the flow in its execution (`/0/2`), and `last` is the event after which a new lane begins.
         self._history = history
         self._clock = clock
         self._place = history.place(path, last)
@@ -168,6 +175,7 @@ class Lane:
     def leave(self, details: dict[str, Any]) -> int:
         """Record that the last entered state was left. Raises as `History.add`."""
         if self._kind in _WITHIN:
+            # The positions of its branches or iterations are no longer needed, and a later state reuses their paths.
             self._history.forget(self._place.path)
         return self.add(f"{self._kind}StateExited", details)
 
@@ -186,6 +194,7 @@ class Lane:
     def add(self, kind: str, details: dict[str, Any] | None = None) -> int:
         """Add an event after the lane's last one. Raises as `History.add`."""
         self.last = self._history.add(kind, self.last, self._clock(), details)
+        # A flow that has not entered a state yet has no position worth saving: after a restart, it begins anew.
         if self._place.state != "":
             self._history.keep(self._place)
         return self.last

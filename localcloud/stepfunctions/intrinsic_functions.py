@@ -80,6 +80,7 @@ def _array_range(first: Any, last: Any, step: Any) -> list[int]:
     increment = _integer(step)
     if increment == 0:
         raise ArgumentsWrong("the increment must not be zero")
+    # Unlike in Python, the last value is included.
     numbers = range(start, end + (1 if increment > 0 else -1), increment)
     if len(numbers) > limits.INTRINSIC_RANGE_LENGTH:
         raise ArgumentsWrong(f"more than {limits.INTRINSIC_RANGE_LENGTH} elements")
@@ -138,6 +139,7 @@ def _math_random(first: Any, last: Any, seed: Any = None) -> int:
 
 
 def _math_add(first: Any, second: Any) -> int:
+    # The sum must fit into 32 bits, too.
     return _integer(_integer(first) + _integer(second))
 
 

@@ -59,6 +59,7 @@ class Format:
         return _answer("Format", format_template, self._pieces(data, context), values)
 
     def _pieces(self, data: Any, context: Any) -> tuple[str, ...]:
+        # A literal was split while it was parsed, when escaped braces could still be told from a placeholder.
         if isinstance(self.template, Literal) and self.template.template is not None:
             return self.template.template
         template = self.template.find(data, context)
@@ -141,6 +142,7 @@ class _Reader(PathParser):
 
     def _text(self) -> Literal:
         """Parse a string in single quotes. A backslash escapes quotes, braces and backslashes."""
+        # `value` is the whole string, and `pieces` the same string split at its placeholders, for `States.Format`.
         value = ""
         pieces = [""]
         while not self.take("'"):
@@ -150,6 +152,7 @@ class _Reader(PathParser):
                 value += "{}"
                 pieces.append("")
                 continue
+            # `take` skips the backslash, so the escaped character is added below like any other.
             if self.take("\\") and (self.at_end or self.text[self.position] not in _ESCAPABLE):
                 raise self.problem("only ' { } and \\ can be escaped")
             value += self.text[self.position]

@@ -29,6 +29,7 @@ def batches(step: Step[Any], batcher: definition.ItemBatcher, data: Any, items: 
     size = _read_limit(step, "MaxInputBytesPerBatchPath", batcher.most_bytes, data, limits.STATE_PAYLOAD_BYTES)
     size = size or limits.STATE_PAYLOAD_BYTES
     common = {} if batcher.common is None else {"BatchInput": batcher.common.fill(data, step.context)}
+    # `empty` is the size in bytes of a batch without items, and `used` that of the current batch.
     empty = len(to_text({**common, "Items": []}).encode())
     groups: list[list[Any]] = []
     used = 0
@@ -47,6 +48,7 @@ def batches(step: Step[Any], batcher: definition.ItemBatcher, data: Any, items: 
 
 
 def _read_limit(step: Step[Any], field: str, value: Any, data: Any, limit: int = limits.STATE_SECONDS) -> int | None:
+    # The default limit is not a duration here: it bounds every integer in a definition that has no limit of its own.
     most = step.whole(field, value, data, limit)
     if most is not None and most < 1:
         raise EvaluationFailed(RUNTIME, f"The {field} field must refer to a positive integer, but it is {most}.")

@@ -24,6 +24,7 @@ async def read_items(step: Step[Any], reader: definition.ItemReader, data: Any) 
     place = reader.parameters.fill(data, step.context)
     if not all(isinstance(part, str) for part in place.values()):
         raise StateFailed(ITEM_READER_FAILED, f"{' and '.join(place)} must be strings, but they are {to_text(place)}")
+    # 0 means no limit.
     most = step.whole("MaxItemsPath", reader.most, data) or 0
     if most < 0:
         raise StateFailed(ITEM_READER_FAILED, "field MaxItems must be positive")
@@ -84,6 +85,7 @@ def _parsed(reader: definition.ItemReader, where: str, body: bytes) -> list[Any]
         elif reader.kind == "JSONL":
             items = [from_text(line) for line in body.splitlines() if line.strip()]
         else:
+            # This encoding drops a byte order mark, which would otherwise become part of the first header.
             items = _rows(reader, body.decode("utf-8-sig"))
     except (ValueError, csv.Error) as error:
         raise StateFailed(ITEM_READER_FAILED, f"{where} is not valid {reader.kind}: {error}") from error

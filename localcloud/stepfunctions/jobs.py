@@ -24,16 +24,19 @@ def job_call(step: Step[definition.Task], job: Job, parameters: Document) -> Tas
     """
     integrations = step.run.around.integrations
     role = step.run.row.role
+    # Without `.sync`, the task does not wait for the job, and only makes the plain call.
     if not step.state.resource.pattern:
         return service_call(step, parameters)
     tags = [{"Key": name, "Value": value} for name, value in _tags(step, parameters).items()]
     call = service_call(step, Document({**parameters.value, "Tags": tags}))
+    # The note `told` lists the events that this attempt has added, also before an interruption.
     is_resumed = "Started" in step.lane.notes.get("told", [])
 
     def perform() -> Any:
         try:
             return call.perform()
         except ServiceError as error:
+            # In a resumed attempt, a name that is taken means that the first call had already created the job.
             if not is_resumed or error.code != job.taken:
                 raise
         described = integrations.call(job.service, job.describe, {job.name: parameters.value[job.name]}, role=role)
@@ -89,10 +92,12 @@ class ServiceJob:
             answer: dict[str, Any] = self._call.answer(future.result())
         except ServiceError as error:
             raise self._call.refused(error) from error
+        # The metadata of the HTTP response (`SdkHttpMetadata`, `SdkResponseMetadata`) is not part of the description.
         return {name: value for name, value in answer.items() if not name.startswith("Sdk")}
 
     def stop(self) -> None:
         """Request that the job stops, without waiting. If the engine is halting, the job continues."""
+        # The journal is frozen when the engine halts. The next engine then waits for the same job.
         if not self._around.journal.frozen:
             task = asyncio.get_running_loop().create_task(self._stop())
             self._around.background.add(task)

@@ -57,10 +57,12 @@ class Journal:
             JournalUnreadable: another version of this program wrote it.
         """
         path.parent.mkdir(parents=True, exist_ok=True)
+        # The engine opens and closes the file in another thread than the loop's. Transactions are begun explicitly.
         self._database = sqlite3.connect(path, check_same_thread=False, isolation_level=None)
         self._database.execute("pragma journal_mode = wal")
         self._database.execute("pragma synchronous = normal")
         version = self._database.execute("pragma user_version").fetchone()[0]
+        # A new file has version 0.
         if version not in (0, VERSION):
             self._database.close()
             raise JournalUnreadable(f"{path} has version {version} of the journal's tables, expected {VERSION}")
@@ -121,6 +123,7 @@ class Journal:
 
     def add_execution(self, row: ExecutionRow) -> None:
         """Add a started execution."""
+        # Values are inserted by position, so the row's fields must be in the order of the table's columns.
         self._gather(self._rows["executions"], tuple(vars(row).values()))
 
     def add_event(self, execution: int, event: int, previous: int, at: float, kind: str, details: str) -> None:
@@ -158,6 +161,7 @@ class Journal:
 
     def redrive_map_run(self, arn: str, at: float) -> None:
         """Record that a failed map run runs again."""
+        # A batch writes redrives before ends, so the earlier end must be written first.
         self.flush()
         self._gather(self._updates[_REDRIVES_MAP_RUN], (at, arn))
 
@@ -171,6 +175,7 @@ class Journal:
         moved = self._moved.get(execution, {})
         for path in [path for path in moved if path.startswith(within)]:
             del moved[path]
+        # An execution whose positions were never written needs no delete statement.
         if execution in self._placed:
             self._gather(self._updates[_FORGETS_PLACES], (execution, len(within), within))
 
@@ -191,6 +196,7 @@ class Journal:
             return
         places = [place.row() for moved in self._moved.values() for place in moved.values()]
         self._placed.update(execution for execution, moved in self._moved.items() if moved)
+        # Positions come last, so that one that was removed and then set again within a batch remains.
         pending = [
             *((_INSERTS[name], rows) for name, rows in self._rows.items()),
             *self._updates.items(),

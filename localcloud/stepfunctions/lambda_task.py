@@ -9,7 +9,7 @@ from localcloud.stepfunctions.ports import FunctionResult, ServiceError
 from localcloud.stepfunctions.steps import Step
 from localcloud.stepfunctions.task_calls import TaskCall, refused_cause, with_metadata
 
-#: Errors for which the SDK has no class keep the service's name.
+#: Error codes for which the SDK has no class. They are reported as `Lambda.AWSLambdaException`.
 _UNMODELLED: Final = {"AccessDeniedException", "AccessDenied"}
 
 
@@ -22,6 +22,8 @@ def lambda_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     arn = step.state.resource.arn
     role = step.run.row.role
     integrations = step.run.around.integrations
+    # With a function's ARN as the resource, all parameters are the event. `lambda:invoke` names the function and the
+    # payload in its parameters.
     function, payload = (arn, parameters.text) if arn is not None else _named(parameters.value)
     return TaskCall(
         name="lambda" if arn is None else arn,

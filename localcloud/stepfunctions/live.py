@@ -33,6 +33,7 @@ class Live:
 
     def play(self, run: Run, lane: Lane, program: Machine) -> None:
         """Run an execution, which has begun with `lane`, to its end."""
+        # The start is written before the caller gets its answer.
         self._journal.flush()
         task = self._loop.create_task(self._play(run, lane, program.flow, program.timeout))
         self._running[run.row.arn] = (run, task)
@@ -44,6 +45,7 @@ class Live:
         try:
             program = read_definition(self._journal.definition(run.row.definition_id))
         except InvalidDefinition as error:
+            # Another version of this program may have accepted a definition that this one does not support.
             run.end("FAILED", error=RUNTIME, cause=str(error))
             self._journal.flush()
         else:
@@ -53,10 +55,12 @@ class Live:
         around = run.around
         playing = self._loop.create_task(execute(run, flow, lane))
         try:
+            # The state machine's TimeoutSeconds counts from the start or the last redrive, also across restarts.
             since = run.row.redriven or run.row.started
             left = None if timeout is None else max(since + timeout - around.clock(), 0)
             await around.wait(playing, left)
             if not playing.done():
+                # The end is recorded before the task is cancelled, which would otherwise record ABORTED.
                 run.end("TIMED_OUT")
         finally:
             if not playing.done():
@@ -67,6 +71,7 @@ class Live:
         del self._running[arn]
         self._journal.flush()
         row = self._journal.execution(arn)
+        # After `halt`, the task is over but the execution is still RUNNING in the journal.
         if row is not None and row.status != "RUNNING":
             self._ended(row)
         for future in self._waiting.pop(arn, []):

@@ -32,6 +32,7 @@ from localcloud.stepfunctions.steps import Step
 from localcloud.stepfunctions.tables import ExecutionRow, MapRunRow
 from localcloud.stepfunctions.tries import with_tries
 
+# The result of a failed item that is tolerated. None would not do, because it is a valid output.
 _FAILED: Final = object()
 
 
@@ -65,6 +66,7 @@ async def _distributed_map(step: Step[definition.DistributedMap]) -> Outcome:
 async def _attempt(step: Step[definition.DistributedMap]) -> Document:
     state = step.state
     data = step.effective_input()
+    # With an ItemReader, the map run reads the items later, so the start event reports a length of 0.
     items = None if state.reader is not None else given_items(step, data)
     most = concurrency(step, data)
     if not step.lane.notes.get("started"):
@@ -101,7 +103,10 @@ class MapRun:
     """An attempt of a Distributed Map."""
 
     def __init__(self, step: Step[definition.DistributedMap], data: Any, most: int, tolerance: Tolerance) -> None:
-        """Begin a map run, or continue the one in the state's notes."""
+        """Begin a map run, or continue the one in the state's notes.
+
+        `data` is the state's input after InputPath, and `most` its MaxConcurrency (0: no limit).
+        """
         state = step.state
         self._step = step
         self._state = state
@@ -115,6 +120,7 @@ class MapRun:
         # A map run within an item of another one belongs to the original state machine.
         machine = step.run.row.machine_arn.split("/", 1)[0]
         self._machine_arn = f"{machine}/{state.label}"
+        # For a continued map run: the executions that it has started, by their index, and the time of its last redrive.
         self._earlier_children: dict[int, ExecutionRow] = {}
         self._redriven: float | None = None
         if "map_run" in step.lane.notes:
@@ -201,6 +207,7 @@ class MapRun:
             StateFailed: the role may not start executions of its own state machine.
         """
         run = self._step.run
+        # Without `/label`, this is the ARN of the deployed state machine.
         machine = self._machine_arn.rsplit("/", 1)[0]
         around = run.around
         role = run.row.role
@@ -232,14 +239,17 @@ class MapRun:
         elif earlier.status == "SUCCEEDED":
             return from_text(earlier.output or "null")
         elif earlier.status == "RUNNING":
+            # After the restart, `resuming.take_up` has put the interrupted items into `left`.
             child = around.left.pop(earlier.key)
             lane = child.lane()
         elif self._redriven is not None and max(earlier.started, earlier.redriven or 0) < self._redriven:
+            # An unsuccessful item runs again once for each redrive: only if its last start was before that redrive.
             child = redriven(around, earlier)
             lane = child.lane()
         else:
             return self._count_failure(earlier.items or 1)
         await execute(child, self._state.processor, lane)
+        # Only a successful execution has an output. For a failed batch, all its items count as failed.
         return self._count_failure(child.row.items or 1) if child.output is None else child.output.value
 
     def _count_failure(self, items: int) -> Any:

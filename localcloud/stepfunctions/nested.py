@@ -23,6 +23,7 @@ def nested_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     arguments = dict(parameters.value)
     started_with = arguments.get("Input", {})
     arguments["Input"] = started_with if isinstance(started_with, str) else to_text(started_with)
+    # A generated name is saved in the notes, so that a repeated call uses the same one.
     if arguments.get("Name") is None:
         if "name" not in step.lane.notes:
             step.lane.note(name=new_id())
@@ -32,6 +33,7 @@ def nested_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     def found() -> dict[str, Any] | None:
         arn = execution_arn(str(arguments.get("StateMachineArn")), arguments["Name"])
         row = step.run.around.executions.find(arn)
+        # An execution from before this attempt was scheduled only has the same name, and is not this call's result.
         if row is None or row.input != arguments["Input"] or row.started < step.lane.notes["scheduled_at"]:
             return None
         return {"ExecutionArn": row.arn, "StartDate": datetime.fromtimestamp(row.started, UTC)}

@@ -24,6 +24,8 @@ def write_token(query: str, position: list[Any]) -> str:
 def read_token(token: str | None, query: str, length: int) -> list[Any]:
     """Return the position in a token, or an empty list without a token.
 
+    `query` is the text that `write_token` got, and `length` the number of values in a position.
+
     Raises:
         Refused: InvalidToken, if it belongs to another query.
     """

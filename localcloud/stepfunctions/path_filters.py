@@ -6,6 +6,7 @@ from typing import Any, Final, Protocol
 
 from localcloud.stepfunctions.documents import same_value
 
+# The value of an operand whose path does not exist. It differs from null, and equals nothing.
 _ABSENT: Final = object()
 
 
@@ -121,6 +122,7 @@ def is_number(value: Any) -> bool:
 def _equal(left: Any, right: Any) -> bool:
     if left is _ABSENT or right is _ABSENT:
         return False
+    # Numbers are compared by value, because `same_value` would tell 1 from 1.0.
     if is_number(left) and is_number(right):
         return bool(left == right)
     return same_value(left, right)

@@ -95,6 +95,7 @@ class PathParser(Scanner):
             SyntaxProblem: the path is invalid.
         """
         self.expect("$")
+        # A second `$` makes it `$$`, the context object.
         return self.take("$"), self._segments()
 
     def _segments(self) -> tuple[Segment, ...]:
@@ -225,6 +226,7 @@ class PathParser(Scanner):
             elif self.peek("$"):
                 raise self.problem("the context object cannot be used in a filter")
             segments = self._segments()
+            # After this check, the `if` in the expression below drops nothing: it only narrows the type.
             if not all(isinstance(segment, Name | Index) for segment in segments):
                 raise self.problem("a filter compares single values")
             return Relative(
@@ -263,6 +265,7 @@ class PathParser(Scanner):
 
     def _regular_expression(self) -> re.Pattern[str]:
         match = self.match(_PATTERN)
+        # The second group has the flags, of which only `i` is supported.
         if not match or set(match[2]) - set("i"):
             raise self.problem("expected /a pattern/ or /a pattern/i")
         try:

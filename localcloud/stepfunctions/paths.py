@@ -39,6 +39,7 @@ class Path:
     definite: bool = field(init=False)
 
     def __post_init__(self) -> None:
+        # The class is frozen, so a plain assignment would raise.
         object.__setattr__(self, "definite", all(isinstance(segment, Name | Index) for segment in self.segments))
 
     @property
@@ -109,6 +110,7 @@ def _each(nodes: Iterator[Any], segment: Segment, root: Any) -> Iterator[Any]:
                 if isinstance(node, list):
                     yield from (element for element in node if condition.holds(element, root))
                 elif isinstance(node, dict) and condition.holds(node, root):
+                    # On an object, a filter tests the object itself, not its fields.
                     yield node
             case Descend(inner):
                 for below in _and_below(node):

@@ -1,7 +1,8 @@
 """The position of a flow, which the journal saves to continue it after a crash or a redrive.
 
 The history is not sufficient: the number of attempts, the end of a wait and random values are not part of any event.
-A position is written together with its events, replaces the previous one, and is removed when the flow ends.
+A position is written together with its events, and replaces the previous one. It is removed when the state that
+contains its flow is left or retried, or when the execution succeeds. After a failure, it stays for a redrive.
 """
 
 from dataclasses import dataclass, field
@@ -10,12 +11,15 @@ from typing import Any, Final
 from localcloud.stepfunctions.documents import Document, from_text, to_text
 
 #: Notes that remain when a redrive enters a state again: those that do not belong to a call or a wait.
+# `given` is a Parallel's input for its branches, `started` says that a Parallel or Map has added its start event, and
+# `map_run` is the ARN of a Distributed Map's run. The counts of retries are dropped.
 _REDRIVEN_KEEPS: Final = {"entered_at", "given", "map_run", "started"}
 
 
 @dataclass
 class Place:
     """A flow's current state and its data. With `state` None, the flow has ended and `data` is its output.
+    An empty `state` means that the flow has not begun.
 
     `path` identifies the flow within its execution: empty for the main flow, `/0` for the first branch
     or iteration of its current state, `/0/2` for one within that. `entered` and `last` are events: the state's entry,

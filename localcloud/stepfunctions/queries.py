@@ -85,7 +85,9 @@ class Queries:
         owner = "machine_arn"
         if ":mapRun:" in arn:
             owner = "map_run_arn"
+            # This raises if the map run does not exist.
             self.map_run(arn)
+        # A token is valid only for the query that this text describes.
         query = f"executions {arn} {status} {redriven}"
         condition = f"{owner} = ?"
         values = [arn]
@@ -155,6 +157,7 @@ class Queries:
         Raises:
             Refused: ExecutionDoesNotExist, InvalidToken.
         """
+        # This raises if the execution does not exist.
         self.execution(arn)
         query = f"map runs {arn}"
         position: list[Any] = read_token(token, query, 2)
@@ -186,4 +189,5 @@ _COUNTS: Final = {
 
 def _counted(counted: dict[str, int], total: int) -> dict[str, int]:
     shown = {name: counted.get(status, 0) for name, status in _COUNTS.items()}
+    # An item that has not started has no row, so the pending ones are the rest of the total.
     return {**shown, "total": total, "pending": max(total - sum(shown.values()), 0)}

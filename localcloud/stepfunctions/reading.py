@@ -16,7 +16,9 @@ from localcloud.stepfunctions.scanning import SyntaxProblem
 from localcloud.stepfunctions.templates import Template, compile_template
 
 Read = TypeVar("Read")
+# The path `$`, which selects the whole document, and is the default of most paths.
 WHOLE: Final = compile_path("$")
+# Marks a missing field, as opposed to one that is null.
 _MISSING: Final = object()
 
 
@@ -94,7 +96,10 @@ class Fields:
         return value
 
     def whole(self, name: str, *, least: int = 0, most: int = limits.STATE_SECONDS) -> int | None:
-        """Return an integer, or None if the field is missing."""
+        """Return an integer, or None if the field is missing or invalid.
+
+        The default of `most` bounds every integer without a limit of its own, not only durations.
+        """
         value = self.raw(name, _MISSING)
         if value is _MISSING:
             return None
@@ -104,7 +109,7 @@ class Fields:
         return value
 
     def number(self, name: str, *, least: float, most: float) -> float | None:
-        """Return a number, or None if the field is missing."""
+        """Return a number, or None if the field is missing or invalid."""
         value = self.raw(name, _MISSING)
         if value is _MISSING:
             return None
@@ -114,7 +119,7 @@ class Fields:
         return value
 
     def path(self, name: str, default: Path | None = WHOLE) -> Path | None:
-        """Return a path, or None if the field is null."""
+        """Return a path: `default` if the field is missing, and None if it is null or invalid."""
         value = self.raw(name, _MISSING)
         if value is _MISSING or value is None:
             return default if value is _MISSING else None

@@ -22,6 +22,7 @@ def check_graph(flow: Flow, fields: Fields) -> None:
                 problems.add(
                     "MISSING_TRANSITION_TARGET", f"Missing '{field}' target: {target}", f"{place}/{state.name}/{field}"
                 )
+    # `_reached` looks up every target, so it needs all of them to exist.
     if missing:
         return
     reached = _reached(flow)

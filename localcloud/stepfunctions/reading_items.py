@@ -29,8 +29,10 @@ def read_reader(fields: Fields) -> ItemReader | None:
     config = fields.inner("ReaderConfig")
     kind = "OBJECTS" if lists else _input_type(config)
     headers, delimiter = _csv(config) if kind == "CSV" else (None, "COMMA")
+    # 0 means no limit.
     most = config.whole_or_path("MaxItems") or 0
     config.done()
+    # These are the reader's request, so `Comment` is not ignored. A name ends in `.$` if its value is computed.
     _check_place(fields.inner("Parameters", commented=False), ("Bucket",) if lists else ("Bucket", "Key"), lists)
     parameters = fields.template("Parameters")
     fields.done()

@@ -13,11 +13,13 @@ from localcloud.stepfunctions.reading_items import read_batcher, read_reader
 
 #: Characters that AWS rejects in a label: white space, brackets, wildcards, other special and control characters.
 _NOT_IN_LABELS: Final = re.compile(r"[\s<>{}\[\]?*\"#%\\^|~`$&,;:/\x00-\x1f\x7f-\x9f]")
+# An arbitrary, fixed namespace, so that the same state's name always gives the same derived label.
 _LABELS: Final = uuid.UUID("6f0d2c0e-53c3-4a57-8df0-9f0f2f1ff9f1")
 
 
 def read_map(fields: Fields, working: dict[str, Any], read_flow: Callable[[Fields], Flow]) -> Map:
     """Read a Map. `working` has the fields common to states with a result, and `read_flow` reads the processor."""
+    # `Iterator` and `Parameters` are the older names of `ItemProcessor` and `ItemSelector`.
     fields.at_most_one("ItemProcessor", "Iterator")
     fields.at_most_one("ItemSelector", "Parameters")
     processor_field = "Iterator" if "Iterator" in fields else "ItemProcessor"

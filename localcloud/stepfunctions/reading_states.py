@@ -56,6 +56,7 @@ def read_flow(fields: Fields, used_names: set[str]) -> Flow:
     states = {name: _state(name, inner, used_names) for name in inner.names()}
     fields.done()
     flow = Flow(start_at=start_at, states={name: state for name, state in states.items() if state is not None})
+    # A state that could not be read would look like a missing target, so the graph is checked only if all were read.
     if states and len(flow.states) == len(states):
         check_graph(flow, fields)
     elif "States" in fields and not states:
@@ -98,6 +99,7 @@ def _common(name: str, fields: Fields, *, ends: bool = False) -> dict[str, Any]:
         if not isinstance(end, bool):
             fields.wrong("End", "Expected true or false")
         elif (next_state is not None) == end:
+            # Either both are present, or neither.
             fields.wrong("", "Expected either 'Next' or 'End': true")
     return {
         "name": name,
@@ -123,6 +125,7 @@ def working(name: str, fields: Fields, *, selects: bool = True, fails: bool = Tr
 
 
 def _pass(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: ARG001 - a reader's signature
+    # The one-tuple distinguishes `"Result": null` from a state without Result.
     result = (fields.raw("Result"),) if "Result" in fields else None
     return definition.Pass(
         **working(name, fields, selects=False, fails=False), parameters=fields.template("Parameters"), result=result
@@ -136,6 +139,7 @@ def _succeed(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa:
 def _fail(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: ARG001 - a reader's signature
     fields.at_most_one("Error", "ErrorPath")
     fields.at_most_one("Cause", "CausePath")
+    # A Fail state has neither InputPath nor OutputPath, so `_common` is not used.
     return definition.Fail(
         name=name,
         kind=fields.raw("Type"),

@@ -9,6 +9,7 @@ from localcloud.stepfunctions.services import OPTIMISED, SERVICES, operation_of,
 
 _FUNCTION_ARN: Final = re.compile(r"arn:[a-z-]+:lambda:[a-z0-9-]+:\d{12}:function:[\w-]+(:[\w$-]+)?")
 _ACTIVITY_ARN: Final = re.compile(r"arn:[a-z-]+:states:[a-z0-9-]+:\d{12}:activity:[^:]+")
+# The groups are the service (with `aws-sdk:`, if it has that prefix), the action and the integration pattern.
 _RESOURCE: Final = re.compile(
     r"arn:[a-z-]+:states:[a-z0-9-]*:\d*:(aws-sdk:[a-z0-9]+|[a-z0-9]+):([A-Za-z0-9]+)(?:\.(sync|sync:2|waitForTaskToken))?"
 )
@@ -26,17 +27,20 @@ def read_task(fields: Fields, working: dict[str, Any]) -> Task:
     """Read a Task. `working` has the fields common to states with a result."""
     fields.required("Resource")
     resource = _resource(fields)
+    # A function or an activity that is named by its ARN accepts any parameters.
     if resource is not None and resource.arn is None:
         _check_parameters(fields, resource)
     timeout = fields.whole_or_path("TimeoutSeconds", least=1)
     heartbeat = fields.whole_or_path("HeartbeatSeconds", least=1)
     if heartbeat is not None and resource is not None and not resource.answered:
         fields.wrong("HeartbeatSeconds", "Only supported with .waitForTaskToken and activities", "NOT_SUPPORTED")
+    # Values at paths are known only at run time, and `Attempt` checks them then.
     if isinstance(heartbeat, int) and isinstance(timeout, int) and heartbeat >= timeout:
         fields.wrong("HeartbeatSeconds", "HeartbeatSeconds must be smaller than TimeoutSeconds")
     return Task(
         **working,
         parameters=fields.template("Parameters"),
+        # For an invalid resource, a placeholder lets reading continue. Its problem is already recorded.
         resource=resource or Resource("lambda", "invoke"),
         timeout=timeout,
         heartbeat=heartbeat,
@@ -65,6 +69,7 @@ def _supported(resource: Resource) -> bool:
         service = service_of(resource)
         if service not in SERVICES or resource.pattern not in ("", "waitForTaskToken"):
             return False
+        # `operation_of` capitalises the action, and would accept `PutItem`, whereas a resource has `putItem`.
         return resource.action[:1].islower() and operation_of(service, resource.action) is not None
     optimised = OPTIMISED.get(resource.service)
     return optimised is not None and resource.pattern in optimised.actions.get(resource.action, ())

@@ -17,6 +17,7 @@ def _retrier(fields: Fields, *, last: bool) -> Retrier:
     interval = fields.whole("IntervalSeconds", least=1)
     rate = fields.number("BackoffRate", least=1.0, most=float(limits.STATE_SECONDS))
     attempts = fields.whole("MaxAttempts")
+    # AWS's maximum, which is 366 days.
     longest = fields.whole("MaxDelaySeconds", least=1, most=31_622_400)
     if longest is not None and longest <= (interval or 1):
         fields.wrong("MaxDelaySeconds", "Expected more than IntervalSeconds")
@@ -24,6 +25,7 @@ def _retrier(fields: Fields, *, last: bool) -> Retrier:
     if jitter not in ("NONE", "FULL"):
         fields.wrong("JitterStrategy", "Expected NONE or FULL")
     fields.done()
+    # The defaults are those of the States Language.
     return Retrier(
         errors=errors,
         interval=1 if interval is None else interval,

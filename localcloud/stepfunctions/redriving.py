@@ -35,6 +35,7 @@ def redriven(around: Surroundings, row: ExecutionRow) -> Run:
     )
     around.journal.redrive_execution(row.key, at)
     event = run.history.add("ExecutionRedriven", run.last, at, {"redriveCount": run.row.redrives})
+    # The positions were kept when the execution failed. Each unfinished flow now continues after the new event.
     run.history.stand([place.redriven(event) for place in run.places])
     return run
 

@@ -10,6 +10,7 @@ from localcloud.stepfunctions.tables import ActivityRow, ExecutionRow, MapRunRow
 Reply = dict[str, Any]
 #: Maximum total size of input and output, as JSON, in an EventBridge event.
 EVENT_DATA_BYTES: Final = 248 * KIB
+# The details of a history's event that `includeExecutionData: false` leaves out.
 _DATA: Final = ("input", "output", "parameters")
 
 
@@ -69,6 +70,7 @@ def status_change(row: ExecutionRow) -> Reply:
     Input and output are omitted if they are too long.
     """
     written = {"input": len(json.dumps(row.input)), "output": len(json.dumps(row.output))}
+    # If both do not fit together, the input is dropped first. The output is dropped only if it is too long itself.
     has_output = row.output is not None and written["output"] <= EVENT_DATA_BYTES
     has_input = sum(written.values()) <= EVENT_DATA_BYTES
     return {

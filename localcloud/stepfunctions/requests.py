@@ -16,6 +16,7 @@ def named(request: Request, member: str, kind: str) -> str:
         Refused: InvalidArn.
     """
     arn: str = request[member]
+    # The seven parts are `arn:PARTITION:states:REGION:ACCOUNT:KIND:NAME`, and the name may contain colons.
     parts = arn.split(":", 6)
     if parts[0] != "arn":
         raise Refused("InvalidArn", f"Invalid Arn: 'Invalid ARN prefix: {arn}'")

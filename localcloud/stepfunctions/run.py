@@ -110,7 +110,10 @@ class Run:
         cause: str | None = None,
         after: int = 0,
     ) -> float:
-        """Record the end of the execution, after the event `after`. Return the time in epoch seconds."""
+        """Record the end of the execution, after the event `after`. Return the time in epoch seconds.
+
+        With `after` 0, the event has no predecessor, as for a stop or a timeout.
+        """
         at = self.around.clock()
         if self.ended:
             return at
@@ -123,6 +126,7 @@ class Run:
         self.around.journal.end_execution(
             self.row.key, status, at, output.text if output else None, shown.get("error"), shown.get("cause")
         )
+        # An unsuccessful execution keeps its positions, because a redrive continues from them.
         if status == "SUCCEEDED":
             self.around.journal.forget_places(self.row.key)
         return at

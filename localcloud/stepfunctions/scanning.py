@@ -54,6 +54,7 @@ class Scanner:
         match = self.match(_NUMBER)
         if not match:
             return None
+        # The groups are the fraction and the exponent.
         return float(match[0]) if match[1] or match[2] else int(match[0])
 
     def problem(self, what: str) -> SyntaxProblem:

@@ -27,6 +27,8 @@ def service_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     return TaskCall(
         name=resource.service,
         perform=lambda: integrations.call(service, resource.action, arguments, role=role),
+        # AWS SDK integrations return times as ISO 8601 text. Optimised ones return epoch milliseconds, and add metadata
+        # of the HTTP response.
         answer=_plain if optimised is None else _optimised,
         refused=lambda error: _sdk_refused(service, error) if optimised is None else _refused(optimised, error),
         unreachable=f"{prefix}.SdkClientException",
@@ -60,6 +62,7 @@ def _refused(optimised: Optimised, error: ServiceError) -> StateFailed:
 
 def _sdk_refused(service: str, error: ServiceError) -> StateFailed:
     prefix = SERVICES[service].prefix
+    # A code that the service's model lacks gets the service's general error, such as `S3.S3Exception`.
     name = error_class(service, error.code) or prefix
     name = name if name.endswith("Exception") else f"{name}Exception"
     cause = f"{error.message} (Service: {prefix}, Status Code: {error.status_code}, Request ID: {new_id()})"

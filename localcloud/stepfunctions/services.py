@@ -37,7 +37,11 @@ SERVICES: Final = {
 
 @dataclass(frozen=True)
 class Optimised:
-    """A service with an optimised integration: its actions, patterns and error names."""
+    """A service with an optimised integration: its actions, patterns and error names.
+
+    `service` is a key of `SERVICES`, and `actions` maps each action to its patterns ("" is the plain call). `prefix`
+    begins the names of its errors, and `shown` is the service's name in their causes.
+    """
 
     service: str
     actions: dict[str, tuple[str, ...]]
@@ -53,7 +57,8 @@ class Optimised:
 class Job:
     """Describes how to poll (with an interval in seconds) and stop a job that `.sync` waits for, by name.
 
-    `taken` is the error for a name that is in use, and `arn` the member with the job's ARN.
+    `taken` is the error for a name that is in use. `name`, `arn` and `status` are the API's members with these values,
+    and `describe` and `stop` are its actions. `completed` and `failed` have the statuses in which the job has ended.
     """
 
     service: str
@@ -68,6 +73,7 @@ class Job:
     seconds: float = 0.2
 
 
+# By the service and the action that start the job.
 JOBS: Final = {
     ("sagemaker", "createTrainingJob"): Job(
         "sagemaker",

@@ -76,6 +76,8 @@ class Step(Generic[Kind]):
     def checked(self, document: Document, producer: str | None = None) -> Document:
         """Return the document, if it does not exceed the maximum size.
 
+        `producer` is the function or service that the error names, by default the state.
+
         Raises:
             StateFailed: States.DataLimitExceeded.
         """
@@ -88,7 +90,7 @@ class Step(Generic[Kind]):
         return document
 
     def whole(self, field: str, value: int | Path | None, data: Any, most: int = limits.STATE_SECONDS) -> int | None:
-        """Return an integer of the definition, or the one at its path.
+        """Return an integer of the definition, or the one at its path. `field` names it in errors.
 
         Raises:
             EvaluationFailed: the value is not an integer, or is above `most`, the limit for a number in the definition.
@@ -105,7 +107,7 @@ class Step(Generic[Kind]):
         return number
 
     def number(self, field: str, value: float | Path | None, data: Any) -> float | None:
-        """Return a number of the definition, or the one at its path. Raises as `whole`."""
+        """Return a number of the definition, or the one at its path. Raises EvaluationFailed for other values."""
         if not isinstance(value, Path):
             return value
         result = self.found(value, data)

@@ -94,7 +94,11 @@ class ActivityRow:
 class ExecutionRow:
     """A row for an execution; times are epoch seconds.
 
-    For an execution of a map run, `item` is its index, and `items` its number of items.
+    For an execution of a map run, `item` is its index, and `items` its number of items, which may exceed one in a
+    batch. Its `machine_arn` ends with `/label`. `redrives` counts the redrives, and `redriven` is the time of the last
+    one.
+
+    `Journal` inserts the fields by position, so they are in the order of the table's columns.
     """
 
     key: int

@@ -43,6 +43,7 @@ async def _attempt(step: Step[definition.Task]) -> Document:
     try:
         result = await attempt.result()
     except TimedOut as timed_out:
+        # The history shows a missed heartbeat as a timeout. The raised error keeps its own name for Retry and Catch.
         attempt.add_event("TimedOut", error=TIMEOUT)
         raise StateFailed(timed_out.error) from timed_out
     except StateFailed as failed:
@@ -71,7 +72,7 @@ class ServiceAttempt(Attempt):
         return service_call(self._step, self.parameters)
 
     async def result(self) -> Document:
-        """See `Attempt.result`."""
+        """Call the service in the resource's pattern, and return the task's result. Raises as `Attempt.result`."""
         if self._resource.pattern == "waitForTaskToken":
             return await self.answered(self._submit)
         if self._resource.pattern:
@@ -137,6 +138,8 @@ class ServiceAttempt(Attempt):
                 await self.wait(starting)
                 submitted = self._answer(starting)
                 self.add_event_once("Submitted", **output_details(submitted))
+                # The note is the ARN of a nested execution. A service's job is found by the name in the parameters, so
+                # True only records that it was started.
                 lane.note(job=submitted.value.get("ExecutionArn", True))
             ended = self._ended()
             try:

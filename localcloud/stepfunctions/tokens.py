@@ -48,7 +48,10 @@ class Tokens:
         self._waiting: dict[str, Waiting] = {}
 
     def new(self, execution: int) -> str:
-        """Return a new token for a task of an execution (by its key)."""
+        """Return a new token for a task of an execution (by its key).
+
+        The token contains the key, so that one whose task no longer waits can be told from an unknown one.
+        """
         return base64.b64encode(json.dumps([execution, new_id()]).encode()).decode()
 
     def wait(self, place: Place, history: History) -> Waiting:
@@ -58,6 +61,7 @@ class Tokens:
         if waiting is None:
             waiting = self._waiting[token] = Waiting(place, history, self._clock())
             if waiting.answer is not None:
+                # The response arrived before a restart, and was saved in the notes.
                 waiting.answered.set_result(None)
         return waiting
 
@@ -111,6 +115,7 @@ def _execution(token: str) -> int:
         content = json.loads(base64.b64decode(token, validate=True))
     except ValueError:
         content = None
+    # The upper bound keeps the key within SQLite's 64-bit integers, beyond which the query would raise.
     if not isinstance(content, list) or len(content) != 2 or type(content[0]) is not int or content[0] > 2**62:
         raise Refused("InvalidToken", "Invalid Token: 'Invalid token'")
     return content[0]

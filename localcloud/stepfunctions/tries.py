@@ -19,8 +19,9 @@ from localcloud.stepfunctions.steps import Step
 def matches(names: tuple[str, ...], error: str | None) -> bool:
     """Return whether the error names of a retrier or a catcher match an error.
 
-    Nothing matches `States.Runtime`. The wildcards exclude `States.DataLimitExceeded`, which ends an execution,
-    and `States.TaskFailed` also excludes `States.Timeout`, which includes missed heartbeats.
+    Nothing matches `States.Runtime`. The wildcards `States.ALL` and `States.TaskFailed` exclude
+    `States.DataLimitExceeded`, and `States.TaskFailed` also excludes `States.Timeout`. A missed heartbeat is matched by
+    its own name, by `States.Timeout`, and by both wildcards.
     """
     if error == RUNTIME:
         return False
@@ -62,6 +63,7 @@ async def with_tries(
                 if failed_event is not None and failure.error != RUNTIME:
                     step.lane.add(failed_event)
                 return _caught(step, failure)
+        # This discards the failed attempt's notes and branches, and saves the counts and the time of the retry.
         lane.again(used=list(used), retry_at=around.clock() + delay)
         await around.wait(None, delay)
 
@@ -74,7 +76,7 @@ def with_retry_count(step: Step[Working], count: int) -> dict[str, object]:
 def _delay(step: Step[Working], retriers: tuple[Retrier, ...], used: list[int], error: str | None) -> float | None:
     """Return the seconds until the next attempt, or None.
 
-    The first retrier that matches the error applies, with its own count.
+    The first retrier that matches the error applies, with its own count, which is incremented in `used`.
     """
     for index, retrier in enumerate(retriers):
         if matches(retrier.errors, error):
@@ -98,6 +100,7 @@ def _caught(step: Step[Working], failure: StateFailed) -> tuple[Document, str | 
     state = step.state
     for catcher in state.catchers:
         if matches(catcher.errors, failure.error):
+            # An error that has a name but no cause gets an empty cause instead of null.
             cause = "" if failure.cause is None and failure.error is not None else failure.cause
             output = {"Error": failure.error, "Cause": cause}
             if catcher.result_path is None:
