@@ -136,6 +136,7 @@ def _check_own_parameters(template: Mapping[str, Any]) -> Iterator[str]:
     """
     text = json.dumps(template)
     for name, resource in template["Resources"].items():
+        # The pattern finds the parameter's logical id after `Fn::GetAtt`, or in a placeholder `${...}` of `Fn::Sub`.
         if resource["Type"] == "AWS::SSM::Parameter" and re.search(rf'("Fn::GetAtt": \[?"|\$\{{){name}[".]', text):
             yield (
                 f"it reads the SSM parameter {name} that it creates, which sometimes fails: "
@@ -163,6 +164,7 @@ def _check_function(stack: SynthesisedStack, properties: Properties) -> Iterator
             )
     layers = properties.get("Layers", [])
     yield from _check_maximum("the number of layers", len(layers), limits.LAMBDA_LAYERS)
+    # Only layers of this template can be measured. Any other one counts as empty.
     layer_definitions = [
         stack.template["Resources"].get(layer.get("Ref"), {}).get("Properties", {}) for layer in layers
     ]
@@ -182,6 +184,7 @@ def _check_layer(stack: SynthesisedStack, properties: Properties) -> Iterator[st
 
 def _measure_unpacked_bytes(stack: SynthesisedStack, content: Properties) -> int:
     """Return the size of a folder's or a zip file's content, or 0 for files that are not in the assembly."""
+    # The CDK names an asset's object `<hash>.zip`, and the assets' manifest lists its file under that hash.
     path = stack.files.get(str(content.get("S3Key", "")).split(".")[0])
     if path is None:
         return 0
@@ -194,6 +197,7 @@ def _check_role(stack: SynthesisedStack, properties: Properties) -> Iterator[str
     """Yield a finding if a role's policies are too large for IAM, or if it has too many managed ones."""
     resources = stack.template["Resources"]
     # Separate `AWS::IAM::Policy` resources are inline policies, too. They name their role by its logical id.
+    # A check gets only the properties, so the role's own logical id is found by their identity.
     role = next({"Ref": name} for name, resource in resources.items() if resource.get("Properties") is properties)
     separate = (resource["Properties"] for resource in resources.values() if resource["Type"] == "AWS::IAM::Policy")
     inline = [*properties.get("Policies", []), *(policy for policy in separate if role in policy.get("Roles", []))]
@@ -241,6 +245,7 @@ def _check_alarm(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
     """Yield a finding if an alarm's description, its number of metrics, or its time span exceeds AWS's limit."""
     about = str(replace_references(properties.get("AlarmDescription", "")))
     yield from _check_maximum("the length of the description", len(about), limits.ALARM_DESCRIPTION_CHARACTERS)
+    # The other entries are expressions, which do not count towards this limit.
     metrics = [entry for entry in properties.get("Metrics", []) if "MetricStat" in entry]
     yield from _check_maximum("the number of metrics", len(metrics), limits.ALARM_METRICS)
     periods = [properties.get("Period", 0), *(metric["MetricStat"]["Period"] for metric in metrics)]
@@ -259,6 +264,7 @@ def _check_dashboard(_: SynthesisedStack, properties: Properties) -> Iterator[st
 
 def _check_integration(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
     """Yield a message if the timeout of an HTTP API's integration is outside the range that AWS allows."""
+    # 50 ms is the least that API Gateway accepts.
     yield from _check_range(
         "TimeoutInMillis", properties.get("TimeoutInMillis"), 50, limits.HTTP_API_TIMEOUT_SECONDS * 1000
     )

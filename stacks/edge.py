@@ -72,6 +72,7 @@ class EdgeSettings:
             UsageError: a value is invalid; the message names it and what is expected.
         """
         named = node.try_get_context("keep_images") or "day"
+        # Unlike a test with `in`, this gives the value the type `KeepImages`.
         keep = next((option for option in KEEP_IMAGES if option == named), None)
         if keep is None:
             raise UsageError(f"keep_images is {named!r}: expected one of {', '.join(KEEP_IMAGES)}")
@@ -113,6 +114,9 @@ class EdgeStack(Stack):
         lambdas: Path = LAMBDAS,
     ) -> None:
         super().__init__(scope, construct_id, description="Edgetrain: the API and the web app")
+        # The order follows the dependencies: the API without routes, the functions, the site, the web client, and only
+        # then the routes, whose authoriser needs the client's id. The functions that run each minute and `Setup` come
+        # last.
         inference = look_up_endpoints(self, endpoints)
         sign_in_url = identity.domain.base_url()
         layers = Layers(self, "Layers", target=target, archives=archives, extra="pictures")
@@ -136,6 +140,7 @@ class EdgeStack(Stack):
             signs_rollouts=settings.api_rollouts,
         )
         functions = {name: route_functions.create(name) for name in FUNCTIONS}
+        # The authoriser verifies devices' signatures, so it needs the layer for that.
         signatures = layers.select_layers("signatures")
         authoriser = create_device_authoriser(
             self, target=target, layers=signatures, storage=storage, publisher=publisher, lambdas=lambdas
@@ -152,6 +157,7 @@ class EdgeStack(Stack):
         )
         page = f"{site.url}/"
         client = WebClient(self, "WebClient", identity=identity, callback_urls=[page], logout_urls=[page])
+        # `FUNCTIONS` maps each function's name to its routes by name. Several routes may share one function.
         routes = {
             name: _build_route(route, functions[function].function)
             for function, served in FUNCTIONS.items()
@@ -193,6 +199,7 @@ class EdgeStack(Stack):
                 "ApiUrl": api.url,
                 "AuthorizerId": authorizer.authorizer_id,
                 "PromotionArn": promotion.state_machine.state_machine_arn,
+                # `[0]` is the state machine's ARN, and `[1]` the pattern of its executions.
                 "StartRound": self._make_start_command(route_functions.machines["FederatedTraining"][0]),
                 "WebClientId": client.client_id,
                 "WebUrl": site.url,
@@ -220,6 +227,7 @@ def _build_route(route: ApiRoute, function: lambda_.Function) -> Route:
         method=apigateway.HttpMethod[method],
         path=path,
         function=function,
+        # `written` gives a scope's full name, as a token has it.
         scopes=tuple(written(scope) for scope in route.scopes),
         rate=route.function.rate,
         burst=route.function.burst,

@@ -75,6 +75,7 @@ class InferenceStack(Stack):
             if serving.image_uri is None
             else ContainerImage.from_uri(self, serving.image_uri)
         )
+        # An endpoint without a task is the shared one, whose requests name their task.
         shared = ServedEndpoint(self, SHARED_ENDPOINT, task=None, capacity=serving.shared, storage=storage, image=image)
         self._add_output(f"{SHARED_ENDPOINT}Endpoint", shared.name)
         endpoints = {}
@@ -118,6 +119,8 @@ def look_up_endpoints(reader: Stack, source: InferenceStack | None) -> Inference
     """
     if source is None:
         return Inference()
+    # `look_up` maps each name and ARN of `source` to its reference in `reader`. The shared endpoint is last, which is
+    # how it is separated again.
     every = (*source.endpoints.values(), source.shared)
     references = look_up(reader, source, (value for endpoint in every for value in (endpoint.name, endpoint.arn)))
     *task_endpoints, shared = (Endpoint(references[name], references[arn], first) for name, arn, first in every)

@@ -36,6 +36,7 @@ def apply_kept_settings(node: Node, *, target: str, prefix: str) -> None:
     if DEPLOYING_VARIABLE in os.environ:  # it passes all settings, and knows them from the deployment itself
         return
     context = node.get_all_context()
+    # Without the CDK's command line, nothing has passed the file's entries in the context, so they are read here.
     entries = context if CONTEXT_VARIABLE in os.environ else read_context_file(PROJECT)
     known = [destination for destination in list_destinations(entries) if destination.target == target]
     chosen = _choose_destination([destination for destination in known if destination.prefix == prefix])
@@ -48,6 +49,7 @@ def apply_kept_settings(node: Node, *, target: str, prefix: str) -> None:
     for name, value in _check_entry(chosen, entries[chosen.key]).items():
         if name not in explicit:
             node.set_context(name, value)
+        # The rest of the loop only builds the message, which shows where an explicit value overrides a kept one.
         effective = explicit.get(name, value)
         part = f"{name} at its default" if effective in (None, "") else f"{name}={effective}"
         parts.append(part if str(effective) == value else f"{part} (in place of {value})")
@@ -87,6 +89,8 @@ def _check_entry(destination: Destination, entry: Any) -> Mapping[str, str]:
 
     Raise `UsageError` if `edgetrain deploy` of this release would not have written them.
     """
+    # An entry may have every setting except those that choose the deployment (`CHOOSING_SETTINGS`). Keys that are not
+    # identifiers are the CDK's own, and are accepted.
     if not isinstance(entry, dict) or not all(isinstance(value, str) for value in entry.values()):
         problem = "is not an object with a text for each setting"
     elif unknown := sorted(filter(str.isidentifier, entry.keys() - (KEYS - CHOOSING_SETTINGS))):  # not the CDK's keys

@@ -117,6 +117,7 @@ class MaskKeeperStack(Stack):
         )
         key = self._create_key(keeper.role)
         rounds = self._create_rounds_table()
+        # The key's policy names the function's role, so the key, these grants and the variables are added afterwards.
         policy = iam.Policy(
             self,
             "MayKeep",

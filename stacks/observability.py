@@ -82,6 +82,7 @@ class ObservabilityStack(Stack):
         run_functions, runs_arn = self._look_up(federated, federated.state_machine.state_machine_arn)
         training_functions, trainings_arn = self._look_up(central, central.state_machine.state_machine_arn)
         route_functions, api_id = self._look_up(edge, edge.api.api.api_id)
+        # Each stack's functions write their custom metrics to a namespace with the stack's name.
         watched = MonitoredResources(
             federation=FederationMetrics(
                 namespace=federated.stack_name, functions=run_functions, state_machine_arn=runs_arn

@@ -41,6 +41,7 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
         parameter = CfnParameter(
             reader, f"From{type(source).__name__}{digest}", type="AWS::SSM::Parameter::Value<String>", default=name
         )
+        # The value is known only during the deployment, so `Fn.split` is told the number of its parts.
         references |= dict(zip(group, Fn.split(SEPARATOR, parameter.value_as_string, len(group)), strict=True))
     return references
 
@@ -49,4 +50,5 @@ def keep_earlier_outputs(source: Stack, values: Iterable[str]) -> None:
     """Add the outputs that templates up to release 0.4 read, so that a failed upgrade can roll back to them."""
     scope = Construct(source, "Publish")
     for value in values:
+        # These ids give the outputs the names that those templates read, so they must not change.
         CfnOutput(scope, "Output" + json.dumps(source.resolve(value), separators=(",", ":")), value=value)

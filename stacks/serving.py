@@ -55,6 +55,7 @@ def read_serving_settings(app: App) -> Serving:
         return default if value in {None, ""} else value
 
     def read_capacity(name: str, share: int) -> Capacity:
+        # `name` is the setting with the instance type, and `share` the default concurrency of a serverless endpoint.
         return Capacity(
             memory_mb=_parse_memory(read_setting("serverless_memory", DEFAULT_MEMORY_MB)),
             max_concurrency=_parse_concurrency("serverless_concurrency", read_setting("serverless_concurrency", share)),
@@ -67,6 +68,7 @@ def read_serving_settings(app: App) -> Serving:
         raise UsageError(
             "instance_type has no effect, because no task has its own endpoint: expected shared_instance_type"
         )
+    # The account's quota of serverless concurrency is divided among the endpoints, which gives the defaults.
     shares = choose_shares(len(tasks))
     return Serving(
         tasks=tasks,

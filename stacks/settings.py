@@ -79,6 +79,7 @@ def check_keys(context: Mapping[str, Any]) -> None:
         UsageError: the message names the key, and the most similar known one.
     """
     for key in context:
+        # A key with a colon belongs to the CDK or to a library, such as a cached look-up. No setting has one.
         if key in KEYS or key.startswith(CDK_KEY_PREFIXES) or ":" in key:
             continue
         near = get_close_matches(key, KEYS, n=1)

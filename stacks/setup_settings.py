@@ -41,11 +41,13 @@ class SetupSettings:
         operator = read_matching_setting(node, "operator", MAILBOX, expected)
         has_setup = _read_switch(node, "setup", SETUP_VARIABLE)
         has_coco = _read_switch(node, "coco", COCO_VARIABLE)
+        # Only explicit settings conflict. Defaults from the environment are not refused.
         if node.try_get_context("coco") == "yes" and (not has_endpoints or node.try_get_context("setup") == "no"):
             raise UsageError("coco=yes has no effect with endpoints=no or setup=no: unset it with -c coco=")
         parts: list[Part] = []
         if has_setup:
             parts += ["web", "digits"]
+        # The two detectors are brought only if there are endpoints to serve them.
         if has_setup and has_endpoints:
             parts += ["objects", "coco"] if has_coco else ["objects"]
         return cls(parts=tuple(parts), operator=operator)

@@ -35,6 +35,8 @@ def read_site_policy(node: Node, target: Target) -> SitePolicy | None:
     """
     setting = str(node.try_get_context("site") or "")
     account = os.environ.get(ACCOUNT_VARIABLE)
+    # The steps: decide whether there is a policy, read it, and then check that it fits the target and the account. A
+    # policy that does not fit the target is an error if `-c site` named it, and is ignored if it was only found.
     may_be_site = target.name == "aws" or bool(account)
     if setting == NO_SITE or (not setting and not (may_be_site and Path(POLICY_FILE).exists())):
         return None
@@ -58,6 +60,7 @@ def read_site_policy(node: Node, target: Target) -> SitePolicy | None:
             raise SiteInvalid(f"the policy is that of a site in {place}: expected one for an AWS account")
         sys.stderr.write(f"edgetrain: {POLICY_FILE} is not used here, because it is for {place}.\n")
         return None
+    # In the embedded cloud, a named policy is always taken, and a found one only for its own account.
     if target.name != "aws":
         if setting:
             return policy
@@ -82,6 +85,7 @@ class SiteStack(Stack):
         super().__init__(
             scope, construct_id, description="Edgetrain: a site, which trains on data that stay in this account"
         )
+        # `Site` is a public construct, which reads its target from the context.
         self.node.set_context(TARGET_KEY, target.name)
         settings = json.loads(policy.as_deployed())
         self.site = Site(self, "Site", policy=settings, architecture=to_lambda_architecture(target))

@@ -25,6 +25,8 @@ MAX_TOTAL_VIEWS: Final = 3_000
 
 def shuffle_into_batches(rows: Array, size: int, rng: np.random.Generator) -> Array:
     """Return the rows in a random order, as batches [n, size]; the last one is filled up with other rows."""
+    # `-(-a // b)` divides and rounds up. Several permutations are joined, so that even fewer rows than `size` fill a
+    # batch.
     padded_count = -(-len(rows) // size) * size
     permutations = [rng.permutation(rows) for _ in range(-(-padded_count // len(rows)))]
     return np.concatenate(permutations)[:padded_count].reshape(-1, size)
@@ -51,7 +53,9 @@ def prefetch_batches(count: int, make_batch: Callable[[int], tuple[Array, ...]])
     TensorFlow would not do that itself: it prefetches nothing from Python while its operators have to be deterministic.
     """
     with ThreadPoolExecutor(1, thread_name_prefix="batches") as executor:
+        # The cache holds the futures of the current and the next batch, so that each batch is made only once.
         submit_once = lru_cache(2)(lambda number: executor.submit(make_batch, number))
+        # TensorFlow cannot infer types and shapes from a Python function, so they are taken from the first batch.
         formats = [(part.dtype, part.shape) for part in submit_once(0).result()]
 
         def take(number: Any) -> tuple[Array, ...]:
@@ -94,9 +98,12 @@ def add_fixed_views(
         The images with their copies, the objects of all these, and the first row of each view. Flipped images are not
             stored: row `len(x) + i` means row `i`, flipped.
     """
+    # `room` is the number of copies that fit next to the originals, by count and by bytes.
     room = max(0, min(MAX_TOTAL_VIEWS // len(images), limits.FIXED_VIEWS_BYTES // images.nbytes) - 1)
     planned = [FixedView(GENTLE)] * (MAX_FIXED_VIEWS - 1) if wanted is None else wanted
+    # Only views with a strength need a copy. The others use the original images, which start at row 0.
     strengths = [(number, view.strength) for number, view in enumerate(planned) if view.strength][:room]
+    # `x` is [(1 + copies) * n, ...]: the originals, then a block of n rows for each copy, which is overwritten below.
     x, y = (np.concatenate([part] * (1 + len(strengths))) if strengths else part for part in (images, objects))
     rng = np.random.default_rng(seed)
     starts = [0] * len(planned)
@@ -106,9 +113,12 @@ def add_fixed_views(
         starts[number] = start
         for row, image in enumerate(images):
             if wanted is not None:
+                # Seeded by the image's content, and not by the job, so that every training makes the same view of it.
                 rng = np.random.default_rng([copy, *hash_contents([image.tobytes()]).tolist()])
             x[start + row], y[start + row] = views.of(row, rng)
     if wanted is None:
+        # Every block is a view, and with `mirror` so is its flipped form, `len(x)` rows further on.
         return x, y, np.arange(0, 2 * len(x) if mirror else len(x), len(images))
     pairs = zip(starts, wanted, strict=True)
+    # Without `mirror`, views that differ only in their flip have the same first row, and are listed once.
     return x, y, np.unique([start + len(x) if mirror and view.mirrored else start for start, view in pairs])

@@ -83,6 +83,7 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
 
 def pad_objects(channel: Channel, most: int) -> Channel:
     """Pad a detector's labels to `most` objects for each image. Padding has the class -1."""
+    # `y` is [images, objects, 6], and column 0 is an object's class.
     y = np.pad(channel.y, ((0, 0), (0, most - channel.y.shape[1]), (0, 0)))
     y[:, channel.y.shape[1] :, 0] = -1
     return replace(channel, y=y)
@@ -98,6 +99,7 @@ def read_task(folders: JobFolders, name: str, folder: Path) -> Task:
         TaskNotFound, TaskInvalid: the task is unknown, or its file is wrong.
     """
     archive = next(folders.channel(TASK).rglob("*.tar.gz"), None)
+    # `use_archive` returns the task's file if the archive has one, and then makes its folder the current one.
     try:
         file = None if archive is None else use_archive(archive.read_bytes(), folder)
     except (tarfile.TarError, OSError, EOFError) as error:
@@ -136,6 +138,7 @@ def read_base(folders: JobFolders) -> BaseVersion | None:
         tensors: dict[str, Array] = safetensors.numpy.load_file(files[0])
     except (OSError, safetensors.SafetensorError) as error:
         raise TrainingJobInvalid(f"{files[0].name} is not a safetensors file: {error}") from error
+    # Each of these optional channels has at most one file.
     spec, program, index = (
         next((path.read_bytes() for path in folders.channel(name).rglob("*") if path.is_file()), None)
         for name in (BASE_SPEC, BASE_PROGRAM, INDEX)
@@ -171,6 +174,7 @@ def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     imported = folder / IMAGES
     try:
         images = imported if imported.is_dir() else annotated[0].parent
+        # The channel is already one part of the split, so all its images are taken, and none are held out.
         collection = CocoFolder(annotated[0], images, most_images=sys.maxsize)
         source = ImageSource(task.with_objects(collection.most_objects), collection, HoldOut(share=0), is_whole=True)
         parts = list(source)
@@ -181,9 +185,11 @@ def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     begin = 0
     for part in parts:
         for first in range(0, len(part.y), DECODED_AT_ONCE):
+            # `part.x` decodes its images when it is sliced.
             decoded = part.x[first : first + DECODED_AT_ONCE]
             x[begin : begin + len(decoded)] = decoded
             begin = begin + len(decoded)
+    # Images from feedback have a reserved camera, which is their client here.
     clients = [part.client for part in parts for _ in part.y]
     corrected = tuple(number for number, client in enumerate(clients) if client == keys.FEEDBACK_CAMERA)
     return Channel(x, y, collection.labels, corrected)
@@ -216,6 +222,7 @@ def _read_examples_file(path: Path, task: Task) -> Channel:
     if not np.isfinite(x).all():
         raise TrainingJobInvalid(f"{path.name}: expected finite x")
     try:
+        # This raises if the labels are invalid for the task's kind and its number of classes.
         CHECKS[task.kind](f"{path.name}: y", y, len(task.labels))
         sample_weight = tensors.get(SAMPLE_WEIGHT)
         return Channel(

@@ -60,6 +60,7 @@ class Checkpoints:
 
         A checkpoint is skipped if the file of its best epoch is missing, because training ends by restoring that one.
         """
+        # Epochs have five digits in the names, so the newest file sorts last, and is tried first.
         for file in sorted(self._folder.glob(f"epoch-*{ENDING}"), reverse=True):
             checkpoint = _read_checkpoint(file)
             if checkpoint is not None and checkpoint[0].job == self._job and self._file(checkpoint[0].best).is_file():
@@ -70,6 +71,7 @@ class Checkpoints:
         """Write a checkpoint atomically, and delete those that are no longer needed."""
         self._folder.mkdir(parents=True, exist_ok=True)
         file = self._file(state.epoch)
+        # With the leading dot, the unfinished file does not match the pattern of checkpoints.
         temporary = file.with_name(f".{file.name}")
         with temporary.open("wb") as opened:
             opened.write(weights.encode(tensors, {STATE_KEY: state.model_dump_json()}))

@@ -109,6 +109,8 @@ def fit(
         LayerNotSupported, ProgramInvalid: the model could not be published. This is found before the first epoch.
         ModelDiverged: the loss is not finite.
     """
+    # The phases: an optional first training with the frozen backbone, the validation split, building the model with its
+    # base weights, resuming from a checkpoint, the epochs, and the evaluation of the best epoch.
     if hyperparameters.views and task.kind != "detection":
         raise TrainingJobInvalid(f"views is true: expected false for task {task.name!r}, which is not a detector")
     if hyperparameters.tune_backbone:
@@ -146,6 +148,7 @@ def fit(
     for note in carried:
         log(note)
     validation_weights = learner.compute_label_weights(validation[1], held_out_weight)
+    # `origins` records where each of the task's settings came from: here, from the model's own `compile` call.
     if learner.task.origins.get("optimizer") == COMPILE:
         log(
             f"the model's compiled optimizer is for federated runs: "
@@ -171,7 +174,9 @@ def fit(
         learner.restore(tensors)
         limit.resume(state.seconds)
         log(f"continuing after epoch {state.epoch}")
+    # With patience 0, the last epoch is always the best, so the difference is 0 and this never stops early.
     while state.epoch < hyperparameters.epochs and state.epoch - state.best < max(1, hyperparameters.patience):
+        # The first epoch is always begun, because there would be no model without it.
         if state.epoch and not limit.has_time_for_epoch():
             log(
                 f"stopping after epoch {state.epoch}: "
@@ -201,6 +206,7 @@ def fit(
             )
         history = (*state.history, metrics)
         losses = [epoch[f"{VALIDATION}_loss"] for epoch in history]
+        # Epochs count from 1.
         best = 1 + int(np.argmin(losses)) if hyperparameters.patience else len(history)
         state = state.model_copy(update={"history": history, "best": best, "seconds": limit.used})
         stored_checkpoints.write(state, learner.export_state())
@@ -217,6 +223,7 @@ def _check_publishable(learner: Learner) -> None:
     from edgetrain.tasks.export.keras_files import freeze_and_compare
 
     check_answer(learner.model, learner.spec)
+    # A spec has a `plan` if the engine in C can run the model, which then needs no trial conversion.
     if not learner.spec.plan:  # LiteRT has all layers of the engine in C, and already runs the frozen ones
         freeze_and_compare(learner.model, learner.spec)
 
@@ -245,6 +252,8 @@ def _evaluate_trained_model(
     is_detector = learner.spec.kind == "detection"
     min_score = MIN_SCORE
     doubt_score = None
+    # A model that is not a detector and has only backbones of release 0.5 is not rounded, so that its files keep their
+    # bytes.
     if is_detector or has_backbone_after_0_5(learner.model):
         # Devices and browsers download this model's file, which float16 halves. Rounding comes before the test,
         # so that the metrics are those of the published weights.
@@ -253,8 +262,10 @@ def _evaluate_trained_model(
     log(f"kept epoch={state.best} {format_metrics(tested)}")
     metrics = {name.removeprefix(f"{TEST}_"): value for name, value in tested.items()}
     if is_detector:
+        # The baseline for comparison: the AP50 of a constant box.
         metrics |= constant_metrics(data.test_y, learner.spec.labels)
         validation_x, validation_y = validation
+        # The thresholds are chosen on the validation set, and are None if the detector finds none of its objects.
         thresholds = thresholds_for(learner.spec, learner.predict(validation_x), validation_y)
         if thresholds is not None:
             min_score, doubt_score = thresholds
@@ -268,6 +279,7 @@ def _evaluate_trained_model(
         quality = assess_answers(
             learner.spec, metrics, data.test_y, learner.predict(data.test_x), learner.compute_label_mask(data.test_x)
         )
+    # The histograms of test examples and their answers, with which the monitoring compares later input.
     reference = sample_reference(learner.spec, data.test_x, learner.predict, min_score)
     return FitResult(
         learner.release_model(),
@@ -294,6 +306,7 @@ def _measure_detector_quality(
     def measure(x: Array, y: Array) -> Findings:
         return findings_in(detections_in(learner.spec, learner.predict(x)), y, learner.spec.labels, min_score)
 
+    # An evenly spread sample of the training examples, of limited size.
     rows = np.sort(train)[spread_rows(len(train))]
     return Quality(
         task=learner.spec.task,
@@ -320,6 +333,7 @@ def oversample_corrected(rows: Array, corrected: Sequence[int]) -> Array:
     if not len(corrected_rows):
         return rows
     others = len(rows) - len(corrected_rows)
+    # This solves `times * corrected / (times * corrected + others) >= CORRECTED_SHARE`. `rows` has them once already.
     times = math.ceil(CORRECTED_SHARE / (1 - CORRECTED_SHARE) * others / len(corrected_rows))
     return np.concatenate([rows, *[corrected_rows] * (times - 1)])
 

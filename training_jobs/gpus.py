@@ -64,6 +64,7 @@ def list_trainer_gpus() -> list[str]:
 
     PyTorch is asked in another process, because a trainer may set variables that it reads when it is imported.
     """
+    # The driver is asked first in any case, so that its own failure is the one that is reported.
     of_driver = list_driver_gpus()
     return of_driver if find_spec("torch") is None else _ask("PyTorch", sys.executable, "-c", ASK_TORCH)
 
@@ -78,6 +79,7 @@ def _ask(who: str, *command: str) -> list[str]:
     except (OSError, subprocess.TimeoutExpired) as error:
         raise NoGpu(f"{who} does not answer ({error})") from error
     if process.returncode or not process.stdout.strip():
+        # The last line of the output, or the placeholder if there is none.
         *_, last = ["no reason given", *(process.stdout + process.stderr).strip().splitlines()]
         raise NoGpu(f"{who} finds none ({last})")
     return process.stdout.strip().splitlines()

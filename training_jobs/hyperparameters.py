@@ -30,6 +30,7 @@ class Hyperparameters(BaseModel):
     model: Annotated[str | None, BeforeValidator(_unquote)] = None
     epochs: int = Field(default=40, ge=1, le=10_000)
     batch_size: int = Field(default=32, ge=1, le=65_536)
+    # `exclude_if` leaves a default out of the dump, which goes into the manifest and into the hash of checkpoints.
     optimizer: Annotated[CentralOptimizer, BeforeValidator(_unquote)] = Field(
         default="adam", exclude_if=lambda name: name == "adam"
     )

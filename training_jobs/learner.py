@@ -83,6 +83,8 @@ class Learner:
 
         # A job that resumes from a checkpoint must arrive at the same model as one that was never interrupted.
         tf.config.experimental.enable_op_determinism()
+        # The steps: choose the devices and the schedule of the learning rate, build the model, split off its frozen
+        # front, compile the head, and open the cache of features.
         devices = gpus()
         strategy = tf.distribute.MirroredStrategy(devices) if len(devices) > 1 else tf.distribute.get_strategy()
         replicas = strategy.num_replicas_in_sync
@@ -91,9 +93,11 @@ class Learner:
         self._y = y
         self._hyperparameters = hyperparameters
         self._rows = rows
+        # `-(-a // b)` rounds up, because the last batch of an epoch is filled up.
         steps = hyperparameters.epochs * -(-len(rows) // self._batch_size)
         warm_up = min(WARM_UP_STEPS, steps // 10)
         peak_rate = hyperparameters.learning_rate * replicas
+        # The rate rises linearly to its peak in `warm_up` steps, and then falls to zero along a half cosine.
         rate = keras.optimizers.schedules.CosineDecay(
             peak_rate / (warm_up + 1), steps - warm_up, warmup_target=peak_rate, warmup_steps=warm_up
         )
@@ -109,17 +113,20 @@ class Learner:
                 tf.ensure_shape(labels, [size, *labels.shape[1:]]), tf.reshape(answers, [size, *shape]), self._steps
             )
 
+        # "Mirrored" means copied to each GPU here, and has nothing to do with flipped images.
         def build_mirrored() -> Any:
             with strategy.scope():
                 return built_model(task, name)
 
         built = seeded(build_mirrored, hyperparameters.seed)
         task = self.task = built.task
+        # The model without a final softmax or sigmoid. Its loss and metrics are attached to it.
         self.model = built.adapted
         self._loss = self.model.loss
         #: The variables of pretrained layers that learn.
         self.tuned = unfreeze(self.model) if hyperparameters.tune_backbone else []
         with strategy.scope():
+            # `halves` has the frozen front and the trainable head, or is None if the model is not split.
             spec, halves = program_spec(task, name, self.model)
             self.spec = spec.model_copy(update={"preprocessing": spec.preprocessing | make_input_names_entry(task)})
             self._head = self.model if halves is None else halves.head
@@ -147,16 +154,20 @@ class Learner:
 
         variables = program_variables(self.model)
         tuned = {id(variable) for variable in self.tuned}
+        # The new spec gets the names of the data's columns, by which weights are carried over to other columns.
         new = self.spec.model_copy(update={"preprocessing": add_column_names(self.spec, base.index)})
+        # The base weights' shapes, in the order of this model's variables. They describe a base that has no spec.
         tensors = [TensorSpec(name=name, shape=array.shape) for name, array in base.weights.items()]
         places = {name: place for place, name in enumerate(variables)}
         tensors.sort(key=lambda tensor: places.get(tensor.name, -1))
         # Weights without a description are taken to belong to this very task and model.
         old = base.spec or new.model_copy(update={"weights": tuple(tensors), "plan": ()})
+        # Functions that run the old and the new frozen layers, so that `plan_carry` can compare their output.
         fronts = None
         if base.program is not None and old.features and new.features:
             fronts = partial(compute_features, base.program, old), self.features.uncached
         try:
+            # The tuned variables are optional: a base version in which they were frozen does not have them.
             carry = plan_carry(
                 old, new, fronts, [name for name, variable in variables.items() if id(variable) in tuned]
             )
@@ -181,10 +192,13 @@ class Learner:
         rng = np.random.default_rng([self._hyperparameters.seed, epoch])
         order = shuffle_into_batches(self._rows, self._batch_size, rng)
         weights = [] if self._weights is None else [self._weights]
+        # A detector gets new views in each epoch if `views` asks for them, or if it has no features to cache. Other
+        # models without features train on their examples as they are, and all the rest on cached features.
         if self.spec.kind == "detection" and (self._hyperparameters.views or self.spec.features is None):
             return prefetch_batches(len(order), self._make_view_batcher(order, epoch))
         if self.spec.features is None:
             return nullcontext(gather_batches(order, self._x, self._y, *weights))
+        # `seen(rows)` returns features. `order` is [batches, batch size], and `starts` has the first row of each view.
         seen, labels, starts = self._get_fixed_views()
         # Each example appears in one of its fixed views, drawn at random.
         order = order + starts[rng.integers(len(starts), size=order.shape)]
@@ -202,10 +216,12 @@ class Learner:
             hyperparameters.views and epoch < hyperparameters.epochs - hyperparameters.epochs // PLAIN_EPOCHS_DIVISOR
         )
         strength = STRONG if hyperparameters.views else GENTLE
+        # A mosaic combines an image with others, which are drawn from `partners`.
         partners = self._rows if has_mosaics else ()
         views = Views(self._x, self._y, strength, hyperparameters.mirror, partners)
 
         def make_batch(number: int) -> tuple[Array, Array]:
+            # Each batch has its own generator, so that its views do not depend on when the background thread makes it.
             rng = np.random.default_rng([hyperparameters.seed, epoch, 1 + number])
             images, objects = stacked([views.of(row, rng) for row in order[number]])
             return self.features.compute_views(images), objects
@@ -216,6 +232,7 @@ class Learner:
         """Return the cached features and labels of the fixed views of all examples, and the first row of each view."""
         from training_jobs.batches import add_fixed_views
 
+        # Only detectors have augmented views. Other models have one view, the examples themselves, from row 0.
         if self._fixed is None and self.spec.kind != "detection":
             self._fixed = self.features.of(self._x), self._y, np.zeros(1, np.int64)
         if self._fixed is None:
@@ -238,12 +255,14 @@ class Learner:
         """
         size = self._hyperparameters.batch_size
         answers = self.predict(x)
+        # The losses are computed on whole batches, so examples are repeated to fill the last one, and cut off below.
         filled = _pad_to_whole_batches(len(x), size)
         step = size * max(1, LOSSES_AT_ONCE // size)
         parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
         losses = np.concatenate([np.asarray(self._loss.each(y[rows], answers[rows], self._steps)) for rows in parts])
         counted = self.compute_label_mask(x)
         scores = {"loss": _compute_masked_mean(losses[: len(x)] * (1 if weights is None else weights), counted)}
+        # A diverged model gets no further metrics. `fit` raises an error for its loss.
         if math.isfinite(scores["loss"]):
             scores |= scores_of(self.spec, answers, y, self._compute_custom_metrics, counted)
         return {f"{part}_{name}": value for name, value in scores.items()}
@@ -252,6 +271,7 @@ class Learner:
         """Return the model's outputs for `x` in inference mode."""
         seen = self.features.of(x)
         size = self._hyperparameters.batch_size
+        # All batches have the same shape, so that TensorFlow traces the function only once.
         batches = (np.asarray(seen(rows), np.float32) for rows in _pad_to_whole_batches(len(x), size).reshape(-1, size))
         with _disable_fusion():
             return np.concatenate([np.asarray(self._infer(batch)) for batch in batches])[: len(x)]
@@ -260,6 +280,7 @@ class Learner:
         """Return which labels are not padding, or None if the model masks nothing."""
         from edgetrain.tasks.keras_internals import get_keras_mask
 
+        # `masked` refers to Keras's mask of padded steps, and not to the masks of secure aggregation.
         if not self.spec.masked:
             return None
         batches = np.split(x.astype(np.float32), range(LOSSES_AT_ONCE, len(x), LOSSES_AT_ONCE))
@@ -328,8 +349,10 @@ def _open_features(front: Any, spec: TaskSpec) -> Features:
     from edgetrain.tasks.compiler.exporting import export_front
 
     if front is None:
+        # Without frozen layers, the spec has no features, and `Features` never uses its interpreters.
         return Features(cast("Any", None), spec)
     program = export_front(front, spec)
+    # `train --local` names a folder in which rounded features are shared with other processes.
     folder = os.environ.get(FEATURES_VARIABLE)
     shared = SharedCache(Path(folder), program) if folder and spec.has_rounded_features else None
     return Features(load(program, usable_cores()), spec, limits.JOB_FEATURES_BYTES, shared)

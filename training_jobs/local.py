@@ -92,8 +92,10 @@ def train_locally(
         TrainingJobFailed: the job failed; the message has the reason that it reported.
     """
     loaded_task = get_task(task)
+    # This raises for an unknown model, before any data are read.
     chosen_model(loaded_task, model)
     if source is not None:
+        # The task gets the labels and weights of the source's data.
         loaded_task = source.fit(loaded_task, model)
         if source.model_reason:
             progress(source.model_reason)
@@ -109,6 +111,7 @@ def train_locally(
         "seed": seed,
     }
     hyperparameters = as_strings({"task": name_or_path, "model": chosen_model(loaded_task, model), **settings})
+    # The job runs in a staging folder, whose files replace those in `folder` only if the block succeeds.
     with update_folder(folder) as update:
         staged = JobFolders(update.staged)
         _write_job_input(staged, loaded_task, source, hyperparameters)
@@ -116,10 +119,12 @@ def train_locally(
             progress(shortened(note))
         started = time.monotonic()
         _run_job_process(staged, progress)
+        # Files of an earlier job are deleted, unless this one replaces them.
         update.obsolete.extend(_list_job_files(folder))
     folders = JobFolders(folder.resolve())
     trained = TrainedModel.model_validate_json(folders.result.read_bytes())
     quality = trained.quality
+    # If whole clients were held out for the test, the intervals must be computed over clients, not over examples.
     if source is not None and source.test_clients and isinstance(quality, Assessment):
         quality = _assess_test_clients(folders)
     if source is not None and quality is not None:
@@ -147,6 +152,7 @@ def _list_untrained(folders: JobFolders, task: Task) -> list[str]:
 
 def _list_job_files(folder: Path) -> list[str]:
     """Return the relative paths of the examples and results that an earlier job has left in a base folder."""
+    # With an empty base, the layout gives relative paths.
     layout = JobFolders(Path())
     parts = (layout.model, layout.checkpoints, *map(layout.channel, CHANNELS))
     return [str(layout.failure), *(f"{part}/{name}" for part in parts for name in list_files(folder / part))]

@@ -27,6 +27,7 @@ def write_channels(folders: JobFolders, task: Task, source: ClientSource | None)
         DataFileInvalid: a file does not have the expected layout, or there are no training or no test examples.
     """
     if source is not None:
+        # The source chooses its default test set, as for an import. None means that there is no earlier data set.
         source.choose_default_test(None)
     parts = _load_task_parts(task) if source is None else source.read_parts()
     for name in CHANNELS:
@@ -48,6 +49,7 @@ def _load_task_parts(task: Task) -> list[ClientPart]:
     """Return the training and test examples that the task itself provides."""
     data = load_examples(task)
     return [
+        # The second argument is whether the part is held out for the test.
         ClientPart(task.name, False, data.x, data.y, sample_weight=data.sample_weight),
         ClientPart(task.name, True, data.test_x, data.test_y),
     ]
@@ -66,9 +68,11 @@ class _ChannelWriter:
     def add(self, part: ClientPart) -> None:
         """Write a client's examples as a safetensors file, or write its images and keep their boxes for `finish`."""
         if not part.pictures:
+            # `part.x` may be read on demand, and `[:]` makes it an array.
             tensors = {"x": part.x[:], "y": part.y}
             if part.sample_weight is not None:
                 tensors[SAMPLE_WEIGHT] = part.sample_weight
+            # A test part that belongs to no client has an empty id.
             (self._folder / f"{part.client or '_'}.safetensors").write_bytes(weights.encode(tensors))
             return
         (self._folder / IMAGES).mkdir(exist_ok=True)

@@ -34,6 +34,7 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
         if self.built:
             return
         super().build(variables)
+        # `get_matrix_shape` gives None for biases and for narrow weights, which stay with Adam.
         matrices = [variable for variable in variables if self._muon and orthogonal.get_matrix_shape(variable.shape)]
         self._muon_indices = {variable_key(self, variable): place for place, variable in enumerate(matrices)}
         self._muon_momenta = [self.add_variable_from_reference(variable, "muon") for variable in matrices]
@@ -49,6 +50,7 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
         momentum = self._muon_momenta[self._muon_indices[key]]
         new_momentum = self.beta_1 * tf.convert_to_tensor(momentum) + (1 - self.beta_1) * gradient
         self.assign(momentum, new_momentum)
+        # The shape is [rows, columns]. A kernel has one column for each output channel, and its other axes as rows.
         nesterov = tf.reshape(
             self.beta_1 * new_momentum + (1 - self.beta_1) * gradient, orthogonal.get_matrix_shape(variable.shape)
         )
@@ -71,4 +73,6 @@ def compute_muon_direction(momentum: Any) -> Any:
     for _ in range(orthogonal.ITERATIONS):
         square = tf.matmul(x, x, transpose_b=True)
         x = a * x + (b * square + c * square @ square) @ x
+    # An orthogonal matrix with `rows <= columns` has entries with a root mean square of `1 / sqrt(columns)`, so the
+    # step's is `STEP_SIZE`, about that of Adam's steps.
     return x * (orthogonal.STEP_SIZE * columns**0.5)

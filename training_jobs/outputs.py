@@ -68,6 +68,7 @@ def save(
         doubt_score=fitted.doubt_score,
         quality=fitted.quality,
     )
+    # `drop_examples` empties the fields about single examples, which only `folders.result` keeps.
     (folder / keys.MANIFEST_FILE).write_bytes(_encode_json(drop_examples(trained)))
     folders.result.parent.mkdir(exist_ok=True)
     folders.result.write_bytes(_encode_json(trained))
@@ -84,12 +85,17 @@ def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], No
 
     model = fitted.model
     spec = fitted.spec
+    # This converts the model to LiteRT, and checks that the results stay the same.
     frozen = freeze_and_compare(model, spec)
     published = frozen.program
+    # `halve_frozen_graph` stores large constants as float16 for newer backbones. It is unrelated to `halves_of` below,
+    # which splits the model into its frozen front and its trainable head.
     bodies = {keys.MODEL_FILE: published, FROZEN_GRAPH: halve_frozen_graph(model, frozen.graph), **fitted.licences}
+    # There is no self-test if the model has no finite answer to any made-up input.
     if (test := make_self_test(published, spec)) is not None:
         bodies[keys.SELF_TEST_FILE] = test
     if spec.kind == "detection":
+        # The output's second axis is the side of the detector's square map of cells.
         bodies[keys.DETECTOR_FILE] = _encode_json(detector_of(spec, model.output_shape[1], fitted.min_score))
     try:
         halves = halves_of(model)
@@ -100,6 +106,7 @@ def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], No
         log(f"no training program: {error}")
     for name, body in bodies.items():
         (folder / name).write_bytes(body)
+    # Training uses the model without its final softmax or sigmoid (`ending`). Keras's formats get it back.
     whole = append_activation(model, model.loss.ending)
     try:
         write_keras_file(folder / KERAS_FILE, whole, spec, published)

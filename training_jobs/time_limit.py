@@ -76,5 +76,6 @@ class TimeLimit:
         """Handle SIGTERM: raise `TimeIsUp` near the limit, and otherwise pass the signal to the previous handler."""
         if self._seconds is not None and self.used >= TIME_UP_FRACTION * self._seconds:
             raise TimeIsUp
+        # The previous handler is restored and the signal is sent again, which by default ends the process.
         signal.signal(number, self._previous_handler)
         os.kill(os.getpid(), number)

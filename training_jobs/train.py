@@ -3,8 +3,9 @@
 It uses the folders of `training_jobs.folders`, prints one line of metrics for each epoch, and returns 0,
 or 1 with the reason in `output/failure`.
 Channels: `train`, `validation` and `test`, which is only for the final measurement. Without `validation`, a part
-of `train` is used, chosen by the seed. `base` may have initial weights, and `task` the parts of the task that the image
-lacks. With the `task.json` of these weights in `base_spec`, they are carried over to other classes and columns.
+of `train` is used, chosen by the examples' content. `base` may have initial weights, and `task` the parts of the task
+that the image lacks. With the `task.json` of these weights in `base_spec`, they are carried over to other classes and
+columns.
 """
 
 import os
@@ -89,6 +90,7 @@ def _with_defaults(
     """Add the task's own defaults, and print the rule for the number of epochs if that depends on the data."""
     if defaults is None:
         return hyperparameters
+    # A task's default number of epochs may depend on the number of examples. `fill` keeps what the job has set.
     for_this_size = defaults.for_examples(examples)
     hyperparameters = for_this_size.fill(hyperparameters)
     if defaults.examples_seen is not None:
@@ -105,6 +107,7 @@ def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel
     """Return the task as the data define it, and the examples of each channel in its format."""
     names = (TRAIN, TEST, *([VALIDATION] if folders.channel(VALIDATION).is_dir() else []))
     channels = {name: read_channel(folders, name, task) for name in names}
+    # Only COCO files name their classes. For other data the labels are empty, and the task keeps its own.
     labels = channels[TRAIN].labels
     for name, channel in channels.items():
         if channel.labels != labels:

@@ -148,11 +148,13 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
     central = watched.central
     api = watched.api
     # Both stacks have a tick RunSchedules, so the alarm of the central one gets a prefix.
+    # A *tick* is a function that a rule calls each minute.
     errors = {
         f"{prefix}{state}" if state in TICKS else state: workflow.get_lambda_metric(state, "Errors", "Sum")
         for prefix, workflow in (("", federation), ("Central", central))
         for state in workflow.functions
     }
+    # Of the stack Edge, only these get their own alarm. The other routes' failures count as the API's 5xx.
     errors |= {
         name: api.get_lambda_metric(name, "Errors", "Sum")
         for name in api.functions
@@ -160,6 +162,7 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
     }
     return {
         **{
+            # There is one alarm for each group of functions. The first, number 0, has no number in its name.
             f"{prefix}DurationNearLimit{number or ''}": AlarmSpec(
                 metric=percent,
                 threshold=NEAR_TIMEOUT_PERCENT,
@@ -221,6 +224,7 @@ def _define_fleet_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
                 "or a schedule has failed"
             ),
             section="scores-drift",
+            # This alarm stays raised while anything needs attention. `NewFinding` sends the mail, for each new cause.
             notifies=False,
         ),
         "NewFinding": AlarmSpec(

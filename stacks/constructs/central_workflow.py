@@ -36,6 +36,7 @@ from edgetrain.deployment.constructs.training_job import (
 
 #: The id of the state machine. The API's grant on its executions finds it in the generated name.
 CENTRAL_MACHINE: Final = "CentralTraining"
+# A request maps each field of a function's event to the path of its value. `$$` is the execution's context.
 START_REQUEST: Final = {
     "execution_arn": "$$.Execution.Id",
     "execution_name": "$$.Execution.Name",
@@ -43,7 +44,7 @@ START_REQUEST: Final = {
 }
 REPORT_REQUEST: Final = {name: START_REQUEST[name] for name in ("execution_name", "input")}
 TRAINING: Final = {"training_id": "$.training_id"}
-#: StartTraining has written all parameters of the job.
+#: StartTraining has written all parameters of the job to `$.job`. Of the job's result, only its status is kept.
 TRAIN_STATE_FIELDS: Final = {
     "Parameters": {f"{name}.$": f"$.job.{name}" for name in JOB_FIELDS},
     "ResultSelector": {"status.$": "$.TrainingJobStatus"},
@@ -83,6 +84,7 @@ class CentralWorkflow(Construct):
             comment="Edgetrain: start this state machine for a central training on SageMaker, with an input such as "
             f"{json.dumps(sample_input(TrainingInput))}.",
             definition_body=sfn.DefinitionBody.from_chainable(self._build_definition()),
+            # The role is passed as immutable, so that the CDK adds no grants to those of `_create_role`.
             role=role.without_policy_updates(),
             tracing_enabled=True,
             logs=sfn.LogOptions(destination=log_group, level=sfn.LogLevel.ALL, include_execution_data=False),
@@ -95,6 +97,7 @@ class CentralWorkflow(Construct):
         functions = self._functions
         start = create_invoke_state(self, "StartTraining", functions.start_training, START_REQUEST)
         train = create_job_state(self, "TrainModel", TRAIN_STATE_FIELDS)
+        # The same job, with retries while the account's instances of that type are all in use.
         train_later = create_job_state(self, "TrainWhenFree", TRAIN_STATE_FIELDS, INSTANCE_QUOTA_RETRIERS)
         score = create_invoke_state(self, "ScoreModel", functions.score_model, TRAINING)
         register = create_invoke_state(self, "RegisterModel", functions.register_model, TRAINING)
@@ -113,12 +116,15 @@ class CentralWorkflow(Construct):
         )
         report = self._write_report()
         fail = self._fail_training(report)
+        # A quota error leads to `train_later`, or to the failure if the account may have no such instance at all. This
+        # catch is added before the general one below, because the first matching catch applies.
         wait_for_instance(self, train, later=train_later, never=fail)
         for state in (start, train, train_later, score, register, promote, reject):
             state.add_catch(fail, errors=[sfn.Errors.ALL], result_path=CAUGHT)
         good_enough.when(sfn.Condition.boolean_equals("$.is_good_enough", True), promote)
         good_enough.otherwise(reject)
         is_live = sfn.Condition.string_equals("$.state", "PROMOTED")
+        # A version that was good enough is still rejected if its promotion did not make it live.
         promote.next(sfn.Choice(self, "Live?").when(is_live, report).otherwise(reject))
         reject.next(report)
         due = sfn.Choice(self, "Due?")
@@ -138,6 +144,8 @@ class CentralWorkflow(Construct):
         ended = sfn.Choice(self, "HowItEnded?")
         write.add_catch(ended, errors=[sfn.Errors.ALL], result_path=sfn.JsonPath.DISCARD)
         failed = sfn.Fail(self, "TrainingFailed", error_path="$.error", cause_path="$.cause")
+        # The report's state passes on its input, so these tests read the reply of the state before it: `error` comes
+        # from FailTraining, and `state` from PromoteModel.
         ended.when(sfn.Condition.is_present("$.error"), failed)
         ended.when(sfn.Condition.is_present("$.state"), sfn.Succeed(self, "ModelPromoted"))
         ended.otherwise(

@@ -164,6 +164,7 @@ def _build_drift_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 def _build_devices_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
     """Return the graphs of detection scores, roll-outs, and reports of stalled roll-outs."""
     api = watched.api
+    # Without any task that has its own endpoint, the default tasks are shown.
     tasks = tuple(watched.endpoints) or DEFAULT_TASKS
     return _build_row(
         _build_graph("Score of an image's best detection, %", [api.get_best_score_metric(task) for task in tasks]),

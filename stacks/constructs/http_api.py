@@ -57,6 +57,7 @@ class Route:
     path: str
     function: lambda_.Function
     scopes: tuple[str, ...]
+    # API Gateway's throttling of this route: requests per second, and the size of a burst.
     rate: int
     burst: int
     for_devices: bool = False
@@ -92,6 +93,7 @@ class HttpApi(Construct):
         )
         log_group = create_vended_log_group(self, "AccessLogs", service="http-api", key=key)
         self.stage = apigateway.HttpStage(self, "Stage", http_api=self.api, stage_name=STAGE, auto_deploy=True)
+        # The access log and the throttling are set on the stage's underlying CloudFormation resource.
         settings = cast("apigateway.CfnStage", self.stage.node.default_child)
         settings.access_log_settings = apigateway.CfnStage.AccessLogSettingsProperty(
             destination_arn=log_group.log_group_arn, format=json.dumps(ACCESS_LOG)

@@ -53,7 +53,10 @@ class FunctionMetrics:
         return [self.get_lambda_metric(name, metric, statistic, name) for name in self.functions]
 
     def list_cold_start_metrics(self) -> list[cloudwatch.IMetric]:
-        """Return the cold starts of each function."""
+        """Return the cold starts of each function.
+
+        Ticks, the functions that run each minute, do not count theirs, because each metric has a monthly price.
+        """
         return [
             self._get_custom_metric(f"{name}{COLD_START}", name, "Sum", name)
             for name in self.functions
@@ -71,6 +74,7 @@ class FunctionMetrics:
             KeyError: there is no such metric.
         """
         KINDS[name]  # only for the KeyError, so that a misspelt name fails the synthesis
+        # One function's name may begin with another's (`GetRun`, `GetRunDetails`), so the longest match is taken.
         state = max((state for state in self.functions if name.startswith(state)), key=len)
         return self._get_custom_metric(name, state, statistic, label, period)
 
@@ -85,6 +89,7 @@ class FunctionMetrics:
         return self._search_metric(name, TASK, "Maximum")
 
     def _search_metric(self, name: str, dimension: str, statistic: str) -> cloudwatch.MathExpression:
+        # This finds the metric for all values of `dimension`, which are not known when the stack is deployed.
         search = f'{{"{self.namespace}","{dimension}","{SERVICE}"}} MetricName="{name}"'
         return cloudwatch.MathExpression(
             expression=f"SEARCH('{search}', '{statistic}', {PERIOD.to_seconds()})",
@@ -128,6 +133,7 @@ class WorkflowMetrics(FunctionMetrics):
 
         There is one expression for each group of functions, because an alarm supports only a limited number of metrics.
         """
+        # Ticks run each minute by themselves, and are not states of the state machine.
         names = [name for name in self.functions if name not in TICKS]
         starts = range(0, len(names), limits.ALARM_METRICS)
         return [self._build_duration_percent(names[start : start + limits.ALARM_METRICS]) for start in starts]
@@ -136,6 +142,7 @@ class WorkflowMetrics(FunctionMetrics):
         """Return the highest percentage of its time-out that an invocation of any of these functions took."""
         # The ids in a metric expression have to begin with a lower-case letter.
         metrics = {f"{name[0].lower()}{name[1:]}": name for name in names}
+        # Lambda's durations are in milliseconds.
         parts = ", ".join(f"{key} / {self.functions[name].timeout_seconds * 1000:g}" for key, name in metrics.items())
         return cloudwatch.MathExpression(
             expression=f"100 * MAX([{parts}])",
@@ -150,7 +157,10 @@ class FederationMetrics(WorkflowMetrics):
     """The metrics of the state machine `FederatedTraining`."""
 
     def build_refused_percent(self, period: Duration) -> cloudwatch.MathExpression:
-        """Return the percentage of clients in closed rounds whose update does not count."""
+        """Return the percentage of clients in closed rounds whose update does not count.
+
+        `FILL` lets a period without any data on refusals count as zero refusals.
+        """
         return cloudwatch.MathExpression(
             expression="100 * FILL(refused, 0) / (FILL(refused, 0) + updates)",
             label="refused, %",
@@ -182,10 +192,12 @@ class ApiMetrics(FunctionMetrics):
 
     def get_stalled_metric(self) -> cloudwatch.Metric:
         """Return the percentage of devices' reports about a stalled roll-out, over an hour."""
+        # Each report writes 100 if its roll-out has stalled, and otherwise 0, so the average is the percentage.
         return self._get_custom_metric("AddDeviceReportStalled", "AddDeviceReport", "Average", None, HOUR)
 
     def get_rollout_metrics(self) -> dict[str, cloudwatch.IMetric]:
         """Return the metrics `failed` (devices on which a version failed) and `halted` (roll-outs that have halted)."""
+        # A roll-out halts because its version failed on devices, or because it did not pass a stage.
         causes = {"failures": "AddDeviceReportHalted", "stages": "WatchFleetHalted"}
         halted = cloudwatch.MathExpression(
             expression="failures + stages",  # a missing value counts as 0

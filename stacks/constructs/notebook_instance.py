@@ -85,6 +85,7 @@ class NotebookInstance(Construct):
         project = assets.Asset(self, "Project", path=str(build_notebook_project()))
         settings = {"Project": project.s3_object_url, "IdleMinutes": str(IDLE_MINUTES)}
         hook = sagemaker.CfnNotebookInstanceLifecycleConfig.NotebookInstanceLifecycleHookProperty(
+            # CloudFormation fills in `${Project}` and `${IdleMinutes}` in the script. An idle instance stops itself.
             content=Fn.base64(Fn.sub(START_SCRIPT.read_text(), settings))
         )
         lifecycle = sagemaker.CfnNotebookInstanceLifecycleConfig(self, "Lifecycle", on_start=[hook])
@@ -122,6 +123,7 @@ class NotebookInstance(Construct):
         """Create the instance's role, which allows exactly the calls that the notebooks' libraries make."""
         stack = Stack.of(self)
         # Each is the service and the resource of an ARN, which is written once for IAM and once for cdk-nag.
+        # Without its suffix, this stack's name is the beginning of the names of all stacks of the deployment.
         stacks = ("cloudformation", f"stack/{stack.stack_name.removesuffix('Central')}*/*")
         logs = ("logs", f"log-group:{TRAINING_LOGS}*")
         own_logs = ("logs", f"log-group:{OWN_LOGS}*")
@@ -170,6 +172,8 @@ def _format_machine_name_for_nag(machine: sfn.StateMachine, reader: Stack) -> st
     """Return the machine's name as cdk-nag spells it in the stack that reads it."""
     owner = Stack.of(machine)
     if owner.stack_name == reader.stack_name:
+        # A machine of the same stack is a `Fn::GetAtt`, which cdk-nag writes as `<LogicalId.Name>`. One of another
+        # stack is imported, and cdk-nag writes the name of its export.
         return f"<{owner.resolve(_get_machine_name(machine))['Fn::GetAtt'][0]}.Name>"
     exported: str = owner.resolve(owner.export_value(_get_machine_name(machine)))["Fn::ImportValue"]
     return exported

@@ -34,7 +34,9 @@ from stacks.routes.functions import FUNCTIONS, RouteFunctions
 NAME: Final = "RunSchedules"
 #: With pauses that double from a minute, a time of `-c retrain` is delivered for about eight hours.
 DELIVERY_RETRIES: Final = 9
+# The declaration of the API's function that signs roll-outs. The schedules get the same grants for signing.
 ROLL_OUT_MODEL: Final = FUNCTIONS["RollOutModel"]["RollOutModel"].function
+# What both functions read, before their own grants are added.
 COMMON: Final = Access(
     data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
     models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.SERVED, patterns.MANIFESTS)),
@@ -46,8 +48,10 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
 
     It may sign roll-outs only if the API may. The output `SchedulesRollOut` shows whether it does.
     """
+    # Each is a pair: the state machine's ARN, and the pattern of its executions' ARNs.
     runs = routes.machines["FederatedTraining"]
     promotions = routes.machines["Promotion"]
+    # Without the permission to sign, the function only reads about versions, and writes nothing in ModelsBucket.
     signing = Access(models=Objects(reads=(patterns.SERVED, *patterns.INTERFACES)))
     grants = []
     if routes.signs_rollouts:
@@ -105,7 +109,9 @@ def create_central_schedules(
         resource_name=f"{machine.state_machine_name}:*",
         arn_format=ArnFormat.COLON_RESOURCE_NAME,
     )
+    # The files of a training that the function may read.
     records = (keys.TRAINING_FILE, keys.SCORED_FILE, keys.OUTCOME_FILE)
+    # The input of the trainings that `-c retrain` starts. Without the setting, the variable is `null`.
     retrain_input = (
         None if settings.retrain is None else {"task": "detection", "min_feedback": settings.retrain_feedback}
     )

@@ -37,6 +37,7 @@ from stacks.packaging.setup import SetupArchives
 TIMEOUT: Final = Duration.minutes(12)
 #: Without a response, CloudFormation would wait for an hour.
 SERVICE_TIMEOUT: Final = Duration.minutes(16)
+# The grants below cover only the tasks that `Setup` brings: the sample digits and the two detectors.
 DETECTOR_TASKS: Final = (PRETRAINED_TASK, COCO_TASK)
 SAMPLE_DATA: Final = f"{keys.datasets_prefix(SAMPLE_TASK)}*"
 WRITTEN_MODELS: Final = (
@@ -49,6 +50,7 @@ MODELS: Final = Objects(
     reads=(*WRITTEN_MODELS, f"{keys.models_prefix(SAMPLE_TASK)}*", keys.program_pointer(COCO_TASK)),
     writes=WRITTEN_MODELS,
 )
+# The rows with which the detectors' versions get their numbers.
 VERSION_NUMBERS: Final = Rows(
     actions=("Query", "PutItem"), partitions=tuple(map(row_keys.dynamo_model, DETECTOR_TASKS))
 )
@@ -134,8 +136,10 @@ class Setup(Construct):
                     for part, asset in archives.items()
                 },
                 "unbuilt": list(files.unbuilt),
+                # The command that finishes a failed setup. The function includes it in its result.
                 "remedy": make_setup_command(prefix, has_coco="coco" in (*files.built, *files.unbuilt)),
             }
+            # `Operator` then waits for `Setup`, so that the invitation is sent only when the page is there.
             after = [self._create_resource("Setup", SETUP_TYPE, properties, after)]
         if operator is not None:
             # A resource of its own gets an event only if the address changes,
@@ -195,6 +199,7 @@ class Setup(Construct):
             "Provider",
             on_event_handler=function.function,
             log_group=log_group,
+            # The role is passed as immutable, so that the CDK adds no grants to it.
             framework_on_event_role=role.without_policy_updates(),
         )
         acknowledge(
@@ -216,6 +221,7 @@ class Setup(Construct):
             service_token=self._provider.service_token,
             resource_type=kind,
             service_timeout=SERVICE_TIMEOUT,
+            # Properties that are None or empty are left out.
             properties={key: value for key, value in properties.items() if value},
         )
         resource.node.add_dependency(*after)

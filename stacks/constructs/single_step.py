@@ -43,6 +43,7 @@ def create_single_step_machine(
         "Machine",
         comment=comment,
         definition_body=sfn.DefinitionBody.from_chainable(states),
+        # The role is passed as immutable, so that the CDK adds no grants to it.
         role=role.without_policy_updates(),
         timeout=timeout,
         tracing_enabled=True,

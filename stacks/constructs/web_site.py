@@ -28,6 +28,7 @@ API_TIMEOUT: Final = Duration.seconds(30)
 ABANDONED_UPLOAD: Final = Duration.days(1)
 #: CloudFront caches these errors for ten seconds by default, including the API's.
 UNCACHED_STATUSES: Final = (400, 403, 404, 405, 414, 500, 501, 502, 503, 504)
+# How long browsers remember to use only HTTPS for the site (HSTS).
 TWO_YEARS: Final = Duration.days(730)
 
 PRICE_CLASSES: Final = {
@@ -107,6 +108,7 @@ def _read_local_port(node: Node) -> int | None:
             raise UsageError(f"{name} has no effect with cloudfront={cloudfront_setting}: unset it with -c {name}=")
     if cloudfront_setting == "yes":
         return None
+    # Lower ports need an administrator's rights.
     return read_integer_setting(node, "web_port", 1024, 65535) or LOCAL_PORT
 
 
@@ -144,6 +146,7 @@ class WebSite(Construct):
         super().__init__(scope, construct_id)
         self.bucket = self._create_bucket()
         self.distribution: cloudfront.Distribution | None = None
+        # Without CloudFront, `edgetrain web serve` serves the page on the operator's own machine.
         if settings.local_port is not None:
             self.url = f"{LOCAL_SITE}{settings.local_port}"
             return

@@ -39,6 +39,7 @@ def build_setup_archives(parts: Iterable[Part], cache: Path = CACHE, project: Pa
     wanted = tuple(parts)
     if not wanted:
         return SetupArchives()
+    # A change of the package's code builds every part again. The web app also depends on its own sources.
     code = digest(read_files(project, (PACKAGE,)))[:16]
     built = {}
     unbuilt = []
@@ -63,6 +64,7 @@ def _find_or_build(part: Part, record: Path, project: Path) -> Path:
     done = subprocess.run(
         command, cwd=project, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=False
     )
+    # The builder's last line is the archive's file name, or its error message if it has failed.
     last_line = done.stdout.strip().rpartition("\n")[2]
     if done.returncode:
         raise BuildFailed(last_line or f"its build has ended with exit code {done.returncode}")

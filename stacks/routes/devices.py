@@ -40,6 +40,7 @@ def create_device_authoriser(
         layers=layers,
         access=Access(state_table=(Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),)),
         storage=storage,
+        # A device's token must name this deployment as its audience, for which the id of the publisher's key stands.
         environment={"LEDGER_TABLE": storage.state_table.table_name, "DEVICE_AUDIENCE": publisher.key_id},
         memory_mb=SMALL_MB,
         timeout=Duration.seconds(limits.API_FUNCTION_SECONDS),

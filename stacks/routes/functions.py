@@ -43,6 +43,7 @@ ORDER: Final = (
 )
 _ROUTES: Final = routes_by_function()
 #: The routes of each function.
+# `ORDER` determines the position of the names in it. Repeating a key in `_ROUTES` does not move it.
 FUNCTIONS: Final = {name: _ROUTES[name] for name in (*ORDER, *_ROUTES)}
 
 
@@ -68,13 +69,16 @@ class RouteFunctions:
 
     def create(self, name: str) -> LeastPrivilegeFunction:
         """Create the function `name`, a key of `FUNCTIONS`, with the grants and variables that its routes declare."""
+        # All routes of a function share one declaration of it, so the first route's is taken.
         spec = next(iter(FUNCTIONS[name].values())).function
         # With `-c api_rollouts=no`, the function that would sign roll-outs exists, but loses its grants.
         if "Sign" in spec.publisher and not self.signs_rollouts:
             spec = replace(spec, access=Access(), publisher=())
+        # Calls of routes that change something go into the record of changes, which needs a grant and a variable.
         if any(route.is_recorded for route in FUNCTIONS[name].values()):
             access = replace(spec.access, state_table=(*spec.access.state_table, RECORDS_CHANGES))
             spec = replace(spec, access=access, variables=(*spec.variables, CHANGES_TABLE))
+        # The function gets only the variables that it declares, and none whose value is None.
         values = {**self._variables, MACHINE: self.machines[spec.machine][0]}
         function = LeastPrivilegeFunction(
             self.stack,
@@ -108,9 +112,11 @@ class RouteFunctions:
         return replace(
             spec.access,
             executions=tuple(
+                # These two actions apply to the state machine itself, and all others to its executions.
                 (action, machine if action in ("StartExecution", "ListExecutions") else executions)
                 for action in spec.executions
             ),
+            # The permission to answer task tokens of this state machine.
             answers=(machine,) if spec.answers_rounds else (),
         )
 
@@ -130,6 +136,7 @@ class RouteFunctions:
         promotion = self.promotion.state_machine
         runs = self.federated.state_machine
         machines = {
+            # `look_up` returns the references in the order of its arguments: the ARN, then the name.
             "FederatedTraining": [
                 *look_up(self.stack, self.federated, (runs.state_machine_arn, runs.state_machine_name)).values()
             ],
@@ -156,8 +163,10 @@ class RouteFunctions:
             STATE_TABLE: storage.state_table.table_name,
             CHANGES_TABLE: storage.state_table.table_name,
             "PICTURES_BUCKET": storage.data.bucket_name if self.keeps_images else None,
+            # A default, which the next line replaces if there is a shared endpoint.
             "SHARED_ENDPOINT": None,
             **self.inference.make_environment(self.stack),
+            # The version that each endpoint serves before any promotion, or null, and the labels of those first models.
             "FIRST_VERSIONS": json.dumps(
                 {task: endpoint.first and endpoint.first.version for task, endpoint in endpoints.items()}
             ),

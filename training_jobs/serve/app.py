@@ -95,12 +95,14 @@ class ServingApplication:
         if request.path == "/ping":
             return Response(status=200)
         began = time.monotonic()
+        # The task and the version that answer. `_serve` fills it in, for the response's attributes and for the log.
         served: dict[str, Any] = {} if self._task is None else {"task": self._task}
         # AWS does not document that serverless endpoints forward the attributes' header, so callers may repeat the
         # attributes at the end of the content type. The response then does the same.
         in_content_type = ATTRIBUTES_IN_CONTENT_TYPE.search(request.environ.get("CONTENT_TYPE", ""))
         if in_content_type:
             request.environ["CONTENT_TYPE"] = in_content_type.string[: in_content_type.start()]
+            # A header that did arrive takes precedence.
             request.environ.setdefault(f"HTTP_{ATTRIBUTES_HEADER.upper().replace('-', '_')}", in_content_type[1])
         answer = self._invoke(request, served)
         answer.headers[ATTRIBUTES_HEADER] = ";".join(f"{name}={value}" for name, value in served.items())
@@ -154,11 +156,14 @@ class ServingApplication:
         if task is None:
             raise Refused(400, "invalid_attribute", "this endpoint serves many tasks: expected the attribute task=NAME")
         served["task"] = task
+        # A promotion sends `test=N` to load and test version N. Nothing is predicted.
         if options.test is not None:
             self._models.test(task, options.test, self._seconds)
             return _make_json_response(200, {})
         read_whole_body = partial(read_bytes, request, limits.PREDICTION_BYTES, TOO_LARGE)
-        # A body that is too large is refused before a model is loaded for it.
+        # A body that is too large is refused before a model is loaded for it. `body` stays None if the request may be
+        # in SageMaker's format for object detection, because only the model shows whether it is, and `read_images` has
+        # other limits.
         body = read_whole_body() if options.task and not options.as_detections else None
         pool = self._models.live(task, deadline - time.monotonic())
         if pool is None:
@@ -171,6 +176,7 @@ class ServingApplication:
         if body is None and pool.is_detector:
             images, is_batch = read_images(request)
             check_count(pool.interface, len(images), "images")
+            # Each call still lacks its predictor, which the pool adds. It returns a reply and its counts.
             calls = [partial(_detect_objects, image, options, count=is_counted) for image in images]
             documents, counts = zip(*pool.run(calls, deadline), strict=True)
             reply = _make_json_response(200, {"predictions": documents} if is_batch else documents[0])
@@ -180,6 +186,7 @@ class ServingApplication:
                 [partial(_predict, body, request.content_type or "", options, count=is_counted)], deadline
             )
             counts = (request_counts,)
+        # A call's counts are None if it was not counted.
         if self._counts is not None and all(counts):
             self._counts.add(pool.version, reduce(add_counts, counts), pool.reference)
         return reply
@@ -219,6 +226,7 @@ def _predict(
 def _make_error_response(status: int, code: str, message: str) -> Response:
     """Return an error. One about a single example also has its `row` and `fault`, so that a caller can rename it."""
     problem: dict[str, Any] = {"code": code, "message": message}
+    # A message may be a `Note`: a text that also carries a code and the values that it mentions.
     if example := find_note(message, "unnamed_example"):
         problem |= {"row": example.amount, "fault": example.subject}
     return _make_json_response(status, {"error": problem})

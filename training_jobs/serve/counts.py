@@ -74,11 +74,15 @@ class CountsWriter:
         with self._lock:
             pending = self._versions[version]
             pending.counts = total = add_counts(pending.counts, counts)
+            # Far values end a day at most once in `COUNTED_DAY_SECONDS`, so that a lasting fault does not split every
+            # day.
             may_end_day = pending.is_enough and now - pending.outside_at >= limits.COUNTED_DAY_SECONDS
             if may_end_day and find_outside(total, reference):
                 pending.outside_at = now
+                # The empty row ends the day so far, and the second row is a day of its own with the new counts.
                 rows += [self._make_row(version, None, ends_day=True), self._take(version, ends_day=True)]
             elif counts.answers >= limits.MIN_BATCH_ANSWERS:
+                # Such a large request is judged at once, without waiting for the end of the day.
                 rows.append(self._take(version, ends_day=True))
             rows += [self._take(other) for other, unwritten in self._versions.items() if unwritten.is_due(now)]
         self._write_rows(rows)

@@ -45,9 +45,9 @@ class NotLoaded(Exception):
 
 @dataclass
 class _TaskState:
-    #: Answers requests.
     """What a container knows about one task."""
 
+    #: Answers requests.
     live: PredictorPool | None = None
     #: Has passed its test, and answers as soon as the pointer names it.
     tested: PredictorPool | None = None
@@ -56,6 +56,7 @@ class _TaskState:
     checked_at: float = 0
     #: The version that failed last, with the time and the reason.
     failed: tuple[Version, float, str] | None = None
+    # The versions that are being loaded, so that concurrent requests share one load.
     loads: dict[Version, Future[PredictorPool]] = field(default_factory=dict)
 
     def pools(self) -> list[PredictorPool]:
@@ -117,6 +118,7 @@ class Models:
                 break
         with self._lock:
             pool = state.live
+            # This also forgets the present task if it turned out to have no version.
             self._forget_idle()
         if pool is None and not check.done():
             raise Busy(f"the model of task {task} is still being loaded")
@@ -163,11 +165,14 @@ class Models:
         except Exception as error:
             self._log("pointer_failed", level="ERROR", task=task, error=f"{type(error).__name__}: {error}")
             raise
+        # A version that failed by its own fault is not loaded again for `RETRY_SECONDS`. The lower bound ends the pause
+        # if the clock has been set back.
         if state.failed and state.failed[0] == version and 0 <= self._now() - state.failed[1] < RETRY_SECONDS:
             raise NotLoaded(state.failed[2])
         pool = None if version is None else self._start_load(version, is_test=False).result()
         with self._lock:
             state.live = pool
+            # The tested version has become the live one, and its memory must not be counted twice.
             if state.tested is pool:
                 state.tested = None
             state.failed = None
@@ -213,13 +218,14 @@ class Models:
         return pool
 
     def _evict(self, keep: str) -> None:
-        """Unload the least recently used tasks until the others fit.
+        """Unload the least recently used tasks until the others fit. The caller holds the lock.
 
         Requests in progress keep their version until they end.
         """
         memory = self._sum_memory()
         total = sum(memory.values())
         for task, state in [*self._tasks.items()]:
+            # The task `keep` stays in any case, and so does one that is being loaded or checked.
             if total > self._most_bytes and task != keep and memory[task] and not (state.loads or state.is_checking()):
                 total -= memory[task]
                 del self._tasks[task]

@@ -40,6 +40,7 @@ def plan_interpreters(processors: int, model_bytes: int) -> tuple[int, int]:
     A large model gets fewer interpreters, so that they fit into memory.
     """
     max_interpreters = max(limits.SERVING_MODEL_BYTES // max(model_bytes, 1), 1)
+    # The processors are divided among the interpreters: the fewer fit into memory, the more threads each one gets.
     threads = math.ceil(processors / max_interpreters)
     return processors // threads, threads
 
@@ -51,8 +52,10 @@ class PredictorPool:
         self.version = version
         self.size = len(predictors)
         self.memory = memory
+        # All predictors are of the same version, so the first describes them all.
         self.is_detector = predictors[0].detector is not None
         self.interface = predictors[0].interface
+        # The histograms of the version's test examples, with which `counts.py` compares the input.
         self.reference = None if predictors[0].reference is None else predictors[0].reference.counts
         self._free: SimpleQueue[Predictor] = SimpleQueue()
         for predictor in predictors:
@@ -94,12 +97,14 @@ def load_pool(registry: Registry, processors: int, version: Version) -> Predicto
         SelfTestFailed: it cannot be loaded, or gives wrong answers.
         ObjectNotFound, DataInvalid, ModelNotFound: a file is missing or has changed, or the version cannot be run.
     """
+    # `golden` is the version's test image with its expected detections, if it has one.
     with registry.files(version) as (folder, golden):
         sizes = {file.name: file.stat().st_size for file in folder.glob("*")}
         if not sizes.keys() & {keys.DETECTOR_FILE, keys.SPEC_FILE}:
             raise SelfTestFailed(
                 f"{folder} has no {keys.DETECTOR_FILE} and no {keys.SPEC_FILE}: expected a published model"
             )
+        # A version is either a LiteRT file or an ONNX file.
         count, threads = plan_interpreters(processors, sizes.get(keys.MODEL_FILE) or sizes.get(keys.ONNX_FILE, 0))
         predictors = [load_tested(folder, golden, threads) for _ in range(count)]
     bytes_per_predictor = (

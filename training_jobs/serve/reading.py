@@ -30,6 +30,7 @@ ATTRIBUTES_IN_CONTENT_TYPE: Final = re.compile(r'; *attributes="([^"]*)"$')
 ATTRIBUTE_CHOICES: Final = {
     "format": ["detections"],
     **{name: [*CHOICES[name]] for name in QUERY_READING},
+    # A semicolon separates the attributes, so it has to be spelt out as a value.
     "separator": ["semicolon"],
     "count": ["no"],
 }
@@ -61,6 +62,7 @@ class RequestOptions:
     #: How rows are written, and the separator of the file that rows in JSON come from.
     reading: Reading = field(default_factory=Reading)
     separator: str | None = None
+    # The options for a sensor log (`rate`, `time_column`). They have nothing to do with the container's log.
     for_logs: dict[str, str] = field(default_factory=dict)
     #: Whether the request joins the histograms that watch the version.
     is_counted: bool = True
@@ -121,6 +123,7 @@ def _decode_instance(instance: Any, index: int) -> bytes:
         raise Refused(400, "invalid_batch", f'instances[{index}]: expected {{"data": "<base64>"}}')
     text = instance["data"].rstrip("=")
     try:
+        # Base64 comes in groups of four characters, so the padding is restored to a multiple of four.
         return base64.b64decode(text + "=" * (-len(text) % 4), validate=True)
     except (binascii.Error, ValueError) as error:
         raise Refused(400, "invalid_base64", f"instances[{index}].data is not base64") from error
@@ -143,6 +146,7 @@ def parse_options(attributes: str) -> RequestOptions:
     if "task" in values and not is_id(values["task"]):
         raise Refused(400, "invalid_attribute", "task is invalid: expected 1 to 64 letters, digits, - and _")
     for name, choices in ATTRIBUTE_CHOICES.items():
+        # An absent attribute passes, because it is replaced by a valid choice for this check.
         if values.get(name, choices[0]) not in choices:
             raise Refused(400, "invalid_attribute", f"{name} is {values[name]!r}: expected {' or '.join(choices)}")
     for_tables: dict[str, Any] = {name: values.get(name) for name in QUERY_READING}
@@ -150,6 +154,7 @@ def parse_options(attributes: str) -> RequestOptions:
         min_score=_parse_score(values.get("min_score")),
         max_detections=_parse_count("max_detections", values.get("max_detections"), limits.MAX_DETECTIONS),
         task=values.get("task"),
+        # `format`, `separator` and `count` each have one valid value, so their presence is enough.
         as_detections="format" in values,
         test=_parse_count("test", values.get("test"), MAX_VERSION),
         reading=Reading.from_options(ReadingOptions(**for_tables)),

@@ -14,6 +14,7 @@ from training_jobs.folders import JobFolders
 
 #: Set by SageMaker if a container must not use port 8080.
 PORT_VARIABLE: Final = "SAGEMAKER_BIND_TO_PORT"
+# The address to listen on. The embedded cloud sets it to the loopback address.
 HOST_VARIABLE: Final = "SERVE_HOST"
 TASK_VARIABLE: Final = "EDGETRAIN_TASK"
 BUCKET_VARIABLE: Final = "MODELS_BUCKET"
@@ -40,6 +41,7 @@ class Settings:
     state_table: str | None = None
     host: str = DEFAULT_HOST
     port: int = DEFAULT_PORT
+    # The number of processors among which a single task's interpreters are divided.
     workers: int = 1
     loaded_mb: int = DEFAULT_LOADED_MB
 
@@ -55,6 +57,7 @@ def read_settings(arguments: Sequence[str], environment: Mapping[str, str] = os.
     options = parser.parse_args(arguments)
     task = environment.get(TASK_VARIABLE, "")
     try:
+        # The task may be missing only with a bucket. Otherwise, the check raises for the empty name.
         if task or not environment.get(BUCKET_VARIABLE):
             checked_id(task, TASK_VARIABLE)
     except ValueError as error:

@@ -91,10 +91,12 @@ class Registry:
             return
         key = keys.model_file(version.task, version.number, keys.MANIFEST_FILE)
         manifest = parse_record(read_verified(self.store, key, version.manifest_sha256), key, Manifest)
+        # The ONNX files of a version with its own trainer are attached after publication, and listed separately.
         manifest = add_attached_onnx(manifest, self.store.get)
         check_usable(manifest)
         entries = {entry.name: entry for entry in manifest.files}
         with tempfile.TemporaryDirectory(prefix="edgetrain-model-") as folder:
             for name in list_needed_files(manifest):
                 Path(folder, name).write_bytes(read_verified(self.store, entries[name].key, entries[name].sha256))
+            # `golden` is the test image with its expected detections, which the self-test uses.
             yield Path(folder), manifest.golden

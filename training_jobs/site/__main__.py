@@ -34,6 +34,8 @@ def main() -> int:
         for descriptor in (1, 2):  # and not only sys.stdout: the readers and the engines are written in C
             os.dup2(nowhere.fileno(), descriptor)
     try:
+        # The step is the same as in the Lambda function. Its event comes in the job's hyperparameters, and the second
+        # argument is the seconds that it may take.
         step = worker_step(load_program, libraries_limited_to)
         step(event_of(json.loads(folders.hyperparameters.read_bytes())), limits.SITE_JOB_SECONDS)
     except Exception as error:
