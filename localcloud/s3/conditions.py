@@ -56,9 +56,11 @@ def _lists_etag(header: str, etag: str) -> bool:
 def _moment(header: str) -> datetime | None:
     """Parse an HTTP date. Returns None if it is missing or invalid, because S3 ignores invalid dates."""
     try:
-        return parsedate_to_datetime(header) if header else None
+        moment = parsedate_to_datetime(header)
     except ValueError:
         return None
+    # HTTP's oldest format names no zone, and means UTC.
+    return moment if moment.tzinfo else moment.replace(tzinfo=UTC)
 
 
 def _utc(moment: datetime) -> datetime:

@@ -65,13 +65,14 @@ def _csv(config: Fields) -> tuple[tuple[str, ...] | None, str]:
         config.wrong("CSVHeaderLocation", "Expected FIRST_ROW or GIVEN")
     if (location == "GIVEN") != (headers is not None):
         config.wrong("CSVHeaders", "Expected with CSVHeaderLocation GIVEN, and only then")
+        headers = None
     elif headers is not None and not (
         isinstance(headers, list) and headers and all(isinstance(name, str) for name in headers)
     ):
         config.wrong("CSVHeaders", "Expected a non-empty array of strings")
         headers = None
     delimiter = config.raw("CSVDelimiter", "COMMA")
-    if delimiter not in DELIMITERS:
+    if not isinstance(delimiter, str) or delimiter not in DELIMITERS:
         config.wrong("CSVDelimiter", f"Expected one of [{', '.join(DELIMITERS)}]")
     return None if headers is None else tuple(headers), str(delimiter)
 

@@ -1,11 +1,12 @@
 """Payload templates (`Parameters`, `ResultSelector`, `ItemSelector`): JSON with computed fields named `x.$`."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
 from localcloud.stepfunctions.documents import to_text
 from localcloud.stepfunctions.failures import RUNTIME, EvaluationFailed, PathNotFound
-from localcloud.stepfunctions.intrinsics import Expression, compile_expression
+from localcloud.stepfunctions.intrinsics import Call, Expression, compile_expression
 from localcloud.stepfunctions.paths import Path
 from localcloud.stepfunctions.scanning import SyntaxProblem
 
@@ -31,9 +32,21 @@ class Computed:
         try:
             return self.expression.find(data, context)
         except PathNotFound:
-            path = self.expression.text if isinstance(self.expression, Path) else str(self.expression)
-            shown = context if isinstance(self.expression, Path) and self.expression.of_context else data
-            raise EvaluationFailed(RUNTIME, not_found(path, self.field, shown)) from None
+            path = next(_list_missing_paths(self.expression, data, context))
+            shown = context if path.of_context else data
+            raise EvaluationFailed(RUNTIME, not_found(path.text, self.field, shown)) from None
+
+
+def _list_missing_paths(expression: Expression, data: Any, context: Any) -> Iterator[Path]:
+    """Yield the paths of an expression that have no value, also those among the arguments of intrinsic functions."""
+    if isinstance(expression, Call):
+        for argument in expression.arguments:
+            yield from _list_missing_paths(argument, data, context)
+    elif isinstance(expression, Path):
+        try:
+            expression.find(data, context)
+        except PathNotFound:
+            yield expression
 
 
 @dataclass(frozen=True)

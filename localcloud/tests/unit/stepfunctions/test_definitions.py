@@ -202,6 +202,8 @@ def refusal(definition: Any) -> str:
         (reads(InputType="CSV", CSVHeaderLocation="FIRST_ROW", CSVHeaders=["a"]), "/ReaderConfig/CSVHeaders"),
         (reads(InputType="CSV", CSVHeaderLocation="FIRST_ROW", CSVDelimiter="DOT"), "/ReaderConfig/CSVDelimiter"),
         (reads(InputType="JSONL", CSVDelimiter="TAB"), "/ReaderConfig/CSVDelimiter"),
+        (reads(InputType="CSV", CSVHeaderLocation="FIRST_ROW", CSVDelimiter=[]), "/ReaderConfig/CSVDelimiter"),
+        (reads(InputType="CSV", CSVHeaderLocation="FIRST_ROW", CSVHeaders=5), "/ReaderConfig/CSVHeaders"),
         (lists(Bucket="b", Key="k"), "/States/Only/ItemReader/Parameters/Key"),
         (lists(Prefix="p"), "The field 'Bucket' is required"),
         (batched(), "Expected MaxItemsPerBatch or MaxInputBytesPerBatch"),

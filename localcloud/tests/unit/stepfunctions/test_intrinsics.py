@@ -160,9 +160,10 @@ def test_a_template_fills_its_computed_fields_only() -> None:
     }
 
 
-def test_a_template_names_the_field_whose_path_points_nowhere() -> None:
+@pytest.mark.parametrize("expression", ["$.x", "States.Array(1, $.y, States.Array($.x))"])
+def test_a_template_names_the_field_whose_path_points_nowhere(expression: str) -> None:
     with pytest.raises(EvaluationFailed) as failure:
-        compile_template({"deep": {"a.$": "$.x"}}).fill({"y": 1}, CONTEXT)
+        compile_template({"deep": {"a.$": expression}}).fill({"y": 1}, CONTEXT)
     assert failure.value.error == "States.Runtime"
     assert failure.value.cause == (
         "The JSONPath '$.x' specified for the field 'a.$' could not be found in the input '{\"y\":1}'"
