@@ -52,6 +52,7 @@ class CentralSettings:
         )
         notebook = read_matching_setting(node, "notebook_instance_type", INSTANCE_TYPE, "one like ml.t3.medium")
         if notebook is not None:
+            # The instance gets a clone of the project, so this refuses a deployment that is not made from a checkout.
             check_notebooks()
         return cls(
             instance_type=instance_type,

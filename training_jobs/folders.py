@@ -19,7 +19,8 @@ from typing import Final
 
 #: SageMaker's own toolkit also reads the base folder from this variable.
 BASE_VARIABLE: Final = "SAGEMAKER_BASE_DIR"
-#: `train --local` names the folder in which it shares rounded features with simulations and later trainings.
+#: `train --local` sets this to a cache folder, which simulations and later trainings share. It holds the outputs of a
+#: model's frozen layers for each example, rounded to one byte for each number (ADR 27).
 FEATURES_VARIABLE: Final = "EDGETRAIN_JOB_FEATURES"
 DEFAULT_BASE: Final = "/opt/ml"
 TRAIN: Final = "train"
@@ -30,8 +31,8 @@ VALIDATION: Final = "validation"
 TASK: Final = "task"
 #: The channel with initial weights, if there are any.
 BASE: Final = "base"
-#: The `task.json` and the training program of their version, and the index of the data,
-#: which has the names of their columns.
+#: Three channels with one file each: the `task.json` and the training program of the version from which the initial
+#: weights come, and the index of the data set, which has the names of its columns.
 BASE_SPEC: Final = "base_spec"
 BASE_PROGRAM: Final = "base_program"
 INDEX: Final = "index"

@@ -94,7 +94,8 @@ class _Reworded:
     def __init__(self, reporter: Reporter) -> None:
         first = REWORDING.get()
 
-        @wraps(reporter.note)  # with the mark of `on_standard_error`
+        # `wraps` copies the attribute that `on_standard_error` sets, which lets a build draw its progress there.
+        @wraps(reporter.note)
         def note(text: str, /) -> None:
             reword = REWORDING.get() or first
             reporter.note(text if reword is None else reword(text))

@@ -2,6 +2,10 @@
 
 These wordings are frozen: they describe records and deployments that exist. Do not change one when you reword
 today's sentence, and do not build today's sentence from it.
+
+A `Note` is a string with a *code*, which identifies what the sentence means, and sometimes with a `subject` and an
+`amount`. Programs decide by the code, so that sentences can be reworded. Those of earlier releases have only their
+text, from which the functions here recover what is now a code or a separate field.
 """
 
 import re

@@ -1,4 +1,8 @@
-"""Compare the names of folders with a task's classes."""
+"""Compare the names of folders with a task's classes.
+
+Names are compared in their `plain` form, which ignores letter case, extra spaces and the Unicode form. A folder may
+also give its class by number; `Classes.number_of` returns None for a name that matches no class.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence

@@ -1,4 +1,8 @@
-"""Check examples against a task. This needs no model, and so no TensorFlow."""
+"""Check examples against a task. This needs no model, and so no TensorFlow.
+
+`where` is what error messages call the data, such as a file or a client. A model with several outputs has a *head* for
+each. Users may give its labels by head, as in a dict, but training needs them joined into one array.
+"""
 
 from typing import Any
 
@@ -29,6 +33,7 @@ def convert_task_labels(task: Task, where: str, y: Any, x: npt.NDArray[Any]) -> 
     Raises:
         DataFileInvalid: they do not fit the task's heads.
     """
+    # The last argument converts the labels of one head, or all labels if they are not given by head, into an array.
     return convert_given_labels(where, y, task.output_heads, len(x) if x.ndim else 0, lambda _, part: np.asarray(part))
 
 

@@ -120,6 +120,7 @@ class Writer:
             return {"record": name_of(kind), "fields": self.fields(value), "items": items}
         if kind.__name__ not in MAPPINGS:
             raise NotKept(f"{kind.__module__}.{kind.__qualname__}")
+        # For a `defaultdict`, "makes" stores the name of its factory, if that is one of `FACTORIES`.
         factory = getattr(getattr(value, "default_factory", None), "__name__", "")
         return {"mapping": kind.__name__, "items": items, **({"makes": factory} if factory in FACTORIES else {})}
 

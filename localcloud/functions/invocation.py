@@ -99,6 +99,7 @@ def perform(
         log_tail=process.log.tail(),
         request_id=request_id,
     )
+    # This clears only the tail, so that the next invocation's response has none of these lines.
     process.log.forget()
     return result, outcome.process_lives
 

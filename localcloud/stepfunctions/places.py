@@ -3,6 +3,9 @@
 The history is not sufficient: the number of attempts, the end of a wait and random values are not part of any event.
 A position is written together with its events, and replaces the previous one. It is removed when the state that
 contains its flow is left or retried, or when the execution succeeds. After a failure, it stays for a redrive.
+
+A *flow* is a graph of states: the whole state machine, a branch of a Parallel, or the processor of a Map. A *redrive*
+continues a failed execution from the states that did not succeed.
 """
 
 from dataclasses import dataclass, field
@@ -22,8 +25,9 @@ class Place:
     An empty `state` means that the flow has not begun.
 
     `path` identifies the flow within its execution: empty for the main flow, `/0` for the first branch
-    or iteration of its current state, `/0/2` for one within that. `entered` and `last` are events: the state's entry,
-    and the flow's last one. `notes` (JSON) has the progress of the state's attempt, and is removed with the state.
+    or iteration of its current state, `/0/2` for one within that. `entered` and `last` are the ids of two events in the
+    history: the state's entry, and the flow's last one. `notes` (JSON) has the progress of the state's attempt, and is
+    removed with the state.
     """
 
     execution: int

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from edgetrain.clients.device.sharing import Sharing
 
 
+# The decorator replaces the parameter `options` by the options that describe how a table's cells are written.
 @with_notation_options
 def run(
     *,
@@ -243,6 +244,7 @@ def run(
     # answer. With `--once`, the training comes after the answers.
     own_model = None if model is None else OwnModel(model, task, delegate)
     home = choose_folder(folder)
+    # The parts get two functions for output: `say` takes notes for people, and `tell` takes results.
     say = console.note
     excluded = [home]  # the device's own files are no input, even if they are in a watched folder
     if keep is not None:
@@ -266,7 +268,8 @@ def run(
     sharing = None
     if share_counts:
         sharing = _choose_sharing(task, allowed)
-        if data is None and sharing.terms.rules.data is None:  # a policy may be only for counts
+        # A policy without a folder to train on is only for the counts. It is dropped, so that it starts no training.
+        if data is None and sharing.terms.rules.data is None:
             allowed = allowed._replace(policy=None)
         if not resume and any(place and os.path.isdir(place) for place in (input_, camera)):  # noqa: PTH112 (may be a long URL)
             raise UsageError(

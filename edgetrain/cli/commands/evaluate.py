@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
 
 
+# The decorator replaces the parameter `options` by the options that name and read labelled files, and passes their
+# values in it.
 @with_measuring_options
 def evaluate(
     model: ModelArgument,
@@ -86,6 +88,7 @@ def evaluate(
         console.emit(document)
         return
     show_evaluation(document)
+    # Both are set if two versions were compared.
     if document.other is not None and document.comparison is not None:
         show_evaluation(document.other)
         console.result(document.comparison.summary)

@@ -291,6 +291,7 @@ def verify(
         console.table(("file", "bytes", "SHA-256", "verdict"), rows, right=("bytes",))
     if wrong:
         names = ", ".join(file.key for file in wrong)
+        # `give_up` prints the error as text only, so that `--json` does not print a second document.
         raise give_up(DataInvalid(f"{names}: the stored file does not match the manifest"))
 
 

@@ -123,6 +123,7 @@ def simulate(
     # Advice shows the user's own command with some options changed. The copy still has the field `task`.
     format_command = partial(format_changed, RUNNING.get(), dict(document))
     chosen_task = _choose_task(task, document.pop("task", None))
+    # The fields of `--input` become keywords of the call, and options on the command line override them.
     keywords = overridden(document, run_options)
     _check_folders(options, test=test, save=save, out=out)
 

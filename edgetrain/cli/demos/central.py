@@ -44,6 +44,8 @@ def demo_central(
             f"AP50 on the device camera's images changed from {document.before:.3f} to {document.after:.3f}: "
             "expected an improvement"
         )
+        # The JSON document is already printed. `give_up` prints the error as text only, whereas raising it would print
+        # a second document.
         raise give_up(failed) if as_json else failed
     say = console.note if as_json else console.result
     say(

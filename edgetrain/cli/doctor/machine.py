@@ -235,6 +235,7 @@ def _port(data_dir: Path, port: int) -> Finding:
         return ok("port", f"the embedded cloud runs at {running.endpoint}")
     with socket.socket() as listening:
         try:
+            # Without this, connections of a cloud that has just stopped would make the port look taken.
             listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             listening.bind(("127.0.0.1", port))
         except OSError:

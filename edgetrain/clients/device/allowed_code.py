@@ -10,9 +10,13 @@ from edgetrain.models.runtime.trainers.definitions import may_read
 
 
 class AllowedCode(NamedTuple):
-    """The hash of a file, of what it imports from its folder, and of the `files` that it names.
+    """A Python file that the device may run.
 
-    `may_read` says whether it may be a trainer that reads the data itself. A bare hash cannot rule that out.
+    Attributes:
+        sha256: One hash of the file, of what it imports from its folder, and of the further files that it lists under
+            the name `files`.
+        may_read: Whether it may be a trainer (a user's own training code) that reads the device's data itself, and does
+            not get them as arrays. It is true if only a hash was given, because the source is then unknown.
     """
 
     sha256: str

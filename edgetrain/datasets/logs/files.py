@@ -1,4 +1,8 @@
-"""The logs of an import, each as one table with a column for every channel and one for its labels."""
+"""The logs of an import, each as one table with a column for every channel and one for its labels.
+
+A log is a recording over time, and a *channel* is one measured quantity. A log with several sensors comes as one file
+for each, or as one table in which a column names each row's sensor. `Sensors` turns both into the same form.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from copy import deepcopy
@@ -39,7 +43,7 @@ class Log:
     name: str = ""
 
     def describe(self) -> str:
-        """Return the hashes of its files, and what its path or a table has added to them."""
+        """Return the hashes of its files. If the whole log has one class, add that, its client and its split."""
         parts = [*map(hash_file, self.files.values())]
         if self.label is not None:
             parts += [self.label, self.client, "test" if self.is_test else "train"]

@@ -7,6 +7,9 @@ a test part. `forecast_source.py` has the subclass for forecasts.
 A window's *side* is whether it trains or tests, and it keeps it in later imports (ADR 61). If the task's window or hop
 has changed, the earlier windows no longer exist. So the log is also cut with the earlier settings, which *traces* the
 side of each row, and a new window takes the side of its rows.
+
+`has_owners` is true if the logs name their clients, and false if `--clients` divides the windows among made-up ones.
+`options.owner` is something else: the name of a site or a device that reads its own data, and to which all logs belong.
 """
 
 import math
@@ -277,6 +280,7 @@ class LogSource(RecordingSource):
                 earlier_copies = counts[COPIES]
                 expected = estimate_windows(settings, seconds, labels[rows, 0], are_classes=self._has_classes)
                 self._check_size(name, expected + (windows_by_client[name] if self.has_owners else total))
+                # `spans` [windows, 2] has each window's first row and the one after its last, in the order of time.
                 for x, y, overlaps, spans in self._cut_log(parser, log, seconds, rows, labels):
                     total += len(x)
                     windows_by_client[name] += len(x)
@@ -503,6 +507,7 @@ class LogSource(RecordingSource):
         # The share depends on the size of all data, which is estimated from this client's.
         share = hold_out.choose_share(len(y) * (self._clients if self.has_owners else 1))
         classes = y if self._has_classes else np.zeros(len(y))
+        # The fraction of each class's windows at which its test windows end. With 1, the last ones test.
         end = 1.0
         if self._settings.label_at == "end" and self.has_owners and self._clients >= MIN_CLIENTS:
             # If every machine's last windows tested, the model would never learn what precedes a failure.

@@ -2,6 +2,9 @@
 
 One typo such as 72000 for 72 makes the deviation so large that all other values look alike after scaling. A survey sees
 the tables one at a time, so `ColumnEnds` keeps only the candidates: the few lowest and highest cells.
+
+A `Spread` has the running count, mean and range of some numbers. Its `squares` is the sum of their squared differences
+from the mean, so the deviation is the square root of `squares / count`.
 """
 
 import math
@@ -42,7 +45,7 @@ class ColumnEnds:
     middle: Spread = field(default_factory=Spread)
 
     def add(self, table: Table, place: int, survey: ColumnSurvey) -> None:
-        """Add a table's cells, if the `survey`, which has seen them, takes them for numbers."""
+        """Add the cells of the column at position `place`, if its `survey`, which has seen them, found numbers."""
         # A column with words counts only if they are numbers with a unit, such as `72 kg`.
         unit = next(iter(survey.units), "")
         if survey.is_text or (survey.word and not unit):
@@ -77,6 +80,7 @@ class ColumnEnds:
         for count in range(most, 0, -1):
             others = replace(self.middle)
             others.add(np.array([cell.value for cell in cells[count:]]))
+            # The left side is about what the far values add to `squares`. The factor is squared, as the variance is.
             # Each counts only as much as the nearest of them, so that a huge value makes no ordinary one look far.
             if count * (cells[count - 1].value - others.mean) ** 2 >= MIN_FACTOR**2 * others.squares:
                 return _describe(cells[:count], others)

@@ -58,12 +58,14 @@ def survey_sample(
         raise UsageError(f"{survey.label} is the label: expected either --classes, or --bounds with --learn numbers")
     if survey.classes:
         if learned is None and all(map(is_number, survey.classes)):
+            # This refuses whole numbers that might be either classes or measurements.
             check_whole_labels(survey.label, Counter(dict(zip(survey.classes, survey.counts, strict=True))))
         classes = choose_classes(survey.classes, named_classes)
         survey = replace(survey, classes=classes, lacks_classes=len(survey.classes) < len(classes))
     elif bounds:
         survey = replace(survey, numbers=replace(bounds.spread(), low=bounds.low))
-    # The sample's labels are all equal. With a count of 1, `squares` is the variance.
+    # If the sample's labels are all equal, they get an assumed deviation. `squares` is the sum of squared differences
+    # from the mean, so with a count of 1 it is the variance.
     elif (numbers := survey.numbers).low == numbers.high:
         survey = replace(survey, numbers=replace(numbers, count=1, squares=_assume_deviation(numbers.mean) ** 2))
     known = {*map(plain, (survey.label, *survey.columns.names))}
@@ -83,6 +85,7 @@ def _widen(column: Column, survey: TableSurvey) -> Column:
         return column
     if isinstance(column, Number) and column.name in survey.constant:
         column = replace(column, deviation=_assume_deviation(column.mean or 0.0))
+    # A date's deviation is in years. It gets at least one, so that dates after a short sample stay small when scaled.
     if isinstance(column, Date) and TREND in column.parts:
         column = replace(column, deviation=max(column.deviation, 1.0))
     return replace(column, gaps=True)

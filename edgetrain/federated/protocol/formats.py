@@ -6,6 +6,10 @@ Clients and the aggregator both call `get_update_format` with the round's terms,
 - `Int8`: the same in one byte for each weight, for slow connections.
 - `Integers`: the sums of a learner, such as boosted trees.
 - `Masked`: weights or sums under the mask of secure aggregation.
+
+An `Assignment` is one client's work in a round: the round's terms, the client, and the hash of the global model. A
+spec's `statistics` name the tensors that are moving means and variances. The *keeper* is the service that learns the
+seeds of the masks, and reveals only the sum of enough masks.
 """
 
 from collections.abc import Mapping, Sequence
@@ -221,6 +225,7 @@ def get_update_format(terms: RoundTerms) -> UpdateFormat:
     """Return the format of a round's updates."""
     if terms.masks is None:
         return FORMATS[terms.update_format] if terms.learner is None else Integers(terms.learner)
+    # Without `masked_bytes`, a masked integer has 8 bytes. `mask_update` has to assume the same.
     return Masked(terms.masks, terms.number_format.masked_bytes or 8, terms.learner)
 
 
@@ -235,6 +240,7 @@ def make_update_rules(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> Up
         expected = Assignment(terms, update.client, base_sha256).metadata(update.num_examples)
         headers.check_metadata(header, expected, client=update.client)
 
+    # The statistics that stay with the clients. An update must have zeros for them.
     kept = list_local_statistics(spec, terms.norm_statistics)
     reader = FORMATS[terms.update_format].open_reader
     return UpdateRules(spec.weights, terms.number_format, admit, terms.max_update_norm, spec.statistics, kept, reader)

@@ -17,8 +17,10 @@ from edgetrain.inputs.base import (
     InputSettings,
 )
 
+#: An image is [height, width, channels], with 1 channel for grey or 3 for colour.
 IMAGE_RANK: Final = 3
 CHANNELS: Final = (1, 3)
+#: The largest value of a pixel.
 WHITE: Final = 255
 
 
@@ -51,6 +53,8 @@ class Images(InputSettings):
 
 IMAGES: Final = InputKind(
     settings=Images,
+    # A format's `options` are the data options that can be combined with it, and `policy_settings` are the same for a
+    # site's policy. `expected` describes its path in messages.
     formats=(
         FileFormat(
             name="images",
@@ -80,9 +84,12 @@ IMAGES: Final = InputKind(
             expected="a folder, data.yaml or obj.data",
         ),
     ),
+    # Clients of every release can read images, so they need not declare that feature.
     is_baseline=True,
+    # Predictions read images with a separate `Encoder`, and not with `encode_file`.
     has_recordings=False,
     media_types=("image/jpeg", "image/png", "application/x-image"),
+    # This folder has a module `summaries.py`.
     has_summaries=True,
     noun="images",
     instance='an image (in JSON {"data": "<base64>"})',

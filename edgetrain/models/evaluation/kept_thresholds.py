@@ -5,6 +5,9 @@ record of its origin) has those in use under `THRESHOLDS`, and the task's under 
 marks an operator's choice. A successor keeps that choice while the task's classes and thresholds stay the same.
 
 This module does not import NumPy.
+
+Thresholds have two forms here. A spec has a sequence with one number for each class. The lineage has the result of
+`name_thresholds`: a dict by class name, scaled to add up to 1, which is empty if the most likely class is predicted.
 """
 
 from typing import Any, NamedTuple
@@ -57,6 +60,8 @@ def keep_thresholds(base: Manifest, own: TaskSpec, spec: TaskSpec) -> KeptThresh
         f"The new version keeps the thresholds that an operator has chosen for version {base.version}, "
         "in place of the task's."
     )
+    # If the operator has chosen the most likely class, `own.thresholds` is None. It becomes equal thresholds here,
+    # because None in the result would mean that the task's apply.
     return KeptThresholds(normalize_thresholds(own.thresholds, len(own.labels)), (note,))
 
 
@@ -73,8 +78,8 @@ def _drop_thresholds(base: Manifest, changed: str) -> KeptThresholds:
 def set_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:
     """Return a version's spec with the `thresholds` that replace the task's, if any.
 
-    Thresholds that are all equal choose the most likely class. They are stored as none, so that earlier devices can run
-    the version.
+    Thresholds that are all equal choose the most likely class. They are stored as None, so that devices of earlier
+    releases can run the version.
     """
     if thresholds is None:
         return spec

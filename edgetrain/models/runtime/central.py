@@ -112,6 +112,7 @@ def train_centrally(
     trained = 0
     optimizer = program.optimizer_for(settings)
     steps = _planned(len(train.x), plan, rng)
+    # FedProx's term keeps a client near the global model, which central training does not have.
     without_proximal = settings.model_copy(update={"proximal_mu": 0.0})
     yield Point(0.0, 0.0, evaluate(program, weights, test.x, test.y))
     for mark in marks:

@@ -6,6 +6,9 @@ the task's pointer names it, which is written last.
 
 `store_clients` decides which data set is needed: examples keep the sides (training or test) that they had in the task's
 earlier data (`side_history.py`). `_store_dataset` then stores it.
+
+A *part* is one client's training examples or its test examples (`held_out`), or a set that belongs to no client. The
+*index* is the record that lists a data set's objects and counts.
 """
 
 import hashlib
@@ -254,6 +257,7 @@ def _store_dataset(
     seed = settings["seed"]
     test_examples = settings["test_examples"]
     existing_index = find_record(data, keys.dataset_index(task.name, dataset_id), DataIndex)
+    # A retired data set was deleted or had a client erased, so objects that its index names may be missing.
     if existing_index is not None and not existing_index.is_retired:
         return existing_index
     existing = frozenset(data.keys(keys.dataset_prefix(task.name, dataset_id)))

@@ -3,6 +3,9 @@
 The trainer gets examples as in training. The graph gets them as requests, such as image files, so that a mistake in its
 own preprocessing shows. That is easy if Edgetrain has read the data. If the trainer's `read` has, its items have to be
 matched with files by their number and by the names of their folders.
+
+A *trainer* is a user's own training code. Its optional function `read` loads the data in place of Edgetrain's readers,
+and an *item* is one example that it returns.
 """
 
 import math
@@ -52,14 +55,15 @@ def pair_examples(program: TrainerProgram, interface: ModelInterface, sets: Iter
     Raises:
         DataInvalid: none of them can be turned into requests. The message says why.
     """
+    # Such a trainer, like a Flower `ClientApp`, loads its examples inside its own code.
     if program.spec.counts_own_data:
         raise DataInvalid("the app reads its examples itself, so Edgetrain has none to send")
     pairs = list[Paired]()
     count = 0
     reason = DataInvalid("there are no test examples")
     for x, y in sets:
-        # `OwnData` refers to what a trainer's `read` returns. `fit` is set if such a trainer takes images. Those pairs
-        # do not count towards `ENOUGH_EXAMPLES`.
+        # `OwnData` refers to what a trainer's `read` returns. `fit` is set if such a trainer takes images. The set is
+        # used whole, even if it has more than `ENOUGH_EXAMPLES`.
         if isinstance(x, OwnData) and interface.fit is not None:
             try:
                 pairs.append(_pair_images(program, interface, x))
@@ -67,6 +71,7 @@ def pair_examples(program: TrainerProgram, interface: ModelInterface, sets: Iter
                 reason = error
                 continue
         else:
+            # The seed is fixed, so that each comparison uses the same sample.
             rows = np.sort(np.random.default_rng(0).permutation(len(x))[:ENOUGH_EXAMPLES])
             pairs.append(_pair_items(program, interface, x, rows) if isinstance(x, OwnData) else _pair_rows(x, y, rows))
         if (count := count + len(pairs[-1])) >= ENOUGH_EXAMPLES:

@@ -1,4 +1,9 @@
-"""The JSON documents of `edgetrain privacy`."""
+"""The JSON documents of `edgetrain privacy`.
+
+A private round draws its clients at random, which hides each of them better. `epsilon` holds against observers who do
+not know the draw, such as users of the model. `cohort_epsilon` holds against those who do, such as readers of the run's
+report, and is never smaller (docs/privacy.md).
+"""
 
 from typing import Literal
 
@@ -13,6 +18,7 @@ class PrivateRun(Document):
 
     run_id: str
     rounds: int = Field(description="Number of rounds that are counted.")
+    # If clients add the noise, the sensitivity is twice the clip norm, so the same noise counts half.
     noise_multiplier: float = Field(
         description="Noise multiplier of the calculation: half of the run's if clients added the noise."
     )
@@ -63,6 +69,8 @@ class PrivacyDocument(Document):
     )
     cohort_epsilon: float = Field(description="The same for those who know who was drawn.")
     reserved_epsilon: float = Field(description="Epsilon when the runs in progress have had all their rounds.")
+    # A restore from a backup loses the records of later runs, but their privacy is still spent. This amount is included
+    # in the three epsilons above.
     lost_epsilon: float | None = optional("The part of these three that was entered for runs that a restore has lost.")
     runs: tuple[PrivateRun, ...]
     statistics: tuple[PrivateStatistics, ...]

@@ -69,6 +69,7 @@ def check_seen(store: ObjectStore, policy: SitePolicy, task: str, offered: str, 
         )
     if shown is None:
         allowed = {one.program for one in read_approvals(store, policy) if one.task == task}
+        # Only the newest `LOOKED_AT` records of the audit log are searched for other programs without an approval.
         recent = itertools.islice(AuditLog(store).records(), LOOKED_AT)
         waiting = {collect_last_programs([record]).get(task) for record in recent} - {None, *allowed}
         if others := waiting - {offered}:

@@ -3,6 +3,10 @@
 For example, `--rounds 5` becomes `rounds=5`, and the command `edgetrain runs list` in backticks becomes
 `deployment.runs()`. One regular expression finds users' own text, code in backticks and options, in this order of
 precedence, so that nothing inside a quotation is changed.
+
+A `Vocabulary` maps options to `keywords`, and commands to `calls`, which have `{}` in place of their arguments. Its
+`own` are further keywords of the running call, for options that a message names without a command. A `Keyword` has a
+`constant` if its option is a switch: the value that the switch stands for.
 """
 
 import json

@@ -78,7 +78,7 @@ def get_openapi(sign_in_url: str, request: Request) -> Response:
     Raises:
         RequestRefused: the query has parameters.
     """
-    parameters(request)
+    parameters(request)  # called only to refuse any parameter
     return Response(200, _written(sign_in_url), {"Cache-Control": REVALIDATE})
 
 
@@ -173,7 +173,10 @@ def _operation(name: str, route: ApiRoute, schemas: dict[Any, Json]) -> Json:
 
 
 def _security(route: ApiRoute) -> list[Json]:
-    """Return the alternative ways to be authorised: a device's token, or any one scope. None: the route is public."""
+    """Return the alternative ways to be authorised: a device's token, or any one scope.
+
+    The list is empty for a public route.
+    """
     return [{"device": []}] if route.for_devices else [{"signIn": [scopes.written(scope)]} for scope in route.scopes]
 
 

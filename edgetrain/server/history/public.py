@@ -2,6 +2,9 @@
 
 `PublicHistory` wraps `RunHistory`, and passes each round through `redaction.py`. Routes read rounds through it, so that
 they cannot show by accident what the epsilon of a private run does not cover.
+
+A round's *cohort* is the set of clients drawn for it. In a private run, the epsilon relies on that draw being
+secret, so a round in progress shows the numbers that the run's input asks for in place of the real counts.
 """
 
 from collections.abc import Mapping
@@ -60,6 +63,7 @@ class PublicHistory:
         drawn = self._history.drawn(run_id, number)
         if drawn is None:
             return None
+        # `in_progress` reads no rows for a private round.
         return 0 if drawn.is_private else len(drawn.clients)
 
     def in_progress(self, run_id: str, number: int) -> RoundProgress | None:

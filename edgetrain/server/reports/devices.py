@@ -15,6 +15,7 @@ def device_metrics(facts: RunFacts) -> Markup | None:
         return None
     reports = [round_.reported for round_ in facts.rounds if round_.reported is not None]
     rows: list[list[object]] = []
+    # A long run gets about `MAX_ROUNDS` evenly spaced rows, including its first and its last.
     for report in thinned(reports, MAX_ROUNDS):
         counts = (len(report.devices), f"{report.examples:,}") if report.metrics else ("", "")
         rows.append([report.round, *counts, "; ".join(report.remarks())])

@@ -30,6 +30,7 @@ def compute_running_cost(stores: RoundStores, run: RunRecord, closed: ClosedRoun
         sealed_at=sealed.sealed_at,
         closed_at=closed.closed_at,
         evaluated_at=evaluated_at,
+        # The number of accepted clients that also measure the model.
         tallies=sum(receipt.can_measure for receipt in sealed.accepted),
         architecture=sealed.architecture,
         memory=FunctionMemory(sealed.client_mb, sealed.server_mb),

@@ -1,4 +1,9 @@
-"""PromoteResult: make a run's version the live one, if it passes its self-test and the gate."""
+"""PromoteResult: make a run's version the live one, if it passes its self-test and the gate.
+
+The *self-test* loads the version, and also checks known answers (`golden`) if its manifest has any. The *gate* decides
+whether it is good enough to replace the live version. *Owners* are the devices or sites that hold the data. The
+*pointer* is the object in S3 that names a task's live version.
+"""
 
 import time
 
@@ -102,6 +107,7 @@ def _judge_version(
     stores: RoundStores, run: RunRecord, manifest: Manifest, failure: dict[str, str | None] | None
 ) -> RunPromotion | Evaluation:
     """Return whether the version may replace the live version, and why; or the evaluation that it needs first."""
+    # The comparison has to end shortly before Lambda's longest time-out.
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
     live = _find_replaced(stores, run)
     with fetch_files(stores.models, manifest, (*list_needed_files(manifest), keys.SPEC_FILE)) as folder:

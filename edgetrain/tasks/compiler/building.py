@@ -11,6 +11,10 @@ A training program is what clients run in place of TensorFlow: a LiteRT file wit
 There are two short cuts (ADR 29). If nothing has changed that a task's file depends on, `recalled_program` finds its
 program without importing TensorFlow. Otherwise the model is built, and its fingerprint may still find a cached program,
 which saves the conversion. This is why modules that need TensorFlow are imported inside functions here.
+
+A spec's *plan* describes the model for the engine in C; without one, the model trains in LiteRT. A build's `ids` record
+which numbers of an example its embedding layers use as ids. A *short task* is a file that defines a `model`, and not a
+subclass of `Task`.
 """
 
 from collections.abc import Callable
@@ -174,6 +178,7 @@ def _remember(task: Task, name: str, model: "Prepared", program: object, report:
         if value is not None and (topic := _topic(task, name, subject)) is not None:
             remember(file, topic, value)
     if program is not None:
+        # This reports if the file's code could not be recorded, so that every run has to build the model again.
         note_obstacle(file, report)
 
 

@@ -2,6 +2,9 @@
 
 These are the user's source files and pretrained weights. `job_archive` makes the archive where the task is defined, and
 the training job calls `use_archive`. A model that exists only in memory is saved, with a small task file that loads it.
+
+A *backbone* is a pretrained network that a model contains, and its *notice* is the text of its licence. A *trainer* is
+a task with its own training code in place of a Keras model.
 """
 
 import os
@@ -57,6 +60,7 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
             return None
     # A saved model contains its weights, but MobileNet's notice is among its files.
     backbones = [name for name in built.backbones if type(task).__module__ != IN_MEMORY or name == MOBILENET.name]
+    # `constants` is the number of frozen parameters. `objects` is the built-in detection task.
     if built.spec.kind == "detection" and built.spec.constants:
         backbones.append(MOBILENET.name)  # the task itself may have read its frozen layers from `objects`
     for backbone in dict.fromkeys(backbones):
@@ -69,6 +73,7 @@ def _saved_model(task: Task) -> dict[str, bytes]:
 
     Return no files if Keras cannot save and reload the model.
     """
+    # These imports load TensorFlow, which only a model in memory needs.
     import keras
 
     from edgetrain.tasks.compiler.exporting import seeded
@@ -80,6 +85,8 @@ def _saved_model(task: Task) -> dict[str, bytes]:
     with quiet(), tempfile.TemporaryDirectory() as folder:
         path = Path(folder, MODEL)
         try:
+            # The saved model gets the same initial weights as a build, and Edgetrain's own layers are replaced by
+            # Keras's.
             model = inline_our_layers(seeded(next(iter(task.models().values())), INITIAL_SEED))
             save_keras_model(model, path)
             # This only tries whether the job will be able to load the file.

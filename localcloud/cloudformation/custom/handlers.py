@@ -103,6 +103,7 @@ class Handlers:
         url = event["ResponseURL"]
         function = entry.environment[framework.ON_EVENT]
         for pause in (0.0, *self._retry_seconds):
+            # This call does the pausing. It returns False as soon as the response is no longer needed.
             if not self._responses.is_awaited_after(url, pause):
                 return
             deadline = time.monotonic() + entry.timeout_seconds
@@ -140,6 +141,7 @@ class Handlers:
             try:
                 configuration.require_active()
             except InvocationError:
+                # `is_awaited_after` also makes the loop pause for `LOOK_SECONDS`.
                 if time.monotonic() > deadline or not self._responses.is_awaited_after(url, LOOK_SECONDS):
                     raise
             else:

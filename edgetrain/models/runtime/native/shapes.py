@@ -3,6 +3,9 @@
 The engine in C trusts these shapes, so `layout.py` checks every step of a plan with its operator's entry in `KINDS`.
 Each rule takes the step, the shapes of its sources, and the shapes of its weights. It returns `Shapes`, or raises
 `Misfit`. In C, every result is an `Image`, with a height, a width and channels.
+
+A *plan* describes a model for that engine as a list of *steps*, each of which applies one operator. A step's *sources*
+are its inputs. All shapes are those of one example, without the batch's axis.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -256,6 +259,7 @@ def _recurrent(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimen
     gates = GATES[cell.kind]
     # The recurrent kernel is [units, gates * units]. The 1 lets a weight without axes reach `_expect`, and fail there.
     units = (*weights[1], 1)[0]
+    # Keras's default GRU has two biases: one for the input and one for the state.
     bias = (2, gates * units) if cell.kind == "gru" else (gates * units,)
     _expect(weights, (series.channels, gates * units), (units, gates * units), bias)
     if series.height > 1 or mask.size != series.width:

@@ -1,4 +1,10 @@
-"""Propose the next simulation from a run's baselines. ADR 72 says how the proposals were tried."""
+"""Propose the next simulation from a run's baselines. ADR 72 says how the proposals were tried.
+
+The baselines are `pooled` (all data in one place), `alone` (each client without the others) and `new_client` (clients
+that took no part). Each `outcome` describes the baseline, so `better` means that it beats the run. A task's `learner`,
+such as boosted trees, is computed from sums, and is None for a network. With `fedsgd`, each client takes one step on
+all its examples in a round.
+"""
 
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextvars import ContextVar
@@ -62,9 +68,11 @@ def list_advice(
         ]
         if find_personal_obstacle(spec) is None:
             yield text, {"personal": True}
-        # The task cannot have the local step, so each client is advised to keep its own last layer.
+        # The task cannot use `personal`, so each client is advised to keep its own last layer.
         elif len(layers) > 1:
             yield text, {"local_layers": layers[-1]}
+    # `is_due_to_size` means that the model without some clients is worse for the others too, so the smaller training
+    # set explains the loss.
     if found.new_client.outcome == "worse" and not found.new_client.is_due_to_size:
         text = (
             "The model partly recognises its clients. If it is meant for others, "

@@ -3,6 +3,10 @@
 Baselines show what federating is worth: they compare the run with all data in one place, with each client alone, and
 with new clients (`rows.py`). They are trained after the run's model is finished, so an error or Ctrl-C only leaves out
 rows. By default, only runs for which they are cheap get them.
+
+A run `is_protected` if it has differential privacy, for clients or for examples. A *learner*, such as boosted trees, is
+computed from sums over the examples. With `fedsgd`, each client takes one step on all its examples in a round. A row's
+`outcome` compares it with the run, and is `unclear` if chance can explain the difference.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -58,6 +62,7 @@ class FinishedRun:
     own: PersonalModels
     rounds: int
     options: Mapping[str, Any]
+    #: Whether the clients are the real owners of their data, and not parts into which Edgetrain has divided them.
     has_owners: bool
     #: Whether the user has asked for the baselines, and whether any round has refused a client.
     is_asked: bool = False
@@ -157,6 +162,7 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
             libraries_limited_to(1 if run.is_cheap else usable_cores()),
             reporter.counting("baselines") as count,
         ):
+            # `side` reads the run's examples, and trains further models on them.
             side = SideRuns(run.stores, record, PROGRAMS.get(run.stores, record.task, record.program_id))
             rows = Rows(
                 side,
@@ -168,6 +174,8 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
                 is_thorough=run.is_asked,
                 has_folds=run.folds is not None,
             )
+            # This means that the run's strategy gives each client its own model, and clients have test sets. It differs
+            # from `personal`, the option that adds personal models after the run.
             is_personal = rows.is_personal
             steps: dict[str, Callable[[], Baseline]] = {
                 "federated": rows.measure_federated,

@@ -116,6 +116,8 @@ class Runs:
             if row.status != "RUNNING":
                 by_run[row.run_id] = row.status
             elif self._clock() - began < ASKING_SECONDS:
+                # An unknown execution is assumed to be not yet visible if the run is young, and aborted if it is so old
+                # that Step Functions has deleted it.
                 execution = self._describe(row.execution_arn) or assume_execution(row, began)
                 by_run[row.run_id] = execution.status
         return by_run

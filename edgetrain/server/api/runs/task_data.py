@@ -44,6 +44,8 @@ def describe_task_data(stores: RunRecordStores, task: str, after: str | None) ->
         is_private = True
     return TaskData(
         stored_at=None if seconds is None else datetime.fromtimestamp(seconds, UTC).isoformat(),
+        # These keys mark a data set that was derived from an import: by erasing a client, by adding feedback, or by
+        # `data hold-out`.
         is_changed=not index.source.keys().isdisjoint({"erased", "feedback", "held_out"}),
         is_private=is_private,
         counts=_count(index, after) if has_counts else None,

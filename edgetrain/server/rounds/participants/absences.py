@@ -2,6 +2,10 @@
 
 A round that ends with too few updates marks the devices that have not come. Later rounds and evaluations of the task do
 not wait for them, but keep their seats. A device's next request for work removes its mark.
+
+The mark is `is_absent` in the device's `CheckIn` row. Keeping its seat means that it may still join a round if it
+returns in time. A round's *goal* is the number of updates that it waits for, and the *quorum* is the fewest with which
+it counts. A run may also have clients that are Lambda functions; `run.input.functions` is their number.
 """
 
 from collections.abc import Collection

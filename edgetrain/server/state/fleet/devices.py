@@ -184,6 +184,7 @@ class DynamoDevices:
 
     def rename(self, device: str, name: str) -> DeviceRow:
         """See `DeviceStore`."""
+        # `enrolled_as` keeps the device's first name through all renamings.
         return self._change(device, lambda row: {"name": name, "enrolled_as": row.enrolled_as or row.name})
 
     def _change(self, device: str, fields: Callable[[DeviceRow], dict[str, str | None]]) -> DeviceRow:
