@@ -32,6 +32,7 @@ class Application:
         from botocore.config import Config
 
         session: Any = Session(aws_access_key_id=KEY, aws_secret_access_key=KEY, region_name=self.cloud.region)
+        # The cloud is on this machine, so the empty `proxies` override any proxy in the environment.
         return session.client(service, endpoint_url=self.cloud.endpoint, config=Config(proxies={}))
 
 

@@ -2,6 +2,9 @@
 
 A table is saved as the requests that created and configured it, which are repeated at the next start. An item is saved
 as its current attributes: after each write, the items that the request names are read back from moto.
+
+The store is the cloud's durable storage. Each row has a kind, an `owner`, which here is the table's name, and a `name`:
+an item's key, or a request's *slot*. A request replaces the earlier one in its slot.
 """
 
 import json
@@ -30,12 +33,14 @@ SETTINGS: Final = {
 ANY_ITEM: Final = frozenset(
     {"ExecuteStatement", "BatchExecuteStatement", "ExecuteTransaction", "ImportTable", "RestoreTableFromBackup"}
 )
+#: An item that a request writes: its table's name or ARN, and attributes that include its key.
 Named = tuple[str, Mapping[str, Any]]
 
 
 class TableKeeper:
     """Adds the changes of a request to the store.
-    The caller holds DynamoDB's lock, and settles the store before it answers.
+
+    The caller holds DynamoDB's lock, and calls `Store.settle` to get the changes onto the disk before it answers.
     """
 
     def __init__(self, store: Store) -> None:

@@ -58,6 +58,7 @@ class Loopback:
 
     def _answer(self, request: AWSPreparedRequest, **_: Any) -> AWSResponse:
         environ = environ_of(request)
+        # A thread may call services under another identity, which IAM then checks. Without one, the cloud itself calls.
         if (caller := acting()) is not None:
             environ[CALLER] = caller
         reply = call(self._application, environ)

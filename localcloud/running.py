@@ -60,7 +60,8 @@ def description_of(running: RunningCloud) -> dict[str, Any]:
 def from_description(described: Mapping[str, Any], data_dir: Path) -> RunningCloud:
     """Parse the description of a cloud.
 
-    Older versions have no information about restored data, and only the first account.
+    A cloud that an older release has started may still be running. Its description lacks the last four fields, so they
+    have to stay optional.
     """
     return RunningCloud(
         int(described["pid"]),

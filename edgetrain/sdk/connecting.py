@@ -94,6 +94,7 @@ def up(
         # None keeps the mask keeper in the account that was chosen last, if any.
         context = keeper_context(folder, None, reporter.note)
         deploy_embedded(running.endpoint, reporter.note, only, context=context)
+        # A complete deployment gets a small pretrained detector, unless that task already has a version.
         if stacks is None:
             register_first_detector(connect_federation(connection), reporter.note)
     except BaseException:

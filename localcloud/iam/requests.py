@@ -31,7 +31,8 @@ RENAMED: Final = {
 #: The beginning of a function's ARN or partial ARN.
 PLACE: Final = re.compile(r"(?:arn:[^:]+:lambda:(?P<region>[^:]+):)?(?P<account>[0-9]{12}):function:")
 ENDPOINT: Final = re.compile(r"/endpoints/([^/]+)/(async-)?invocations(-response-stream)?/?")
-#: Service -> parameters with an ARN, or with a name -> the ARN's part before that name.
+#: For each service, the parameters that name a resource, each with the part of the ARN that precedes the name.
+#: It is empty for a parameter that has to be a whole ARN. The first usable parameter of a request counts.
 RESOURCES: Final[dict[str, dict[str, str]]] = {
     "states": dict.fromkeys(("stateMachineArn", "executionArn", "mapRunArn", "activityArn", "resourceArn"), ""),
     "sagemaker": {

@@ -1,4 +1,8 @@
-"""Tasks that a worker of an activity executes."""
+"""Tasks that a worker of an activity executes.
+
+`step.lane.notes` has the attempt's saved progress, from which it continues after an interruption, such as a restart of
+the cloud. The *journal* is the store in which executions and activities are saved.
+"""
 
 from localcloud.stepfunctions import definition
 from localcloud.stepfunctions.activities import ActivityTask

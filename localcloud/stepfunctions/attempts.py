@@ -3,6 +3,11 @@
 The cloud may be restarted in the middle of an attempt. So the attempt writes its progress to the lane's notes: the
 evaluated parameters, the task token, the deadline, and the events that it has added. After a restart it is created
 again from those notes, and repeats nothing that they record. `tasks` and `activity_task` have the subclasses.
+
+A *lane* is the sequence of history events of one flow, branch or iteration, with the saved notes of its current state.
+The *engine* runs the executions, and `around` has its services, such as the clock and the task tokens. A resource is
+`answered` if its result comes from SendTaskSuccess or SendTaskFailure, and its `pattern` is its suffix, such as
+`waitForTaskToken`.
 """
 
 import asyncio

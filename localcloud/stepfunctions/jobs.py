@@ -1,4 +1,10 @@
-"""Jobs of services, such as SageMaker's training jobs, whose end a task waits for by polling (`.sync`)."""
+"""Jobs of services, such as SageMaker's training jobs, whose end a task waits for by polling (`.sync`).
+
+A `Job` describes one kind of job in its service's API: `name`, `arn` and `status` are the names of members, `describe`
+and `stop` are actions, and `taken` is the error for a name that is in use. The *engine* runs the executions, and saves
+them in its *journal*. After an *interruption*, such as a restart of the cloud, a new engine continues from the notes
+that each state has saved in `step.lane`.
+"""
 
 import asyncio
 import logging
@@ -79,6 +85,7 @@ class ServiceJob:
                 return Document(described)
             if status in self._job.failed:
                 raise StateFailed(TASK_FAILED, to_text(described))
+            # Without a future to wait for, this only sleeps until the next poll.
             await self._around.wait(None, self._job.seconds)
 
     async def _ask(self, action: str) -> dict[str, Any]:

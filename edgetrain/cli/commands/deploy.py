@@ -82,6 +82,7 @@ def deploy(
     `cdk deploy`, `edgetrain setup` and `edgetrain doctor --deployed`. It keeps the last settings:
     repeat it to continue, to change one, or to upgrade.
     """
+    # These are imported here, so that other commands do not have to load them.
     from edgetrain.cli.deploying.plan import make_plan, parse_settings
     from edgetrain.cli.deploying.steps import Steps
     from edgetrain.cli.deploying.typed_command import TypedCommand
@@ -194,6 +195,7 @@ def _warn_of_lost_settings(folder: Path, written: Mapping[str, str], typed: Mapp
     deploy` loses all.
     """
     for name, value in typed.items():
+        # `site` chooses which application is deployed, and is never among the kept settings.
         if name != "site" and written.get(name, value) != value:
             console.note(
                 f"cdk.json has {name}={written[name]}, so -c {name}={value} lasts only until the next deployment: "
@@ -215,7 +217,7 @@ def _list_setup_options(plan: "Plan", operator: str | None, typed_coco: bool | N
     """Return the options of `edgetrain setup`. `typed_coco` is None if neither `--coco` nor `--no-coco` was typed.
 
     Raises:
-        UsageError: the templates would bring DETR in spite of `--no-coco`.
+        UsageError: the templates would bring the pretrained COCO detector, DETR, in spite of `--no-coco`.
     """
     if typed_coco is False and plan.settings.get("coco") == "yes":
         raise UsageError("--no-coco contradicts the setting coco=yes: add -c coco=no")

@@ -2,6 +2,10 @@
 
 These figures are about whole clients. Losses add up over all private runs on a task's data, and a *budget* bounds their
 total epsilon (docs/privacy.md).
+
+The *cohort* epsilon holds against an observer who knows which clients were drawn for each round. *Reserved* rounds are
+those that runs in progress still have ahead, for which the budget keeps room. The *lost* epsilon is entered by the
+operator, for runs whose records were lost when an older backup was restored.
 """
 
 from typing import TYPE_CHECKING, Annotated, Any, Final
@@ -21,6 +25,7 @@ if TYPE_CHECKING:
 
 group = new_group("Plan, show and limit the privacy loss of private runs (docs/privacy.md).")
 
+#: The kinds of uses of a task's data without privacy, in words.
 USES: Final = {
     "task": "task with values from the data",
     "run": "federated run",
@@ -88,7 +93,8 @@ def budget(
     """Set a privacy budget for a task's data. From then on, only private runs can use the data,
     until the budget is spent.
     """
-    # Only `--lost-epsilon` by itself leaves the budget as it is. Otherwise exactly one of the two has to be given.
+    # Only `--lost-epsilon` by itself leaves the budget as it is. In any other case, exactly one of `--epsilon` and
+    # `--lift` has to be given.
     sets_limit = lost_epsilon is None or lift or epsilon is not None or delta is not None
     if sets_limit and lift is (epsilon is not None):
         raise UsageError("expected --epsilon with a number, or --lift")

@@ -13,8 +13,8 @@ from edgetrain.models.detection.detections import Detection
 class Choice:
     """Selects each `every`-th image (0: none), and with `doubtful` also those with a doubtful detection.
 
-    At least `pause` seconds pass between two selected images:
-    a camera with a fixed view sees the same doubtful object again and again.
+    A detection is doubtful if the model is unsure of it. The caller, not `takes`, lets at least `pause` seconds pass
+    between two selected images, because a camera with a fixed view sees the same doubtful object again and again.
     """
 
     every: int = 0

@@ -1,4 +1,8 @@
-"""Choose which doubtful windows of a recording are kept: none close to the previous one, and none twice."""
+"""Choose which doubtful windows of a recording are kept: none close to the previous one, and none twice.
+
+A *window* is the piece of a log or a sound that gets one answer, and a *hop* is the time between the starts of two
+windows. With `--keep`, a device stores the *doubtful* ones, of which the model is unsure, for its owner to label.
+"""
 
 import hashlib
 import math
@@ -28,10 +32,12 @@ class KeptWindows:
     def choose(self, follower: Follower, recording: str, number: int, x: Array) -> bool:
         """Return whether to keep the window with this number.
 
-        Distances are in the recording's own time, however fast it is read.
+        `x` has the window's numbers, and `follower` the lengths of a window and a hop. Distances are in the recording's
+        own time, however fast it is read. The caller calls `add` once it has stored the window.
         """
         # Windows are numbered by hops. Kept ones do not overlap, and begin at least `DEVICE_KEEP_SECONDS` apart.
         distance = math.ceil(max(limits.DEVICE_KEEP_SECONDS, follower.window_seconds) / follower.hop_seconds)
+        # A number that is not higher means that the recording has begun again. Only the hash decides then.
         if recording in self._latest and 0 < number - self._latest[recording] < distance:
             return False
         remember_recent(self._latest, recording, number, MAX_RECORDINGS)

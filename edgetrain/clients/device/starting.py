@@ -104,10 +104,12 @@ def open_device(
             say("this device has trained within a privacy limit, which does not cover what --share-counts sends")
         watcher = Watcher(task_folder, disk, say, sharing=sharing, day_seconds=day_seconds)
         locks.callback(watcher.store)
-        skip_greeting()
+        skip_greeting()  # keeps the message that LiteRT prints with its first model from the user
         models = model or Models(task_folder, task, identity.publisher, load_tested, disk)
         personal = PersonalStore(task_folder, disk, say)
         if model is None:
+            # This removes the personal models of versions that are gone, and records for other processes whether
+            # personal models are in use.
             personal.sweep()
             personal.mark_use(is_in_use=is_personal)
         try:
@@ -124,6 +126,7 @@ def open_device(
                 keeper=keeper,
                 personal=personal if is_personal else None,
             )
+        # `models.close` records a regular end. Without it, this start counts against a version that is still on trial.
         except (UsageError, OSError, KeyboardInterrupt):  # such as bad input, or a closed pipe
             models.close()
             raise
@@ -201,6 +204,7 @@ def _keeper(keep: KeepOptions, task_folder: Path, locks: ExitStack, say: Callabl
         handle = os.open(keep.folder, os.O_RDONLY)
         locks.callback(os.close, handle)
         fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        # The mark makes training refuse this folder, because the labels in it have not been corrected.
         mark(keep.folder, disk)
     except BlockingIOError as error:
         raise UsageError(

@@ -3,6 +3,15 @@
 No function here reads data or stores anything. A broken rule raises `WorkRefused`, whose message is for the owner, and
 whose code is what the operator learns. The `charge_` functions return the totals of the privacy ledger after the work,
 and `ledger.py` records them.
+
+`policy` is the owner's whole policy, and `rules` its section for one task. Messages name the policy's settings, such as
+`min_sites`. *Terms* come from the operator: `SiteTerms` say what kind of work is wanted, and `RoundTerms` how a model
+is trained or measured. The *ledger* is the owner's record of the work done and the privacy spent.
+
+There are two budgets: `max_example_epsilon` protects single examples by DP-SGD, and `max_epsilon` the client's data as
+a whole. The latter is accounted in *cost*, (sensitivity / noise deviation)^2, which adds up over updates. *Masks* hide
+a client's numbers in a sum. They are agreed among *peers*, sites that have pinned each other's keys, or removed from
+the sum by a *mask keeper*, which may also add the noise.
 """
 
 import math

@@ -76,6 +76,7 @@ def parse_thresholds(given: Any, labels: Sequence[str], setting: str = "threshol
             f"{setting} add up to {total:g} for all classes: expected a sum of 1, because only their ratios decide; "
             "or leave out one class, which then gets the rest"
         )
+    # The threshold of each class that is left out, rounded to `THRESHOLD_DIGITS` significant digits.
     share = float(f"{(1 - total) / max(len(others), 1):.{THRESHOLD_DIGITS}g}")
     thresholds = tuple(float(stated.get(number, share)) for number in range(len(labels)))
     return thresholds if len(set(thresholds)) > 1 else None

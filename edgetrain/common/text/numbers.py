@@ -15,7 +15,8 @@ Cell = str | bytes | float | bool | Decimal | date | None
 Mark = Literal[".", ","]
 
 OTHER: Final[dict[Mark, Mark]] = {".": ",", ",": "."}
-#: Characters that are typed or printed instead of ASCII's. The list is complete on purpose: `10²` is not 102.
+#: Characters that are typed or printed instead of ASCII's: full-width forms, dashes, spaces and apostrophes.
+#: They are listed by hand, because Unicode's NFKC normalisation would also turn `10²` into 102.
 ASCII: Final[dict[int, str]] = str.maketrans(
     {
         **{chr(code): chr(code - 0xFEE0) for code in range(0xFF01, 0xFF5F)},  # full-width forms
@@ -35,13 +36,14 @@ def _forms(decimal: str, group: str) -> tuple[re.Pattern[str], re.Pattern[str]]:
 
 
 FORMS: Final[dict[Mark, tuple[re.Pattern[str], re.Pattern[str]]]] = {".": _forms(r"\.", ","), ",": _forms(",", r"\.")}
+#: The forms `-4.5`, `(4.5)` and `4.5-`. The one group that matches has the number without its sign.
 NEGATIVE: Final = re.compile(r"-\s*+(.+)|\((.+)\)|(.+)-")
 
 
 def number_in(cell: Cell, decimal: Mark) -> float | None:
     """Return a cell's finite number, or None; `decimal` is the mark before its fraction.
 
-    `(4.5)` and `4.5-` are negative, as in accounting and SAP.
+    `(4.5)` and `4.5-` are negative, as in accounting and SAP. Words such as `true` and `falsch` give 1 and 0.
     """
     if isinstance(cell, str):
         text = cell.translate(ASCII).strip()

@@ -3,6 +3,10 @@
 The user's options decide first (`read_as_told`). Otherwise an existing task takes the reading that gives the most files
 one of its classes. A new task takes the only likely reading. If several are likely and disagree, the error asks for
 `--labels-from`.
+
+A *reading* is a `Labelling`: the class, and possibly the client, that one of these sources gives each file. Names are
+compared in their `plain` form, which ignores letter case and extra spaces. In a pattern, `{class}` stands for the part
+of the path that is the class.
 """
 
 import re
@@ -80,6 +84,7 @@ class LabelSearch:
         """
         given = self.options.labels_from
         if given is None:
+            # A column for the label or the client can only be meant for a table.
             if not self.options.names_columns:
                 return None
             if self.tables:
@@ -162,7 +167,8 @@ class LabelSearch:
         if all("." in one.path.stem for one in self.files) and len(self.files) > len(classes):
             return True
         words = Counter(word for name in classes for word in {*WORD.findall(plain(name))})
-        # In anna_walk and ben_walk, only a part is the class.
+        # If a word recurs, as in anna_walk and ben_walk, only a part of each name is the class. Names that recur in
+        # several folders are accepted regardless.
         return self.are_logs and (by_folders is not None or len(words) == words.total())
 
     def _require_one(self, likely: Sequence[Labelling]) -> Labelling:

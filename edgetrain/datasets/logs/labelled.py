@@ -5,6 +5,10 @@ them. Rows arrive in pieces, so a stretch keeps only those that later windows st
 
 Neighbouring windows overlap, so a random test set would test on rows that were trained on. Test windows are therefore
 chosen in runs, and `find_overlapping` finds the neighbours that have to be dropped (ADR 81).
+
+`Windows` gives `length`, `hop` and `max_gap` in *samples*, of which there are `rate` in a second. `SLACK` is a
+tolerance of half a sample. A `Grid` resamples rows into windows, and needs `margin` samples on each side of a window
+for that. A window's *side* is the set that it belongs to: training, validation or test.
 """
 
 import math
@@ -31,7 +35,9 @@ BLOCK: Final = 16
 class LabelledWindows(NamedTuple):
     """Windows, their labels, and for each how many of the windows just before it share rows with it."""
 
+    #: [windows, *settings.shape]
     x: Array
+    #: [windows, n], with the n columns of the rows' labels.
     y: Array
     overlaps: Array
     #: [windows, 2]: the first of the log's ordered rows that has a part in each, and the one after the last.
@@ -144,6 +150,7 @@ class _Stretch:
         """Yield the waiting windows and these, as far as no row after this time has a part in them."""
         every = chain(self._waiting, windows)
         self._waiting = []
+        # A batch has about `BATCH_NUMBERS` numbers, which bounds the memory, and at least one window.
         while batch := [*islice(every, BATCH_NUMBERS // math.prod(self._settings.shape) + 1)]:
             starts = np.array([start for start, _ in batch])
             ready = int((starts + self._extent[1] <= time).sum())
@@ -243,7 +250,8 @@ def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, e
     if tested.all():  # the whole client was a test client
         tested = ~tested
         earlier = np.full_like(earlier, UNKNOWN)
-    # A new window may not be tested if it shares rows with one that has trained or validated before.
+    # A new window may not be tested if it shares rows with one that has trained or validated before. These two
+    # sides have lower numbers than `TEST`.
     is_free = (earlier == UNKNOWN) & ~find_overlapping(earlier < TEST, overlaps)
     for label in np.unique(classes):
         of_class = np.flatnonzero(classes == label)

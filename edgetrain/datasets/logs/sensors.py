@@ -3,6 +3,10 @@
 Sensors may have a file each, such as `anna_acc.csv` and `anna_gyro.csv`, or share a file in which a column names each
 row's sensor. Known words such as `gyro` decide. If other names may be sensors, the error asks the user, because they
 could also be separate logs. `edgetrain/inputs/logs/sensors.py` joins the sensors' rows.
+
+A file's *head* is a table of its first rows. Its *clock* gives the time of each row, and its *channels* are the columns
+with measurements. Values *take turns* if they change from nearly every row to the next, as the names of interleaved
+sensors do.
 """
 
 import re
@@ -101,8 +105,10 @@ def find_sensor_column(
     for place, name in enumerate(candidates):
         if not name or place in others or len(distinct(top.columns[place])[0]) > limits.MAX_LOG_CHANNELS:
             continue
+        # `detect` returns None for a column that has no times, and `Notation()` for one of plain numbers.
         if not given and Notation.detect(top, place) not in (None, Notation()):  # hours and dates take turns, too
             continue
+        # `cells` are the distinct values, and `codes` has each row's position among them.
         cells, codes = distinct(log.columns[place])
         # A word in only a few rows is a damaged line or an event.
         texts = map(read_cell_text, compress(cells, np.bincount(codes) >= MIN_ROWS))
@@ -144,6 +150,7 @@ def _refuse_simultaneous_files(folder: LogFolder) -> None:
         PurePosixPath(name).stem: head
         for name in folder.files
         if PurePosixPath(name).parent == parent
+        # A file with a name such as `log (1).csv` is taken for a copy, and not for a sensor.
         and not COPY.search(name)
         and (head := folder.read_head(folder.files[name])) is not None
         and len(head) >= limits.MIN_WINDOW_SAMPLES

@@ -1,4 +1,8 @@
-"""Download a public data set into the user's cache, from which only complete, verified copies are read."""
+"""Download a public data set into the user's cache, from which only complete, verified copies are read.
+
+A `PublicDataset` comes as one archive, and `PublicFiles` as separate files. Files are *pinned* by the checksums in
+these descriptions, which `is_in` and `find_pinned` verify.
+"""
 
 import gzip
 import io

@@ -6,6 +6,10 @@ its first days and in its test, on the last day, and on the other devices.
 
 A stage passes if its answers are like any of these. It halts only if they differ although the input is alike. Otherwise
 it waits. `stages.py` calls `judge_answers`.
+
+`Counts` are histograms, each with a *subject* such as `answer`. A device sends them in *parts*, and *hides* the classes
+that are too rare in a part by counting them together as `RARE`. In a device's `WatchRow` for a version, `stage` has its
+counts in the current stage, and `watch` has those of `today`, of the `last_day`, and of its first days (`baseline`).
 """
 
 from collections import defaultdict
@@ -40,12 +44,13 @@ class Evidence:
     `new` and `old` have the counts of a sample of them with the roll-out's two versions, by device id.
     """
 
+    #: The devices that the roll-out can select.
     candidates: Candidates
     reports: Sequence[ReportRow]
     new: Mapping[str, WatchRow]
     old: Mapping[str, WatchRow]
-    #: That of the previous version.
-    #: Only a first roll-out uses the version's own, because a constant model matches that.
+    #: The counts on the previous version's test set. Only a first roll-out uses the new version's own, because even a
+    #: model that always gives the same answer would match those.
     reference: Counts | None
 
 
@@ -89,7 +94,8 @@ def judge_answers(previous: int | None, stages: Stages, evidence: Evidence, chos
         return Verdict("wait", f"its devices have counted {needed}{' in classes of both versions' if changed else ''}")
     same_input = _compare_on_same_input(previous, new, evidence)
     comparisons = [same_input, *_compare_with_sound_times(previous, new, evidence)]
-    # A version that always answers as on a Sunday must not pass on Monday by its likeness to the last day.
+    # Recent counts are used only if the same input gives no conclusive comparison. Otherwise a version that always
+    # answers as on a Sunday could pass on Monday by its likeness to the last day.
     if not same_input.has_like_input or _find_difference(same_input, changed) is None:
         comparisons += _compare_with_recent(previous, new, stages, evidence, chosen)
     differences = [
@@ -132,7 +138,7 @@ def _compare_on_same_input(previous: int | None, new: Mapping[str, Counts], evid
 def _compare_with_sound_times(previous: int | None, new: Mapping[str, Counts], evidence: Evidence) -> list[AnswerPairs]:
     """Pair the answers with the previous version's first days and its test.
 
-    A version that mends a drift is like these.
+    A version that corrects a drift answers as in these times, and not as on recent days.
     """
     baselines = {device: row.watch.baseline for device, row in evidence.old.items()}
     comparisons = [
@@ -185,8 +191,8 @@ def _find_difference(comparison: AnswerPairs, changed: frozenset[str]) -> Histog
         if sum(_count_comparable(pair[side], changed) for pair in comparison.pairs) < limits.MIN_STAGE_ANSWERS:
             return None
     answers = ((select_subjects(now, "answer"), usual) for now, usual in comparison.pairs)
-    # Small parts with many classes hide them all.
-    # But a hidden class is rare, so they are still unlike a constant answer.
+    # In a small part with many classes, all may be hidden. A hidden class has at most the share given here, so such
+    # counts still differ from those of a version that always gives the same answer.
     return next(iter(list_differences(answers, 1 / limits.MIN_PART_GROUPS, changed)), None)
 
 

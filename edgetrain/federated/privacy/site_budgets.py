@@ -7,7 +7,8 @@ A noisy metric is the Gaussian mechanism on the counts of right and wrong answer
   one person, if the policy names a person column.
 - Sensitivity: 1, because an example is in one of the two counts.
 - Sampling: none.
-- Accountant: the Renyi filter of `examples`, as one step of DP-SGD with the sampling rate 1.
+- Accountant: the Renyi filter of `edgetrain.federated.privacy.examples`,
+  as one step of DP-SGD with the sampling rate 1.
 - Test: `tests/unit/clients/site/test_budgets.py`.
 """
 
@@ -46,6 +47,8 @@ def find_noisy_metric(spec: TaskSpec) -> str | None:
 
     Only this metric is measured with noise.
     """
+    # The mechanism needs one right or wrong answer for each example, counted by Edgetrain. That excludes a task with a
+    # label for each step or pixel, and one with the user's own trainer.
     if spec.kind != "classification" or spec.steps or spec.trainer is not None:
         return None
     known = (name for name in spec.metrics if name not in spec.own_metrics)
@@ -65,9 +68,10 @@ def compute_site_epsilon(budget: DeclaredBudget, more: Steps = ()) -> float:
 
 
 def calibrate_default_noise(budget: DeclaredBudget, measuring: Steps, sampling_rate: float, steps: int) -> float | None:
-    """Return the noise multiplier with which a run takes half of the budget that remains after `measuring`.
+    """Return the noise multiplier with which `RUNS` runs of `steps` steps fit into the remaining budget.
 
-    Returns None if nothing remains.
+    `budget` has the site's limit and the steps that it has `spent`. The `measuring` steps, for noisy metrics, count as
+    spent too. Returns None if no allowed noise is enough.
     """
     try:
         return calibrate_example_noise(

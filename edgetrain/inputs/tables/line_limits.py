@@ -2,6 +2,8 @@
 
 A file without line ends would otherwise be read into memory as one line. These checks need constant memory, and stop at
 the first such line, so they also work on a pipe that never ends (ADR 54).
+
+In all functions, `where` names the file or the request in messages.
 """
 
 import codecs
@@ -17,7 +19,8 @@ from edgetrain.common.bounded_reads import MAX_PIPE_BYTES
 from edgetrain.common.text.decoding import encoding_of
 from edgetrain.errors import DataFileInvalid
 
-#: A line within one part is no longer than this, so only those across parts have to be measured.
+#: Text is read in parts of this size. A line that lies within one part is below the limit on lines, so only the lines
+#: that span parts have to be measured.
 PART_BYTES: Final = 2**16
 QUOTED: Final = re.compile(r'"[^"]*"')
 
@@ -67,6 +70,7 @@ def _decode_parts(parts: Iterable[bytes]) -> Iterator[str]:
     """Yield text with line feeds as its only line ends. Code pages are read as UTF-8, whose line ends they share."""
     parts = iter(parts)
     first = next(parts, b"")
+    # `mark` is the length of the byte order mark, which is skipped.
     encoding, mark = encoding_of(first)
     decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder(encoding)("replace"), translate=True)
     return map(decoder.decode, chain([first[mark:]], parts))

@@ -21,7 +21,11 @@ Counts = npt.NDArray[np.int64]
 
 
 def derive_encoding(task: Task, labels: tuple[str, ...] = ()) -> Encoding:
-    """Return the encoding that this version uses for the task. `labels` are those from the data, if any."""
+    """Return the encoding that this release uses for the task. `labels` are class names from the data, if any.
+
+    `ENCODING` is the version of the data readers. `describe_encoding` returns those settings of the task's kind of
+    input on which stored examples depend, such as the hop between a log's windows.
+    """
     # Classification and detection have no `kind` here: `count_labels` tells them apart by the type of their labels.
     kind = task.kind if task.kind in ("multilabel", "regression") else None
     return Encoding(
@@ -44,7 +48,8 @@ def serialise_data_settings(task: Task, encoding: Encoding) -> dict[str, Any]:
 def count_labels(y: npt.NDArray[Any], encoding: Encoding) -> Counts:
     """Count the examples of each label; for sequences the steps, for a detector the objects.
 
-    Regression has no counts.
+    `y` has class numbers [examples] or [examples, steps], flags [examples, labels] for a multilabel task, or a
+    detector's floats [examples, objects, 6]. A negative class marks padding. Regression has no counts.
     """
     if encoding.kind == "regression":
         return np.zeros(0, np.int64)
@@ -56,6 +61,7 @@ def count_labels(y: npt.NDArray[Any], encoding: Encoding) -> Counts:
 
 def select_client_counts(counts: Mapping[str, Counts]) -> dict[str, tuple[int, ...]]:
     """Return the clients' counts of labels for an index: those of the largest clients, as far as they fit."""
+    # The limit is on the numbers of all clients together, and each client takes one for each label.
     width = max(map(len, counts.values()), default=0)
     largest = sorted(counts, key=lambda client: (-counts[client].sum(), client))
     kept = largest[: limits.MAX_CLIENT_LABEL_COUNTS // width] if width else []

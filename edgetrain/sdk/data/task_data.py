@@ -2,6 +2,10 @@
 
 A task's own examples are divided among made-up clients. Every import writes the objects first, then the index that
 lists them, and last the task's pointer to that index, so a run never sees a partial data set.
+
+A `Split` has the settings of that division: the number of clients, the Dirichlet `alpha` that says how evenly they get
+the classes, and the seed. An example's *side* is the set that it belongs to, such as training or test. A known example
+keeps its side, so that a published version is not tested on examples that it has trained on.
 """
 
 import hashlib
@@ -40,6 +44,7 @@ PRUNED_MEANWHILE: Final = "`edgetrain prune` has deleted these data during their
 JSON = "application/json"
 #: Approximate size of the pieces in which examples are encoded.
 PIECE_BYTES = 4 * limits.MIB
+#: Inputs below this size are stored in one request, and not streamed.
 SMALL_BYTES = 1 << 16
 
 
@@ -90,6 +95,7 @@ def store_split(
     # The test set was drawn from the examples, and not given by the task, so the sides of earlier imports apply.
     if examples.is_drawn:
         examples = _keep_sides(examples, history.known)
+    # Test examples that also occur among the training examples are reported in the index.
     shared = count_shared_rows([hash_rows(examples.x)], examples.test_x)
     notes, caveats = describe_shared(shared, len(examples.test_y))
     bodies = split_bodies(examples, split)
@@ -124,6 +130,7 @@ def store_split(
         notes=tuple(notes),
         caveats=tuple(caveats),
     )
+    # If earlier models have trained on these test examples, the result is a second index, with caveats and another id.
     return history.mark_overlap(federation.data, store_index(federation.data, index))
 
 

@@ -3,6 +3,10 @@
 It opens the same parts as `edgetrain device run` (`clients/device/`), and runs them in background threads: one installs
 versions, one takes part in runs, and one makes the personal model. Only one process at a time can run a task on a
 device. If another one does, `Versions.device` is None, and this object only reads the versions that it installs.
+
+The *shared* model is the version that is rolled out. A *personal* model is that version, trained further on the
+device's own examples. *Counts* are histograms of the input and the answers, which the owner may share with the
+operator. *Terms* are here what the owner allows, from a policy's file or by default.
 """
 
 import atexit
@@ -102,6 +106,7 @@ class Device:
         self._updates = updates
         # This only checks the enrolment, the task's name and the URL, before anything is created.
         load_enrolment(self._home, task, api)
+        # The task's folder for answering, with its installed versions and personal models.
         self._own = self._home / "tasks" / task
         self._say = choose_reporter(progress).note
         self._lock = threading.RLock()
@@ -112,6 +117,7 @@ class Device:
         # The folder to which `add` writes, and the settings with which its files are read.
         self._trained_on = None if data is None else (data.resolve(), terms.rules.read)
         self._personal = PersonalStore(self._own, Disk(), self._say)
+        # The options for making personal models, if they are wanted.
         for_personal = None
         if data is not None:
             _create_folder(data, "train")

@@ -24,7 +24,8 @@ def list_versions_with_references(models: ObjectStore, task: str | None = None) 
 def remove_extremes(models: ObjectStore, task: str, version: int, get_publisher: GetPublisher | None) -> bool:
     """Give a version's reference the ranges of its histograms, and return whether it had others.
 
-    The model does not change.
+    The model does not change. The manifest gets new checksums, so its signatures are renewed with the publisher that
+    `get_publisher` returns.
 
     Raises:
         DataInvalid: the version is damaged.
@@ -38,6 +39,7 @@ def remove_extremes(models: ObjectStore, task: str, version: int, get_publisher:
     if manifest is None:  # its publication may resume, and then lists the checksum of these bytes
         return False
     bodies = {}
+    # A training job's archive has a copy of the reference, and its own manifest, `listed`.
     if models.find(key(keys.ARCHIVE_FILE)) is not None:
         listed, files = read_archive(models, key(keys.ARCHIVE_FILE))
         files[keys.REFERENCE_FILE] = _renew_file(files[keys.REFERENCE_FILE], key(keys.ARCHIVE_FILE))

@@ -9,6 +9,10 @@ Something may start to use an item while it is being deleted, so pruning has fou
 3. Wait briefly, and plan again. What has come into use meanwhile stays, and loses its mark.
 
 4. Delete the objects. The marks stay, so the next call completes an interrupted one.
+
+A `TaskPlan` lists a task's items. An item's `why` is the reason for which it stays, or None. It `goes` if it has no
+such reason and something of it is left to delete, and its `name` is its task, kind and id. A *stray file* is a file in
+a task's uploaded sources that the task's code does not name.
 """
 
 import time
@@ -46,7 +50,7 @@ def prune(
 ) -> PruneDocument:
     """Prune a task, or all, if `confirm` accepts the preview; otherwise return that.
 
-    The next call completes an interrupted one.
+    `list_released` yields those of a task's versions that endpoints or devices need, each with the reason.
     """
     tasks = _list_tasks(federation, task, selection)
     if STRAY_FILES in selection.only:
@@ -176,6 +180,7 @@ def _count(item: Item, versions: Sequence[StoredVersion]) -> None:
 
 def _build_document(items: Iterable[Item], selection: Selection, *, is_done: bool) -> PruneDocument:
     if selection.runs:
+        # Only the runs that the user has named are reported.
         items = filter(selection.names, items)
     listed = [
         PrunedItem(

@@ -87,7 +87,8 @@ def compose(
     for name, value in tunable_values.items():
         _put(run_input, ["client", "tunable", name], value)
     # `cohort` has the number of clients of each kind in a round. `lambda` are the imported clients, which functions
-    # train. If the user has named only devices, they get a default that `complete_input` fits to the data.
+    # train. If the user has named only devices, `lambda` gets a default, which `complete_input` in `starting.py` fits
+    # to the data. A run with 0 rounds only measures a version, and gets none.
     cohort = run_input.get("cohort")
     fits_clients = (
         "devices" in given and isinstance(cohort, dict) and "lambda" not in cohort and run_input.get("rounds") != 0
@@ -97,6 +98,7 @@ def compose(
     strategy = run_input.get("strategy")
     named = strategy.get("name") if isinstance(strategy, dict) else None
     strategy_file = find_own_strategy(named) if isinstance(named, str) else None
+    # Fields that replace those of `run_input` only for the check, and so only in `WantedRun.parsed`.
     common = {}
     if strategy_file is not None:
         # The file is not uploaded yet, so the input is checked with a placeholder for its hash.
@@ -125,6 +127,7 @@ def overridden(document: Mapping[str, Any], options: Mapping[str, Any]) -> dict[
 
 
 def _check_names(options: Mapping[str, Any]) -> None:
+    # The first unknown name raises.
     for name in sorted(options.keys() - RunOptions.__annotations__.keys()):
         if name in DATA_OPTIONS:
             raise InvalidRunInput(
@@ -132,7 +135,8 @@ def _check_names(options: Mapping[str, Any]) -> None:
             )
         known = [*RunOptions.__annotations__, *DATA_OPTIONS]
         hint = suggest_keyword(name, known) or "expected options such as rounds=10, epochs=2"
-        if FOREIGN_KEYWORDS.get(name) in ("data", "test", "progress", "on_round"):  # they are no options of a run
+        # `FOREIGN_KEYWORDS` maps the keywords of other libraries to Edgetrain's.
+        if FOREIGN_KEYWORDS.get(name) in ("data", "test", "progress", "on_round"):  # these are not options of a run
             hint = f"did you mean {FOREIGN_KEYWORDS[name]}= of `simulate`?"
         raise InvalidRunInput(f"{name} is not an option of a run: {hint} (docs/python.md#run-options)")
 

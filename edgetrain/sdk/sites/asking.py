@@ -60,6 +60,8 @@ def choose_sites(store: SiteStore, task: str, named: Sequence[str] | None) -> tu
 class Questions:
     """Questions to the same sites about one task. Each raises `SitesFailed` unless all of them answer within `seconds`.
 
+    `wake` wakes a site for its work, and `pause` waits between two looks at the answers.
+
     Raises:
         SiteInvalid: a site has other peers than these sites.
     """

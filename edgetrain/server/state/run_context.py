@@ -95,9 +95,10 @@ class StoredContext:
     stores: RunStores
     memory: FunctionMemory | None
     is_simulated: bool = False
-    #: Finds an execution, which shows whether another run was stopped and keeps no room in a privacy budget.
+    #: Looks up a Step Functions execution. A run whose execution has ended no longer reserves part of a privacy budget.
     describe: Describe | None = None
-    #: False for a route, which may read the seeds of masks, and therefore may not call the keeper.
+    #: False when a run is only planned. The API's function for plans may read the seeds of masks, and therefore may not
+    #: call the mask keeper, the service that removes the masks from a sum in secure aggregation.
     asks_keeper: bool = True
     #: Whether the caller draws the weights of a new `initial_seed` before it starts the run, as `federate` does.
     draws_weights: bool = False
@@ -115,7 +116,8 @@ class StoredContext:
     def index(self, run_input: RunInput) -> DataIndex:
         """Return the task's current data.
 
-        Only a run in which functions train needs imported data. Any other run uses their test set, if there are some.
+        A run without devices or sites needs imported data, unless its task has its own trainer. Any other run uses
+        imported data if there are some, and otherwise gets an empty index.
         """
         task = run_input.task
         # `devices` counts sites too.
@@ -176,6 +178,7 @@ class StoredContext:
         return site_store(self.stores).site(name)
 
     def keeper_terms(self) -> KeeperTerms | None:
+        # This raises without a keeper, even if the keeper is not to be asked.
         keeper = mask_keeper(self.stores)
         return keeper.terms() if self.asks_keeper else None
 

@@ -2,6 +2,9 @@
 
 The checks in this package read nothing themselves: they get every fact through a `RunContext`. That is why a real run,
 a plan and a simulation can share them, and refuse the same inputs with the same words.
+
+The *live* version is the one in use, which an input can name as `live`. The *mask keeper* is the service that removes
+the masks from a sum in secure aggregation.
 """
 
 from typing import Any, Protocol
@@ -98,7 +101,7 @@ class RunContext(Protocol):
         ...
 
     def plan_carry(self, base: Manifest, program: ProgramPointer) -> tuple[str, ...]:
-        """Return how a version's weights will be adapted to a program, if at all.
+        """Return sentences on how a base version's weights will be adapted to a program, if at all.
 
         Raises `InvalidRunInput` if they cannot be.
         """

@@ -64,6 +64,8 @@ def ids_of(model: Any) -> tuple[Ids, ...]:
 
 def is_masked(model: Any) -> bool:
     """Return whether the model's output has a mask."""
+    # Only a masking layer, an embedding with `mask_zero` or a user's own layer is expected to create a mask, so other
+    # models need not be run.
     if _padding_of(model) is None and not own_layers(model):
         return False
     return get_keras_mask(model(np.zeros((1, *model.inputs[0].shape[1:]), np.float32), training=False)) is not None
@@ -96,12 +98,15 @@ def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt
     shape = (spec.program_batch, *spec.y[0].shape)
     if spec.kind == "regression":
         labels = rng.random(shape, np.float32)
+        # A model with several outputs has a *head* for each, whose labels are the columns `place`. A head with a number
+        # for each class needs one-hot labels.
         for head, place in locate_heads(spec.heads):
             if head.is_one_hot:
                 best = labels[:, place].reshape(-1, head.shape[-1]).argmax(1)
                 labels[:, place] = np.eye(head.shape[-1])[best].reshape(len(labels), -1)
         return labels
     if spec.kind != "detection":
+        # Each label of a multilabel task is 0 or 1.
         count = classes if spec.kind == "classification" else 2
         return (rng.permutation(max(prod(shape), count))[: prod(shape)] % count).reshape(shape)
     # The shape is [batch, most, 6]: class, xmin, ymin, xmax, ymax, crowd. The class -1 marks an empty place. One object
@@ -136,6 +141,8 @@ def _unscaled(model: Any, x: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]
         and np.ndim(first.scale) == np.ndim(first.offset) == 0
         and 0 < first.scale < 1
     ):
+        # The layer maps these numbers to a range that ends at 1 if its offset is not positive, such as 0 to 1 or -1 to
+        # 1.
         return np.asarray(x * np.float32((1 - min(first.offset, 0)) / first.scale))
     if isinstance(first, layers.Normalization) and not first.invert and built_shape(first)[1:] == x.shape[1:]:
         return np.asarray(np.asarray(first.mean) + (2 * x - 1) * np.sqrt(first.variance), np.float32)

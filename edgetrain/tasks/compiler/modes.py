@@ -24,10 +24,12 @@ def fixed_modes(model: Any) -> dict[int, bool]:
     """
     # The first entry is the model itself.
     members = layers_within(model)[1:]
+    # `has_own_mode` is true of a layer that a functional model calls with a fixed `training`.
     if not any(map(has_own_mode, members)):
         return {}
     received = defaultdict[int, set[bool]](set)
     example = np.zeros((1, *model.inputs[0].shape[1:]), model.inputs[0].dtype)
+    # `StatelessScope` keeps the call in training mode from changing variables, such as moving means.
     with ExitStack() as stack, StatelessScope():
         for layer in members:
             if "training" in inspect.signature(layer.call).parameters:

@@ -10,6 +10,9 @@ from localcloud.kms import find_key, opens, use_of
 from localcloud.place import ACCOUNT, PARTITION, REGION
 
 ARN: Final = f"arn:{PARTITION}:logs:{REGION}:{ACCOUNT}:log-group:{{name}}"
+# In the formats, `{name}` is the group's name and `{ref}` its physical id, which is the name too. `changes` are the
+# calls that update properties in place. `others` are properties that change without a call or a replacement:
+# `LogGroupProvider.update` sets the key itself.
 LOG_GROUP: Final = ResourceType(
     "AWS::Logs::LogGroup",
     Call("create_log_group", ("LogGroupName", "KmsKeyId", "Tags")),

@@ -3,6 +3,9 @@
 An *instance* is a new folder and one run of the program: download the input and the checkpoints, run, and upload the
 results. If a spot job's program is killed, the job starts again on a new instance, from its checkpoints. So does any
 job after a restart of the cloud.
+
+A job is *left* when the cloud shuts down, so that the next start can continue it. Its record has an `ending` once it
+was asked to stop or has reached a time limit.
 """
 
 import logging
@@ -125,6 +128,8 @@ class Life:
         # With network isolation, the program gets no credentials. Its input and output are still copied for it.
         credentials = None if self._plan.is_isolated else self._around.credentials(self._plan.role_arn)
         named = {"TRAINING_JOB_NAME": self._plan.name, "TRAINING_JOB_ARN": self._job.record.arn}
+        # This is the local equivalent of `docker run IMAGE train`. In it, the folder `ml` of `scratch` stands for
+        # /opt/ml.
         program = find_program(self._plan.image, self._around.images).with_word(
             TRAIN,
             scratch,

@@ -7,6 +7,11 @@ data, `new_client` the run's model at clients that took no part, and `personal` 
 Each row measures its model and the run's on the same examples. The examples are divided into groups, and each group
 gives a `Pair` of *tallies*: counts and sums that can be added up, and from which the metrics follow. `differences.py`
 then decides whether the difference is more than chance. `measuring.py` calls this module.
+
+In a `Baseline`, `metrics` are those of the row's own model, and `federated` those of the run's model, which is `of_run`
+in the code. `margin` is half the 95 % interval of their difference, and `reason` says why a row was not measured. A
+`Recipe` is a run's input with client settings and a number of rounds. The *verdict* is the run's own summary of its
+quality.
 """
 
 from collections import Counter
@@ -195,7 +200,8 @@ class Rows:
 
         Federating would give the same ones.
         """
-        # As in a generated task for trees: thresholds replace the weights of classes, and the trees have version 2.
+        # As in a generated task for trees: thresholds replace the weights of classes, and the trees have version 2,
+        # which starts from a linear model.
         weights, thresholds = replace_class_weights(self._spec.class_weight, self._spec.thresholds)
         as_generated = self._spec.model_copy(update={"class_weight": weights, "thresholds": thresholds})
         try:

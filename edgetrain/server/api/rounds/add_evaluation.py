@@ -1,7 +1,7 @@
 """`POST /device/rounds/{id}/evaluation`: accept a device's measurement of a run's last model.
 
 The device sends a *tally*: the counts and sums from its own test examples, which the service adds up to get metrics.
-`contributions.py` explains tickets and seats.
+Each ticket takes one of the round's limited *seats*; `contributions.py` explains both.
 """
 
 from edgetrain import limits
@@ -22,7 +22,7 @@ def add_evaluation(rounds: Rounds, devices: DeviceStore, request: Request) -> Re
     Raises:
         RequestRefused: the answer is late, or its ticket is unknown, another client's, or for training.
     """
-    parameters(request)
+    parameters(request)  # only to refuse query parameters, because this route has none
     answer = read_body(request, EvaluationAnswer, limits.TALLY_MESSAGE_BYTES)
     # This uses up the request's token, which is valid for one change.
     changing(devices, request)
@@ -34,7 +34,9 @@ def add_evaluation(rounds: Rounds, devices: DeviceStore, request: Request) -> Re
         _count(rounds, held, answer.ticket, answer.tally)
     elif held.row.state == "GIVEN":
         _decline(rounds, held, answer.ticket)
-    tell_waiting(rounds, held)  # also in a repetition: the function that counted it may have died before this
+    # The waiting state machine learns that the round is complete, or else gets a heartbeat. A repeated request does
+    # this too, because the function that counted the answer may have died before this call.
+    tell_waiting(rounds, held)
     return Response(204, None)
 
 
@@ -69,5 +71,6 @@ def _decline(rounds: Rounds, held: Held, ticket: str) -> None:
         return current  # a concurrent request has answered first
 
     row = rounds.tickets.change_ticket(held.run_id, held.round, ticket, decline_if_unchanged)
+    # `held.opened` is the run's latest open round. If the run has moved on, there is no seat to free.
     if row == declined and held.opened is not None and held.is_of(held.opened):
         rounds.tickets.free_seat(held.opened.round)

@@ -101,6 +101,7 @@ class DataCounts(Contract):
     by_class: tuple[int, ...] = Field(description="The training examples of each.")
     caveats: tuple[str, ...] = Field(description="Why figures on this test set may not hold for new examples.")
     clients: tuple[DataClient, ...] = Field(description="One page, the largest first.")
+    # The cursor for the next page of `clients`; None on the last page.
     next: Identifier | None
 
 
@@ -117,6 +118,7 @@ class TaskData(Contract):
     )
 
 
+# In the descriptions, "with `like`" and "with `data`" refer to the request's query parameters.
 class PlanOptions(Contract):
     """The tasks and strategies that a run can use."""
 

@@ -1,4 +1,8 @@
-"""Build a central training's report as a self-contained HTML file without scripts or requests."""
+"""Build a central training's report as a self-contained HTML file without scripts or requests.
+
+In the facts, `scored` has the trained model's results, and `outcome` says how the training has ended. Either is None if
+the training has not come that far. The *verdict* is the model's quality in words.
+"""
 
 from typing import Final
 

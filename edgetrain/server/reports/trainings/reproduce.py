@@ -7,7 +7,8 @@ from typing import Final
 from edgetrain.contracts import TrainingDefaults, TrainingInput
 from edgetrain.server.reports.numbers import exact
 
-#: Fields that do not affect the result, or that only the first training has.
+#: Fields that the command leaves out. A repetition gets a new id, and `min_feedback` would make it gather accepted
+#: feedback into the data again.
 OWN: Final = {"training_id", "min_feedback"}
 #: Fields with an option of `edgetrain train`; the others are passed in the state machine's input.
 OPTIONS: Final = frozenset(
@@ -23,7 +24,7 @@ ALWAYS: Final = frozenset({"task", "epochs"})
 def train_command(training_input: TrainingInput, defaults: TrainingDefaults | None = None) -> str:
     """Return `edgetrain train` with this input, or a command of the AWS CLI if a setting has no option.
 
-    `defaults` are the task's own.
+    `defaults` are the task's own. Settings that equal their default are left out, except for `ALWAYS`.
     """
     empty_input = TrainingInput(task=training_input.task)
     usual = dict(empty_input if defaults is None else defaults.fill(empty_input))
@@ -33,6 +34,7 @@ def train_command(training_input: TrainingInput, defaults: TrainingDefaults | No
         if name in ALWAYS or (value != usual[name] and value is not None)
     }
     if not wanted.keys() <= OPTIONS:
+        # CENTRAL_TRAINING_ARN is a placeholder, which the user replaces with the state machine's ARN.
         start = ["aws", "stepfunctions", "start-execution", "--state-machine-arn", "CENTRAL_TRAINING_ARN", "--input"]
         return shlex.join([*start, json.dumps(wanted)])
     words = ["edgetrain", "train"]

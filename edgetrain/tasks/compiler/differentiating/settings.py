@@ -3,6 +3,9 @@
 A program's batch has a fixed size, and a shorter one is padded. Layers that look at the whole batch, such as batch
 normalisation and activity regularizers, must not see this padding. Recurrent layers and the batch normalisations of
 deep networks also get forms that trace faster.
+
+A *scan* runs a recurrent layer's cell over a sequence, but traces the cell only once. *Added losses* are those that a
+layer adds with `add_loss`.
 """
 
 from collections.abc import Callable, Iterator
@@ -30,6 +33,8 @@ def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
 
     `examples` [batch] is 1 for an example and 0 for padding.
     """
+    # By the `id` of each user's layer that adds losses: for each loss, whether it is a sum over the batch and not a
+    # mean.
     sums = {} if examples is None else summing(model, own_layers(model))
     with ExitStack() as stack:
         for layer in layers_within(model):
@@ -38,7 +43,9 @@ def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
             if isinstance(layer, layers.RNN):
                 stack.enter_context(_set(layer, "inner_loop", scanning(layer)))
                 stack.enter_context(_set(layer, "unroll", True))  # which also keeps Keras from using cuDNN
-            if is_by_example(layer) and is_recurrent(model):  # other models keep the bytes that sites have approved
+            # A `TimeDistributed` layer runs on all steps at once. Only recurrent models get this, because sites approve
+            # a program by its hash, and the programs of other models must keep theirs.
+            if is_by_example(layer) and is_recurrent(model):
                 stack.enter_context(_set(layer, "call", at_once(layer.call)))
             if isinstance(layer, layers.BatchNormalization) and examples is not None:
                 stack.enter_context(_set(layer, "call", _masked(layer.call, examples)))
@@ -92,6 +99,7 @@ def _masked(call: Callable[..., Tensor], examples: Tensor) -> Callable[..., Tens
     """Pass a layer a mask of examples, combined with the model's own mask of steps."""
 
     def masked(inputs: Tensor, training: bool | None = None, mask: Tensor | None = None) -> Tensor:
+        # The mask has the shape of the inputs without their last axis, the features.
         batch, *others = inputs.shape[:-1]
         is_example = tf.reshape(tf.cast(examples, tf.bool), [batch] + [1] * len(others))
         is_example = tf.broadcast_to(is_example, [batch, *others])
@@ -106,6 +114,7 @@ def _of_examples(penalty: Callable[[Tensor], Tensor], examples: Tensor) -> Calla
     def masked(activity: Tensor) -> Tensor:
         is_example = tf.repeat(examples, activity.shape[0] // examples.shape[0])  # steps may have become examples
         shaped = tf.reshape(is_example, [-1] + [1] * (len(activity.shape) - 1))
+        # The factor turns Keras's division by the batch's size into one by the number of real examples.
         return penalty(activity * shaped) * examples.shape[0] / tf.maximum(tf.reduce_sum(examples), 1.0)
 
     return masked
