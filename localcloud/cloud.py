@@ -141,6 +141,7 @@ class EmbeddedCloud:
         authoriser = iam.authoriser
         self._role_delays = authoriser.delays
         s3 = self._s3 = S3Api(moto, data_dir / OBJECTS, store)
+        # The keeper saves moto's in-memory state in the store, and restores it at a start.
         keeper = self._keeper = MotoKeeper(store, s3.blobs)
         health = json.dumps({"pid": os.getpid()}).encode()
         regions = Regions(data_dir)
@@ -187,6 +188,8 @@ class EmbeddedCloud:
             ask=Handlers(services.configuration, self._executor, authoriser, responses).ask,
         )
         images = Images(data_dir / IMAGES, settings.assemblies)
+        # This is the counterpart of `services` for SageMaker's containers, which get their credentials and logs through
+        # it.
         containers = CloudServices(clients, authoriser, SAGEMAKER)
 
         def storage_of(role_arn: str) -> RoleStorage:

@@ -2,6 +2,8 @@
 
 The *owner* is the site or device whose files these are. It has only the task's `task.json`, not its Python file, so
 `make_reader_task` builds a stand-in with which the readers of an import can work.
+
+A *trainer* is a task's own training code. If it has a function `read`, that replaces these readers.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -157,6 +159,7 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         # An owner that does not validate uses the data's own validation split as its test set.
         if test is None and not folder.options.validates:
             test = parts.pop("validation", None)
+        # The slice loads inputs that the reader has kept out of memory.
         x = training.x[:]
         test_x, test_y = (x[:0], training.y[:0]) if test is None else (test.x[:], test.y)
     if source.columns and [*source.columns] != spec.preprocessing.get(INPUT_NAMES):

@@ -2,6 +2,10 @@
 
 The user may have edited the file, so it is not generated again. Its syntax tree shows where each list ends, and the new
 entries are appended there. If that is not possible, the error says what to change by hand.
+
+`Growth` is the difference between the data and the task: the new `classes` with their numbers of examples, the new
+`categories` and `columns`, the columns that are `gone`, and the `counts` of the task's present classes. A row's *side*
+is training or test, which must stay the same from import to import.
 """
 
 import ast
@@ -22,6 +26,7 @@ from edgetrain.tasks.thresholds import thresholds_of
 
 #: The largest threshold with three digits.
 MAX_THRESHOLD: Final = 0.999
+#: A column that was turned into a comment, such as `# Number("age")`. Group 2 is its name.
 COMMENTED_COLUMN: Final = re.compile(r"""\s*#\s*(?:Number|Category|Date|Text)\((["'])(.+?)\1""")
 
 
@@ -108,6 +113,7 @@ class TaskFile(SourceFile):
         top_count, top_weight = max(zip((growth.counts.get(name, 0) for name in task.labels), weights, strict=True))
         entries = []
         for name, count in growth.classes.items():
+            # A class with few rows may be a typo, so it counts as if it had `MIN_CLASS_ROWS`.
             new_weight = top_count * top_weight / max(count, MIN_CLASS_ROWS) if top_count * top_weight * count else 1
             entry = repr(float(f"{new_weight:.3g}"))
             if isinstance(node, ast.Dict):

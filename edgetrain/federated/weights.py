@@ -153,6 +153,7 @@ class ParameterReader:
     """Reads ranges of a file's float32 parameters, indexed in the model's order, whatever their order in the file."""
 
     source: ByteSource
+    # Parameters are counted in float32 numbers, and offsets in bytes, hence the factor 4 in the methods.
     runs: tuple[tuple[int, int, int], ...]  # first parameter, end, byte offset: contiguous in model and file
 
     def __init__(self, source: ByteSource, header: Header, specs: Sequence[TensorSpec]) -> None:

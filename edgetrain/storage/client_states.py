@@ -34,6 +34,7 @@ class ClientStates:
         if last is None:
             return {}
         try:
+            # The library's order of tensors varies from call to call, so they are sorted by name.
             return dict(sorted(safetensors.numpy.load(self.store.get(self._key(last))).items()))
         except (ObjectNotFound, SafetensorError) as error:
             how = "is not stored" if isinstance(error, ObjectNotFound) else "is damaged"

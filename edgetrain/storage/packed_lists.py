@@ -25,7 +25,7 @@ class PackedList:
         self._keep(self._compressor.flush())
 
     def pieces(self) -> Iterator[bytes]:
-        """Return the entries as JSON, with a comma before each."""
+        """Return the entries as JSON, with a comma before each. A piece may end within an entry, or be empty."""
         decompressor = zlib.decompressobj()
         return (decompressor.decompress(part) for part in self._parts)
 

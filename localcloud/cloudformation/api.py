@@ -257,6 +257,7 @@ class CloudFormationApi:
             if "StackName" in params
             else self._owner(params.get("PhysicalResourceId"))
         )
+        # Unlike `resources`, `listed` also has those that a deletion or a rollback has deleted or retained.
         only = params.get("LogicalResourceId")
         resources = [resource for resource in stack.listed.values() if only in {None, resource.logical_id}]
         return {"StackResources": [views.resource(stack, resource) for resource in resources]}

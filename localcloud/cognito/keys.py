@@ -49,6 +49,7 @@ def public_keys(issuer: str) -> KeySet | None:
 
     Returns None if the issuer is not a pool of this cloud.
     """
+    # Importing this name loads moto's Cognito, which is slow, so that waits until a token is verified.
     from localcloud.moto_internals import cognitoidp_backends
 
     match = ISSUER.fullmatch(issuer)

@@ -1,4 +1,8 @@
-"""Read and check the data directory of a stopped cloud. Nothing is converted or changed, and moto is not loaded."""
+"""Read and check the data directory of a stopped cloud. Nothing is converted or changed, and moto is not loaded.
+
+The *store* (`FILE`) is an SQLite database whose rows have a kind, an owner, a name and a JSON text. `EXECUTIONS` is a
+second database, for Step Functions. A *body* is the content of an S3 object, in a file named by its hash.
+"""
 
 import json
 import sqlite3
@@ -47,6 +51,8 @@ def check_saved_data(folder: Path) -> None:
     for path in (folder / FILE, folder / EXECUTIONS):
         if path.exists():
             _check_database(path)
+    # Each start writes a random id both into the store and next to the bodies. If the store lacks the bodies' id, the
+    # two are from different times.
     starts = _read_rows(folder, "select text from rows where kind = ?", START)
     check_last_start(folder, [start for row in starts for start in row["ids"]])
     # An object's row has its bucket as the owner, its key as the name, and the list of its versions as the text.
@@ -68,9 +74,11 @@ def _check_database(path: Path) -> None:
 def _read_rows(folder: Path, query: str, *values: str) -> list[dict[str, Any]]:
     path = folder / FILE
     if not path.exists():
+        # This raises only if bodies exist. Otherwise the cloud has saved nothing yet.
         refuse_lost_store(path)
         return []
     with _open_read_only(path) as database:
+        # Version 0 is a new store, from which there is nothing to read.
         if check_version(database, path) == 0:
             return []
         return [json.loads(text) for (text,) in database.execute(query, values)]

@@ -12,7 +12,11 @@ from localcloud import limits
 
 
 class Ending(Enum):
-    """The possible ends of an invocation, or of the initialisation before it."""
+    """The possible ends of an invocation, or of the initialisation before it.
+
+    `ERROR` and `INIT_ERROR` are errors that the function's process has reported, and `EXIT` is the end of that process.
+    `MEMORY`, `STORAGE` and `TOO_LARGE` mean that it exceeded the limit of its memory, of `/tmp`, or of a response.
+    """
 
     RESPONSE = auto()
     ERROR = auto()

@@ -1,6 +1,11 @@
 """Derive the IAM actions that a request to S3 needs, from its method, its sub-resource and its headers.
 
 https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-with-s3-policy-actions.html
+
+A *sub-resource* is a query parameter such as `?acl` that selects a part of a bucket or an object. A `Need` is one
+action on one resource, with the request's condition keys in lower case as its context. The *front* is this cloud's own
+code for S3. `operation_of` names the operations that it handles, and returns `Other` for the rest, whose actions are
+derived from the method and the sub-resource.
 """
 
 from typing import Final
@@ -44,7 +49,7 @@ OF_OBJECT: Final[dict[str, tuple[str | None, str | None, str | None]]] = {
     "retention": ("GetObjectRetention", "PutObjectRetention", None),
     "torrent": ("GetObjectTorrent", None, None),
 }
-#: Sub-resources of buckets -> the name in `GetBucket...` and `PutBucket...`. The latter also covers deletion.
+#: Sub-resources of buckets -> the action's name after `Get` or `Put`. `Put` also deletes, except for `website`.
 OF_BUCKET: Final = {
     "acl": "BucketAcl",
     "cors": "BucketCORS",
@@ -140,6 +145,7 @@ def _object_action(request: Request) -> str:
     for name, actions in OF_OBJECT.items():
         if name in request.query:
             action = actions[{"GET": 0, "HEAD": 0, "PUT": 1, "DELETE": 2}.get(request.method, 0)]
+            # A request that S3 does not have gets an invented action, which only a wildcard in a policy allows.
             return action or f"{request.method.title()}Object{name.title()}"
     return {"GET": "GetObject", "HEAD": "GetObject", "DELETE": "DeleteObject"}.get(request.method, "PutObject")
 

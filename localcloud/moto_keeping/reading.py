@@ -1,4 +1,10 @@
-"""Restore moto's back ends from rows."""
+"""Restore moto's back ends from rows.
+
+A *back end* is moto's object with the state of one service, and a *record* is an object within it, such as a user. Each
+back end is saved as one row. Numerous records are saved as *parts*, each in a separate row: its owner names the back
+end and the dictionary that holds it, its name is its key there, and its `place` is its order there. *Bodies* are large
+contents, such as a function's code, which are stored as files that rows name by their hashes.
+"""
 
 import json
 from collections.abc import Iterable, Mapping
@@ -44,9 +50,11 @@ class Reading:
         for row, fields in written:
             self._fill(row, fields)
         self._put_parts()
+        # AWS's managed policies are not read from the store, so their numbers of attachments must be recomputed.
         count_attachments(self._policies)
 
     def _fill(self, row: Row, written: Mapping[str, Any]) -> None:
+        # Reading a body adds its hash to this set, which is then recorded as the bodies that the row refers to.
         bodies: set[str] = set()
         reader = Reader(self._find, partial(self._bodies.read, named=bodies))
         if row.kind == BACKEND:

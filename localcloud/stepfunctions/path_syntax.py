@@ -86,7 +86,11 @@ Segment = Name | Index | Indexes | Slice | Wildcard | Filter | Descend
 
 
 class PathParser(Scanner):
-    """Parses a path, and stops after its last part."""
+    """Parses a path, and stops after its last part.
+
+    `Scanner` provides the reading: `peek` tests whether a token follows, `take` and `match` also skip it, and `expect`
+    raises if it is missing.
+    """
 
     def path(self) -> tuple[bool, tuple[Segment, ...]]:
         """Return whether the path starts at the context object, and its parts.

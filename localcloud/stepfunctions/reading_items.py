@@ -1,4 +1,9 @@
-"""Read the ItemReader and the ItemBatcher of a Distributed Map."""
+"""Read the ItemReader and the ItemBatcher of a Distributed Map.
+
+`Fields` wraps one JSON object of a state machine's definition. Its checks, such as `required` and `wrong`, record a
+problem and do not raise, so reading continues and all problems are reported together. `done` records one for each field
+that was not read. A result is therefore valid only if no problem was recorded.
+"""
 
 import re
 from typing import Final
@@ -13,7 +18,7 @@ _INPUT_TYPES: Final = ("JSON", "JSONL", "CSV")
 
 
 def read_reader(fields: Fields) -> ItemReader | None:
-    """Read an ItemReader. Returns None if it is invalid."""
+    """Read an ItemReader. Returns None if it has no usable `Parameters`."""
     fields.required("Resource", "Parameters")
     resource = fields.text("Resource") or ""
     match = _RESOURCE.fullmatch(resource)
@@ -42,6 +47,7 @@ def read_reader(fields: Fields) -> ItemReader | None:
 
 
 def _check_place(parameters: Fields, needed: tuple[str, ...], lists: bool) -> None:
+    """Check that the parameters have the `needed` names and no others, except `Prefix` if the reader `lists`."""
     names = {name.removesuffix(".$") for name in parameters.names()}
     for name in needed:
         if name not in names:
@@ -58,6 +64,7 @@ def _input_type(config: Fields) -> str:
 
 
 def _csv(config: Fields) -> tuple[tuple[str, ...] | None, str]:
+    """Return the given column names, or None if the first row has them, and the name of the delimiter."""
     config.required("CSVHeaderLocation")
     location = config.raw("CSVHeaderLocation")
     headers = config.raw("CSVHeaders")

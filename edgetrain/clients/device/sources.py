@@ -1,4 +1,10 @@
-"""Standard input as a source, and the choice between a device's sources."""
+"""Standard input as a source, and the choice between a device's sources.
+
+A *source* yields the input on which a device predicts. The device calls its `read` repeatedly, and waits `pause`
+seconds between calls. A *piece* is the bytes of one read from the pipe, and is empty at the pipe's end. A *recording*
+is a continuous signal, such as a sensor's log, which a reader's `cutting` divides into *windows*, the model's examples.
+A *mark* is the first bytes by which a format is recognised.
+"""
 
 import io
 import math
@@ -61,6 +67,7 @@ class StandardInput(Source):
             if piece is not None:
                 self.has_ended = not piece
                 yield from self._parts(predictor, piece)
+                # The cutting is waiting if rows of a log have arrived since it was last flushed.
                 is_log = isinstance(self._reader, Lines) and self._reader.cutting.is_waiting
                 self.pause = GATHER_SECONDS if is_log and len(piece) < FEW_BYTES else 0.0
                 if not is_last:  # the caller may want to stop, even if the bytes complete nothing
@@ -76,6 +83,7 @@ class StandardInput(Source):
             if not self.has_ended and any(mark.startswith(piece) for mark in marks):
                 return
             self._has_images = piece.startswith(marks)
+            # The model takes recordings that are not text.
             if follows_bytes(predictor):
                 self._reader = BinaryRecording(self._origin)
             elif not (self._has_images or self._encoding) and is_binary(piece[:LOOKED_AT]):

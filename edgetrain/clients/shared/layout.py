@@ -3,6 +3,12 @@
 In an AWS account, the courier and the worker are granted access by these prefixes
 (`edgetrain.deployment.constructs.sites.construct`), so a key's prefix decides which of them can read it. An *attempt*
 is the random id of one try at a piece of work.
+
+A site has two parts. The *courier* talks to the operator's API and reads no data. The *worker*, also called the
+function that trains, reads the data. The courier hands it each piece of work as an *order*. The *owner* is whoever runs
+the site, and a *trainer* is a task's own training code. A site's *peers* are the other sites, with which it shares
+masks that cancel in the sum of their updates. A *context* is the hash of everything to which the masks of one piece of
+work are bound.
 """
 
 from typing import Final

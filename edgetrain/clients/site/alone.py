@@ -2,6 +2,11 @@
 
 `Worker.compare` calls this after a run. If the run has `personal`, the site also makes its personal model here. The
 models and the results stay at the site.
+
+An *order* is the work that the site was given. `order.terms.alone` has the settings for this comparison, and
+`order.model` has the terms of work with a model, or is None for other work. The *shared* weights are the run's result.
+They may come with *auxiliary tensors*, which belong to the strategy and not to the model. A *trainer* is a task's own
+training code.
 """
 
 import math
@@ -113,6 +118,7 @@ def compare(
     """
 
     def measure(weights: Tensors) -> tuple[dict[str, float], int]:
+        # `after_round` adds the round's number to data that a trainer has read itself, and leaves arrays unchanged.
         metrics, count = counted_metrics(program, weights, after_round(examples.test_x, alone.rounds), examples.test_y)
         return {name: value for name, value in metrics.items() if math.isfinite(value)}, count
 

@@ -46,6 +46,7 @@ MAX_SCENES: Final = 100_000
 ONE_HELD_OUT_IN: Final = 10
 #: Packages of which another version may draw a pixel differently.
 DRAWN_BY: Final = ("numpy", "pillow", "scikit-image", "scikit-learn")
+#: The JPEG quality. Scenes are saved with `subsampling=0`, which keeps colours at full resolution.
 QUALITY: Final = 90
 
 #: A night camera's colour, its contrast relative to a day's, and the standard deviation of its noise.

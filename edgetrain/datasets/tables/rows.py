@@ -7,6 +7,11 @@ and splits these into a training and a test part. The options say who the client
 - `client_column` names each row's client;
 - `clients` is a number of made-up clients, among which all rows are divided;
 - `owner` is the name of a site or a device that reads its own tables, and is the only client.
+
+A *piece* is the examples of one client in one table, and a *part* is a client's training or test examples. An example's
+*side* is training or test, and it keeps that side in later imports. `HoldOut` has the settings of the test set; with
+`last`, each client's latest rows are tested. A *place* is a column's index, except in remarks and messages. The
+attributes `earlier_columns` and `earlier_sides` come from `ClientSource`, and describe the task's previous data.
 """
 
 from collections import defaultdict
@@ -44,7 +49,7 @@ from edgetrain.inputs.tables.reading import read_table
 from edgetrain.inputs.tables.table import Table
 from edgetrain.tasks.base import Task
 
-#: Examples that wait for their client's turn, and their times.
+#: Examples that wait for their client's turn: their inputs, labels, weights and times.
 _Waiting = tuple[Array | SpooledArray, Array, Array | None, Array | None]
 
 
@@ -274,6 +279,7 @@ class TableSource(ClientSource):
         if (order := order_by_time(times, findings.remarks)) is not None:
             pooled = _select_rows(pooled, order)
         labels = pooled[1]
+        # Given the total, the choice of sides does not depend on how the rows are divided among the clients.
         findings.sides.pooled = len(labels)
         if self._task.kind != "regression":
             labels = labels.astype(np.int64)

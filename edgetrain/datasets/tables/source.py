@@ -24,11 +24,15 @@ def find_growth(task: Task, folder: Folder) -> Growth:
 
 
 def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int:
-    """Return the number of an owner's rows, and `tell` what was skipped. Raises `DataFileInvalid` if there are none."""
+    """Return the number of an owner's rows, and `tell` what was skipped. Raises `DataFileInvalid` if there are none.
+
+    The owner is the site or device whose folder it is.
+    """
     tables = open_without_task(folder)
     tell(tables.remarks().sentences())
-    # No task says yet whether these are logs.
     remarks = Remarks()
+    # No task says yet whether these are logs, so they are read leniently: `is_log` allows a last line that is cut off,
+    # and `totals` keeps a last row that may be a total, which would otherwise be an error.
     reading = replace(folder.options.tables.reading, totals="keep", is_log=True)
     if not (count := sum(len(table) for _, table in tables.read(reading, remarks))):
         lack = f"{folder.path} has no examples to train on: expected a table with rows, or images with labels"

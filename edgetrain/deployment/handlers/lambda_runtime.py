@@ -2,6 +2,9 @@
 
 Only this module uses Powertools. Metrics are written as log lines (CloudWatch's embedded metric format),
 so the function needs no permission and makes no request for them. Traces are Lambda's own (docs/adr/0014).
+
+A function serves a *state* of a state machine, a *route* of the API, or another event such as a timer. Its *steps* are
+the logic that it calls. They record each value of a metric as a *measure*, which may name a task or a reason.
 """
 
 import json
@@ -82,6 +85,7 @@ def endpoint_names(environment: Mapping[str, str] = os.environ) -> dict[str, str
 
 def client(service: str, options: ClientOptions, region: str | None = None) -> Any:
     """Create a boto3 client in the default session."""
+    # `new_session` caches botocore's descriptions of the services, and parses S3's dates faster.
     if boto3.DEFAULT_SESSION is None:
         boto3.setup_default_session(botocore_session=new_session())
     return create_client(boto3.DEFAULT_SESSION, service, options, region=region)
@@ -93,7 +97,10 @@ class Telemetry:
     def __init__(
         self, measures: Measures, environment: Mapping[str, str] = os.environ, *, counts_cold_start: bool = True
     ) -> None:
-        """`measures` collects the metrics of the function's steps."""
+        """`measures` collects the metrics of the function's steps.
+
+        With `counts_cold_start`, the first invocation of the process also writes a metric for its cold start.
+        """
         self._measures = measures
         self._cold = counts_cold_start
         self._service = environment.get("POWERTOOLS_SERVICE_NAME", PACKAGE)
@@ -139,6 +146,8 @@ class Telemetry:
         for measure in measured:
             if measure.task is None:
                 self._metrics.add_metric(measure.name, measure.kind.unit, measure.value)
+        # Powertools warns if it flushes no metrics. Without a flush the ids would remain, so they are cleared in any
+        # case.
         if self._metrics.provider.metric_set:
             self._metrics.flush_metrics()
         self._metrics.clear_metrics()

@@ -1,4 +1,10 @@
-"""Draw the mask of an update or a tally: for the keeper, or against a site's peers."""
+"""Draw the mask of an update or a tally: for the keeper, or against a site's peers.
+
+A *mask* is random numbers that a client adds to what it sends, so that only the sum over clients can be read. With
+`Masks`, the client encrypts the mask's seed for the *mask keeper*, which reveals only the sum of enough clients' masks.
+With `PeerMasks`, a site shares a seed with each other site, its *peers*. One of each pair adds the seed's numbers and
+the other subtracts them, so the masks cancel in the sum.
+"""
 
 import secrets
 from typing import Literal, NamedTuple
@@ -40,6 +46,8 @@ def draw_mask(masks: Masks | PeerMasks, covered: MaskTarget, peers: PeerSeeds | 
     """
     if isinstance(masks, Masks):
         seed = secrets.token_bytes(SEED_BYTES)
+        # The encrypted seed is bound to these values, so that the keeper uses it for no other sum. The keeper's context
+        # is not sent, unlike that of peers.
         context = encode_context(masks, covered.run_id, covered.round, covered.client, covered.size, covered.noise)
         return DrawnMask(Mask((seed,)), seed=seal_seed(seed, masks.keeper, context))
     # With masks against peers, `fewest` is the number of all sites, and this one needs a seed with each of the others.

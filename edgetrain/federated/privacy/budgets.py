@@ -2,6 +2,10 @@
 
 A *use* is one charge: a run's rounds and noisy metrics (its *share*),
 or one noisy release of the task's column statistics.
+
+A budget whose `epsilon` is None sets no limit, but its uses are still recorded. A run *reserves* rounds before it
+trains them, so that runs in progress cannot exceed the budget together. `DeviceRounds` maps a run's id to the number of
+rounds in which one device took part.
 """
 
 from collections.abc import Collection, Iterable
@@ -67,7 +71,8 @@ def compute_spent_epsilon(
 ) -> float:
     """Return the epsilon of `list_charged_uses`, plus that of lost runs.
 
-    The noise of lost runs is unknown, so their epsilon is simply added, by basic composition.
+    A run is *lost* if a restore has removed its record, and the operator has entered its epsilon by hand. Its noise is
+    unknown, so its epsilon is simply added, by basic composition.
     """
     return compute_epsilon(list_charged_uses(budget, devices, running), budget.delta) + budget.lost_epsilon
 
@@ -115,6 +120,7 @@ def charge_program(
         return budget.model_copy(
             update={"exposing_programs": tuple(dict.fromkeys((*budget.exposing_programs, program_id)))}
         )
+    # `origin.share` is the charge for the task's noisy column statistics, if it has any.
     if origin.share is None or origin.share in budget.statistics:
         return budget
     changed = budget.including(origin.share)

@@ -19,6 +19,7 @@ from edgetrain.federated.strategies.client import ClientState, Tensors, Work
 class Ditto:
     """A client's state is v_k."""
 
+    # The server's step is FedAvg's, with this rate. The class defines only what clients do.
     server_learning_rate: float = 1.0
     pull: float = 0.1
     # A client trains twice in each round (`DECLARED_ATTRIBUTES` in `client_sides.py`).

@@ -4,6 +4,9 @@ McMahan, Moore, Ramage, Hampson, Agüera y Arcas: "Communication-Efficient Learn
 Data" (AISTATS 2017), algorithm 1, written with deltas and a server learning rate eta (1 in the paper):
 
     g <- g + eta * sum_k (n_k / M) (w_k - g),   M = sum_k n_k
+
+g is the global model, and w_k the weights of client k after training on its n_k examples. Clients contribute n_k (w_k -
+g) as integers, scaled by 2^f. S is the exact sum of these, and `Sums.mean` returns S / (M 2^f).
 """
 
 from dataclasses import dataclass

@@ -25,6 +25,7 @@ def example_of(image: ImageFile | Rgb, shape: Sequence[int]) -> tuple[npt.NDArra
     """
     height, width, colours = shape
     pixels: npt.NDArray[Any]
+    # An array is already decoded, as uint8 RGB. Anything else is a file's bytes or path.
     if isinstance(image, np.ndarray):
         pixels = resize(image, height, width)
     else:

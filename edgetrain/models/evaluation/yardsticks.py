@@ -26,9 +26,11 @@ MIN_LASTING_FINDS: Final = 10
 
 def make_yardstick(metrics: Mapping[str, float], results: ModelResults | None, training: TrainingData) -> Yardstick:
     """Return the yardstick of one version."""
+    # `BASELINES` are stored among the metrics, but score a trivial answer, such as a constant box, and not the model.
     model_metrics = {name: value for name, value in metrics.items() if name not in BASELINES}
     if results is None:
         return Yardstick(metrics=model_metrics, training=training)
+    # A detector's results are not an `Assessment`, and count images.
     examples = results.examples if isinstance(results, Assessment) else results.test.pictures
     return Yardstick(
         metrics=model_metrics, test_examples=examples, classes=count_finds(results.classes), training=training
@@ -78,7 +80,8 @@ def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
         return shorten(new)
     best = _discount_chance(new)
     if (metric := find_shared_metric(new, old)) is not None:
-        # Each is later allowed the chance of its own test set.
+        # A later version may fall short of a yardstick by at least the chance of that yardstick's test set. The
+        # stricter one is therefore the one with the better floor, which is why `best` is discounted a second time here.
         new_floor, old_floor = (_discount_chance(one).metrics[metric] for one in (best, old))
         if is_worse(metric, new_floor, old_floor):
             best = old
@@ -89,6 +92,7 @@ def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
             classes[name] = max(classes.get(name, found), found, key=_compute_sure_recall)
     examples = max(old.training.min_examples, new.training.min_examples)
     clients = max(old.training.clients, new.training.clients)
+    # The names of the trained classes are not carried on; only the test set's `classes` are.
     training = TrainingData(clients=clients, min_examples=examples, max_examples=examples)
     return shorten(best.model_copy(update={"classes": classes, "training": training}))
 

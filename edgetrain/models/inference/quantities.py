@@ -52,6 +52,7 @@ class Quantity(NamedTuple):
     @property
     def has_range(self) -> bool:
         """Whether it is a number of the input, which may lie outside the training data."""
+        # A flag has categories too, but it is a column of numbers, which its `scale` shows.
         return self.subject in INPUT_SUBJECTS and (not self.categories or self.scale is not None)
 
 
@@ -117,6 +118,8 @@ def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
 
     With a class for each step, these are percentages.
     """
+    # `values` are probabilities or predicted numbers, [examples, *steps, labels]; for a detector, each class's best
+    # score. `best` is the predicted class of each example and step.
     values = answers.values
     labels = answers.labels
     kind = answers.interface.kind
@@ -152,6 +155,8 @@ def _place_columns(columns: Sequence[Column]) -> Iterator[tuple[Quantity, slice,
     """
     begin = 0
     for column in columns:
+        # A column has one input for each entry of `scales`. With `gaps`, one more input follows, which marks empty
+        # cells.
         inputs = slice(begin, end := begin + len(column.scales))
         if isinstance(column, Number):
             yield _describe_number(column), inputs, column

@@ -2,6 +2,10 @@
 
 A *solved* layer is a linear layer that the run has computed from sums, and not by gradient steps. The regressions
 (`refitting.py`) work on standardised features, and their results are converted back into the layer's kernel and bias.
+
+The *shared* model is the run's result. The *candidates* are mixtures of three models: the shared one, the shared one
+plus a fitted *correction*, and a *replacement* that is fitted in its place. *Scores* are a model's logits or predicted
+numbers, [examples, outputs]. The *design* is the regressions' matrix, [examples, 1 + features].
 """
 
 from typing import Final
@@ -34,6 +38,7 @@ def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, ex
         x = x[kept, :-REFERENCES]
     if not len(x):
         return None
+    # The layer is all of the model's weights: a kernel [features, outputs] and a bias [outputs].
     kernel, bias = (shared[one.name] for one in spec.weights)
     centre = x.mean(0)
     variance = x.var(0)
@@ -56,4 +61,6 @@ def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, ex
         return {one.name: to_float32(new) for one, new in zip(spec.weights, layer, strict=True)}
 
     models = [shared, make_model(correction, 1), make_model(replacement, 0)]
+    # Each row of `REFITTED_SHARES` has the proportions of one mixture. The last value measures how much a correction
+    # helps, and so how much this client differs from the others.
     return Candidates(models, REFITTED_SHARES, measure_difference(spec, design, examples, scores))

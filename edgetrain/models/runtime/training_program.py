@@ -6,6 +6,12 @@ computes each step, and `steps.py` has the equations.
 
 If the model begins with frozen layers, their output, the *features*, is computed separately and cached. The engine then
 trains only the layers after them.
+
+`spec.seen` describes what a step gets for one example: the features, or else the input. `spec.program_batch` is the
+fixed number of examples that the program computes at once. *Statistics* are weights that change without a gradient,
+such as moving means. A *view* is a random augmentation of a detector's image. Two other kinds of training occur in
+comments: a *trainer* is a user's own training code, and a *learner*, such as boosted trees, needs only sums over the
+examples.
 """
 
 import math
@@ -101,6 +107,7 @@ class TrainingProgram:
         self.spec = spec
         self._interpreters = load(program, threads)
         self._interpreter = self._interpreters.first
+        # These are the batch size of inference, and the shape of the output for one example.
         self._infer_batch, self._answer = check_signatures(self._interpreter, spec)
         self.classes = classes_of(spec, self._answer)
         self._check_labels = CHECKS[spec.kind]
@@ -385,6 +392,7 @@ class TrainingProgram:
         """
         if settings.views:
             draws = self._draws
+            # `noise` is how many random numbers a step needs for layers such as Dropout.
             if self.spec.noise and self.spec.features:
                 # More threads draw views further ahead, which must not change the numbers of Dropout.
                 planned = list(planned)
@@ -437,7 +445,10 @@ class TrainingProgram:
         return Rule(self._learned, optimizer, decay, settings.proximal_mu, settings.clip_norm, anchor, constants)
 
     def _noisy_gradients(self, settings: ClientSettings, examples: int, gradient_unit: float) -> NoisyGradients | None:
-        """Return the source of the steps' gradients if the settings have `example_privacy`."""
+        """Return the source of the steps' gradients if the settings have `example_privacy`.
+
+        `gradient_unit` is the factor by which the program's gradients exceed those for standardised labels.
+        """
         if (reason := find_dp_sgd_obstacle(self.spec, settings)) is not None:
             raise DataInvalid(reason)
         privacy = settings.example_privacy

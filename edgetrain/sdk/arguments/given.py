@@ -1,4 +1,8 @@
-"""Gather the arguments with which a call describes a task and its data, and refuse those that do not apply."""
+"""Gather the arguments with which a call describes a task and its data, and refuse those that do not apply.
+
+A *data option* is an argument that says how data are read or divided, such as `label_column`. These are gathered in
+`DataOptions`. All other arguments are fields of `Given`.
+"""
 
 import os
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -23,18 +27,25 @@ LEARNED: Final[Mapping[Kind | None, Learned]] = {"classification": Learned.CLASS
 class Given:
     """The arguments of `edgetrain.simulate` that describe a task and its data, as `gather_arguments` sorts them."""
 
+    #: A Keras model or a function that builds one, a task's name or file, or a `Task`.
     task: Any
     name: str | None = None
     #: Data in memory, or each client's folder. Other files are named in `options`.
     data: Any = None
     options: DataOptions = field(default_factory=DataOptions)
+    #: The test set: `(x, y)`, a DataFrame, or a folder for a trainer that reads its own data.
     test: Any = None
+    #: The names of the classes, or for a model with several heads a dict of them.
     labels: Sequence[str] | Mapping[Any, Sequence[str]] | None = None
     kind: Kind | None = None
     class_weight: Any = None
+    #: A decision threshold for each class. The largest probability / threshold wins.
     thresholds: Any = None
+    #: `edgetrain.Linear()`, which solves the last layer in one round.
     learner: Any = None
+    #: What the model takes, such as `edgetrain.inputs.Sound()`.
     input_kind: Any = None
+    #: How many examples the compiled model computes at once.
     program_batch: int | None = None
     #: The shape of one example, if no data show it.
     example: tuple[int, ...] | None = None

@@ -9,6 +9,10 @@ three ways:
 
 3. Otherwise a pool of processes trains batches of clients. The processes share the folders, but not the state table in
 memory, so each returns its receipts and refusals.
+
+A *learner*, such as boosted trees, needs only sums over the examples. A *trainer* is a task's own training code.
+*Features* are the output of a model's frozen layers. A *cohort* is the clients of one round, and a *batch* here is a
+group of clients that one call of `train_client` trains. Sizes in *inputs* count the numbers in the examples.
 """
 
 import logging
@@ -76,7 +80,7 @@ MIN_HELD_INPUTS: Final = 2**10
 #: for a client and for a round.
 MAX_LIGHT_CLIENT: Final = 20_000_000
 MAX_LIGHT_ROUND: Final = 1_000_000_000
-#: If such a round takes longer nevertheless, as with convolutions, they train the rest of the run.
+#: If a light round takes longer than this nevertheless, as with convolutions, the pool trains the rest of the run.
 MAX_LIGHT_SECONDS: Final = 0.5
 #: What a batch has written into the state table, and its clients' notes.
 Trained = tuple[list[Receipt], list[Refusal], list[str]]
@@ -84,7 +88,7 @@ Trained = tuple[list[Receipt], list[Refusal], list[str]]
 
 def _load_with_saved_features(body: bytes, spec: TaskSpec, delivery: Delivery) -> Program:
     """Load a program that shares its features with the other processes, and with later simulations."""
-    if spec.features is None or find_kind(spec) is LOGS:  # a window's are computed sooner than a file is opened
+    if spec.features is None or find_kind(spec) is LOGS:  # a log's features are faster to compute than to load
         return load_program(body, spec, delivery)
     return TrainingProgram(body, spec, cache=cache_folder("features"))
 
@@ -211,6 +215,7 @@ def start_workers(
             examples = sum(member.num_examples for member in read_run_index(stores, run).clients)
             if not needs_updates and isinstance(program, TrainingProgram) and can_join(run, program, examples):
                 joined = JoinedSums(stores, PROGRAMS, program, run)
+                # A standalone model is the learner's own, such as a forest, and has no network.
                 if program.spec.is_standalone:  # its own threads share the cores, and those of BLAS would only spin
                     one_core.enter_context(loaded_libraries_limited_to(1))
             elif _is_light(run, program.spec, examples):

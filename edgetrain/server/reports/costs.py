@@ -7,6 +7,9 @@ and its text is also the key to the constants in the formula next to it.
 It is an upper estimate. A function is assumed to run for the whole time between two records, with the memory that was
 deployed; for training functions the time comes from the clients' own reports. Not included: cold starts, failed
 attempts, clients that were refused while they trained, logs and traces, and the free tier.
+
+A *batch* is the clients that one invocation of TrainClient trains, and a *tile* is the updates that one invocation of
+AggregateTile adds into a *partial sum*.
 """
 
 import itertools
@@ -87,7 +90,11 @@ class Cost:
 
 @dataclass(frozen=True, kw_only=True)
 class _Counts:
-    """Totals over all closed rounds. `trainings` are invocations of TrainClient, `updates` those that were added."""
+    """Totals over the rounds. `trainings` are invocations of TrainClient, and `updates` are the accepted updates.
+
+    `clients` were asked to train. `arrays` are those in the strategy's stored state, and `tallies` are the measurements
+    that devices send.
+    """
 
     rounds: int
     clients: int
@@ -183,6 +190,7 @@ def _deployment(round_: CountedRound) -> tuple[str, FunctionMemory]:
 def _functions_on(deployment: tuple[str, FunctionMemory], all_rounds: Sequence[CountedRound]) -> tuple[CostLine, ...]:
     architecture, memory = deployment
     rounds = [round_ for round_ in all_rounds if _deployment(round_) == deployment]
+    # Devices train on their own hardware, so their time is not charged.
     training = sum(round_.client_seconds - round_.device_seconds for round_ in rounds)
     summing = sum(_step(round_.sealed_at, round_.closed_at) * round_.tiles for round_ in rounds)
     evaluating = sum(_step(round_.closed_at, round_.evaluated_at) for round_ in rounds)

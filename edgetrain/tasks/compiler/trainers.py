@@ -1,6 +1,10 @@
 """The program of a task with its own trainer: its code as it is, its initial weights, and `task.json`.
 
 This needs no TensorFlow.
+
+A *trainer* is a user's own training code, in any framework, which clients run in place of a compiled Keras model.
+`TrainerSpec` describes what that code takes and does. A *delivery* is the source of the files that clients get in
+addition to the program, by their checksums.
 """
 
 import numpy as np
@@ -49,6 +53,7 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         raise TaskInvalid(f"{file}: initial_weights returns only whole numbers or statistics: expected floats to learn")
     # All weights travel as float32. Their other types are recorded, so that the trainer gets them back as it made them.
     dtypes = {name: array.dtype.name for name, array in travelling.items() if array.dtype != np.float32}
+    # The frozen weights are added to the delivery, and `frozen_part` describes them in `task.json`.
     frozen_part, delivery = FrozenWeights.among(all_weights, frozen).packed(task.code.delivery)
     trainer = TrainerSpec(
         file=file,
@@ -66,6 +71,7 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
     )
     tensors = tuple(TensorSpec(name=name, shape=array.shape) for name, array in initial.items())
     _check_header(file, tensors)
+    # `constants` is the number of frozen parameters.
     derived = {"statistics": statistics, "constants": sum(all_weights[name].size for name in frozen)}
     spec = task_spec(task, TRAINER, tensors, trainer=trainer).model_copy(update=derived)
     files = {

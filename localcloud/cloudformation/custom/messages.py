@@ -32,7 +32,7 @@ class Response:
 
 
 def as_strings(value: Any) -> Any:
-    """Return a value with its numbers and truth values as strings, at any depth."""
+    """Return a value with its numbers and truth values as strings, at any depth, as CloudFormation passes them on."""
     if isinstance(value, Mapping):
         return {name: as_strings(member) for name, member in value.items()}
     if isinstance(value, list):

@@ -72,14 +72,14 @@ class Providers:
         `ask` sends the requests of custom resources.
         """
         self._ask = ask
+        # `of` adds further types on first use, with None for one that is not supported.
         self._known: dict[str, Provider | None] = {
-            # `of` adds further types on first use, with None for one that is not supported.
-            provider.kind: provider
-            for provider in (*_providers(clients), *others)
+            provider.kind: provider for provider in (*_providers(clients), *others)
         }
 
     def of(self, kind: str) -> Provider | None:
         """Return the provider of a type, or None if the type is not supported."""
+        # This is a custom resource, which a function of the application creates, changes and deletes.
         if has_handler(kind):
             return None if self._ask is None else CustomProvider(kind, self._ask)
         if kind not in self._known:

@@ -44,6 +44,7 @@ class TrainingApi:
         Raises:
             Refused: the request is rejected.
         """
+        # This validates the parameters against the service's model.
         check("sagemaker", operation, parameters)
         return self.operations[operation](parameters)
 

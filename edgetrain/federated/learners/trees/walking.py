@@ -3,6 +3,9 @@
 A growing tree gains one level in each round. With a cache, an example continues from the leaf that it reached last
 time, and so takes one step in that tree, and not all from the root. The cache is used only if a digest shows that the
 earlier splits are still the same.
+
+A *forest* has the nodes of all trees in common arrays, and a node's *position* is its distance from its tree's root.
+`Kernels` holds the forest and does the arithmetic. `values` are the encoded features, [examples, features].
 """
 
 import numpy as np
@@ -33,6 +36,7 @@ class Walker:
         forest = kernels.forest
         if "positions" in cache:
             first = int(cache["first_growing"])
+            # Only the nodes that the trees had when the cache was written are hashed, so later growth keeps it valid.
             if cache["splits"].tobytes() == forest.hash_splits(first, cache["tree_sizes"]):
                 self._earlier = dict(enumerate(cache["positions"], first))
         sizes = forest.count_nodes()[first_growing:]
@@ -40,7 +44,11 @@ class Walker:
         self._positions = np.zeros((len(sizes), len(values)), np.min_scalar_type(sizes.max(initial=0)))
 
     def walk(self, trees: range, rows: slice, scores: Float64) -> Array:
-        """Add some trees to the `scores` of some rows, and return the leaves that these reach: int32 [trees, rows]."""
+        """Add some trees to the `scores` of some rows, and return the leaves that these reach: int32 [trees, rows].
+
+        `scores` has only these rows, and is changed in place. The leaves are indices into the whole forest. They are
+        recorded for the cache only if all of `trees` are growing ones.
+        """
         roots = self.kernels.forest.roots[trees.start : trees.stop, None]
         starts = roots.repeat(len(scores), axis=1)
         for tree in self._earlier.keys() & trees:

@@ -2,6 +2,10 @@
 
 `App` plays the part of Flower's server for one message, in this process. `flower.py` builds a trainer's functions
 on it. Flower's classes come from the app's own import, so Edgetrain does not depend on Flower.
+
+`run_config`, `node_config` and `overrides` are arguments of the user's call of `from_flower`. The first two are
+Flower's configurations, and `overrides` replaces entries of `run_config`. A `Config` is such an argument that may be a
+function of the round's `settings`; its `values` evaluates it.
 """
 
 import sys
@@ -26,7 +30,11 @@ LIFETIME: Final = 30 * 86_400.0
 
 @dataclass(frozen=True)
 class Node(Uncounted):
-    """A client, in the place of the data that its app loads."""
+    """A client, in the place of the data that its app loads.
+
+    `folder` has its files. Only in a simulation does it have a `number` among a `count` of clients, which become
+    Flower's `partition-id` and `num-partitions`. The base class marks data whose number of examples is not yet known.
+    """
 
     folder: Path
     name: str
@@ -61,6 +69,7 @@ class App:
         # Flower sets this private attribute only for an app that was built from a `client_fn`.
         self._has_client_fn = getattr(app, "_call", None) is not None
 
+    # `kind` is `train` or `evaluate`, and `config` becomes the message's configuration record.
     def call(self, kind: str, weights: Mapping[str, Array], node: Node, config: Config, settings: Values) -> Reply:
         """Send the message that Flower's FedAvg would send, of the type `kind`.
 

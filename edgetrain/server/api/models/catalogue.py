@@ -3,6 +3,9 @@
 A version is a folder `TASK/NUMBER/` with a manifest, and `served.json` names a task's live version. A warm function
 caches a version's files for a minute, but reads the list of versions and the live version each time. What is missing is
 raised as `RequestRefused` with the API's code, so routes need no handling of their own.
+
+A *detector* finds objects in images. ONNX files can be *attached* to a version after its publication, so its stored
+manifest does not list them.
 """
 
 import time

@@ -1,4 +1,10 @@
-"""Elementwise operators and their gradients, built from LiteRT's operators."""
+"""Elementwise operators and their gradients, built from LiteRT's operators.
+
+The compiler copies a model's TensorFlow graph before it converts it. `REPLACEMENTS` maps an operator's type to a
+function that builds its outputs from other operators, for types that LiteRT lacks or that the converter mishandles.
+Each function gets the original operation and the copies of its inputs. The inputs of a gradient operator (`...Grad`)
+are the gradient of the activation's result, and then that result or the activation's input.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
@@ -97,9 +103,9 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     "Selu": _selu,
     "Softplus": _softplus,
     "Softsign": _softsign,
-    # Below 0, the result of an ELU is exp(x) - 1, so its slope is the result plus 1. That of a SELU follows likewise.
     "Relu6Grad": _gradient(lambda _, result: positive(result) * positive(6.0 - result)),
     "LeakyReluGrad": _gradient(_slope_of_leaky_relu),
+    # Below 0, the result of an ELU is exp(x) - 1, so its slope is the result plus 1. That of a SELU follows likewise.
     "EluGrad": _gradient(lambda _, result: tf.minimum(result, 0.0) + 1.0),
     "SeluGrad": _gradient(lambda _, result: tf.where(result >= 0, SELU_SCALE, result + SELU_BOTTOM)),
     "SoftplusGrad": _gradient(lambda _, x: tf.sigmoid(x)),

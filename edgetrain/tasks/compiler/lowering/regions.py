@@ -9,7 +9,11 @@ A cell belongs to the object whose bump Y is highest there, if that is above MIN
 so that small and large objects count alike. An error of the centre is measured in half extents of the object,
 but at least in cells.
 
-All objects are processed at once, so the number of operators does not grow with theirs.
+All objects are processed at once, and not by separate operators for each.
+
+A detector answers with a *map* of cells. An object's *bump* is a Gaussian on that map, which is 1 in the cell of its
+centre. Each image has `most` places for objects, with six numbers each: the class, xmin, ymin, xmax and ymax as
+fractions of the image, and 1 for a *crowd*, a region that the loss does not count.
 """
 
 from typing import Final
@@ -52,6 +56,8 @@ class Regions:
         )
         # Each of the six numbers is a row [1, batch * most]. An empty place has the class -1.
         is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
+        # Each has the objects' profiles along one axis, [cells of the axis, batch * most]: `bumps` is the Gaussian, and
+        # `inside` is 1 in the cells that the box covers.
         down = axis_of(ymin, ymax, height, MIN_SPREAD)
         right = axis_of(xmin, xmax, width, MIN_SPREAD)
 
@@ -66,7 +72,8 @@ class Regions:
 
         extents = [tf.maximum(ymax - ymin, MIN_EXTENT), tf.maximum(xmax - xmin, MIN_EXTENT)]
         middles = [(ymin + ymax) * (height / 2), (xmin + xmax) * (width / 2)]
-        # This is [4, batch * most]: the centre's row and column in cells, and the logarithms of height and width.
+        # This is [4, batch * most]: the centre's row and column in cells, and the logarithms of height and width
+        # relative to `OBJECT_SIZE`, as the network encodes them.
         boxes = concat([*middles, *(tf.math.log(extent * (1 / OBJECT_SIZE)) for extent in extents)], 0)
         # The sum of a bump over all cells is the product of the sums of its two profiles.
         self.share = box_weight / (
@@ -90,6 +97,7 @@ class Regions:
             # The product with `owned` gives each cell its object's numbers. The centre then becomes relative to the
             # cell.
             boxes=self.by_place(matmul(self.owned, self.by_image(boxes), adjoint_b=True)) - cell_middles,
+            # Despite its name, this is the weight of the error of each of the four box numbers in each cell.
             centres=self.by_place(matmul(self.owned * self.bumps, self.by_image(weights), adjoint_b=True)),
             counted=self.by_place(1.0 - tf.minimum(crowds, 1.0)),
         )

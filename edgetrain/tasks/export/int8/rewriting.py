@@ -2,6 +2,11 @@
 
 A detector's graph is changed in place, before it is calibrated. Dense layers become convolutions, gains and offsets are
 merged into the convolution before them, upsampling becomes one resize, and the last convolution is split in two.
+
+The graph is that of a .tflite file. A *step* is one operator, and tensors are named by their numbers: `network.source`
+returns the step that computes a tensor, and `network.readers` those that use it. `network.constant` and
+`network.tensor` add a tensor and return its number. The *map* is the detector's output, [1, height, width, channels],
+whose channels are the classes' logits and then the `BOX_NUMBERS` of a box.
 """
 
 from copy import copy
@@ -39,7 +44,7 @@ def rewrite(network: DetectorGraph) -> None:
 
 
 def channel_axis(step: Node) -> int:
-    """Return the axis of a convolution's kernel that has its output channels."""
+    """Return the axis of a convolution's kernel that has its output channels: a depthwise one's last."""
     return 0 if step.code == Operator.CONV_2D else MAP - 1
 
 
