@@ -7,7 +7,6 @@ The figures come from an `Assessment` (`models/runtime/metrics/assessing.py`). T
 summary, a warning and advice.
 """
 
-import math
 from collections.abc import Mapping
 from typing import Final
 
@@ -274,8 +273,7 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
         )
     if found.has_dates:
         return f"{FORECAST} Otherwise try {remedy}."
-    # The naive answer is worth using only if it beats the constant one.
-    if naive is not None and naive.is_lost and naive.error < found.baseline.get(naive.metric, math.inf):
+    if naive is not None and naive.is_lost:
         return f"Try {remedy}, or use that answer in place of a model."
     # Only a forecast has this naive answer.
     if LAST_VALUE in found.naive:

@@ -4,6 +4,7 @@ A naive answer needs no model: it copies one of the inputs, for example the last
 series makes any model look good against a constant, so a model must beat these answers, too (ADR 53).
 """
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -42,9 +43,14 @@ class NaiveComparison:
 
 
 def compare_with_naive(scores: Mapping[str, float], found: AnswerResults) -> NaiveComparison | None:
-    """Return the comparison for a model with these `scores`, or None if no naive answer was measured."""
+    """Return the comparison for a model with these `scores`, or None if no naive answer beats the constant one."""
     metric = choose_naive_metric(found.metric)
     if not found.naive or metric not in scores:
         return None
     name = min(found.naive, key=lambda answer: found.naive[answer][metric])
-    return NaiveComparison(name, metric, found.naive[name][metric], scores[metric])
+    error = found.naive[name][metric]
+    # Most tables have no column that measures the same thing as the label. A copy of one, such as an age in place of a
+    # price, loses even to the constant answer, and says nothing about the model.
+    if error >= found.baseline.get(metric, math.inf):
+        return None
+    return NaiveComparison(name, metric, error, scores[metric])

@@ -40,6 +40,8 @@ from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
 #: A round is clearly better than another by more than the confidence interval,
 #: or without one by this much (`Metric.worsening`).
 CLEAR_DIFFERENCE: Final = 0.03
+#: It takes this many rounds after the best one to tell a steady decline from chance.
+MIN_DECLINING_ROUNDS: Final = 12
 #: Follows all advice to train a private model again.
 SPENDS_MORE: Final = (
     "Each further run on these data spends more of their privacy budget, "
@@ -231,6 +233,22 @@ def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -
     return gain > 0 and not low <= other <= high
 
 
+def _has_declined_steadily(metric: str, values: Sequence[float]) -> bool:
+    """Return whether a metric has become steadily worse, given its values from the best round to the last.
+
+    On a small test set, the confidence interval is so wide that it hides such a decline. But all rounds are measured on
+    the same examples, so a lasting trend among them is meaningful within that interval, too.
+    """
+    facts = metric_of(metric)
+    best, *later = values
+    if len(later) < MIN_DECLINING_ROUNDS or facts.worsening(later[-1], best) <= CLEAR_DIFFERENCE:
+        return False
+    # Each round of the last third has to be worse than each round of the first third.
+    third = len(later) // 3
+    worst_early = max(later[:third], key=lambda value: facts.worsening(value, best))
+    return all(facts.worsening(value, worst_early) > 0 for value in later[-third:])
+
+
 def add_history(
     verdict: Verdict | None,
     history: Sequence[Mapping[str, float]],
@@ -241,7 +259,7 @@ def add_history(
     has_learner: bool = False,
     is_private: bool = False,
 ) -> Verdict | None:
-    """Add remarks from a run's records to a verdict: its weakest client, and a round that was clearly better.
+    """Add remarks from a run's records to a verdict: its weakest client, and a clearly better round or a decline.
 
     Args:
         verdict: the verdict on the run's published model.
@@ -274,6 +292,7 @@ def add_history(
         if metric in of_round
     )
     best = history[number - 1][metric]
+    since_best = [of_round[metric] for of_round in history[number - 1 :] if metric in of_round]
     if is_clearly_better(verdict, metric, best, last):
         remedy = "`--keep best` publishes the best round, and a" if may_keep_best else "A"
         rate = "`learning_rate` in the task's file" if has_learner else "`--learning-rate`"
@@ -285,4 +304,10 @@ def add_history(
         )
         if is_private and verdict.advice is None:
             remarks.append(SPENDS_MORE)
+    elif not is_private and _has_declined_steadily(metric, since_best):
+        remedy = "use `--keep best`, or fewer rounds" if may_keep_best else "try fewer rounds"
+        remarks.append(
+            f"The model has become steadily worse since round {number}, when its {name_metric(metric)} was "
+            f"{format_metric(metric, best)}, so it may be overfitting: {remedy}."
+        )
     return verdict.model_copy(update={"remarks": tuple(remarks)})

@@ -5,6 +5,7 @@ import pytest
 
 from edgetrain.contracts import Manifest, MetricSpread
 from edgetrain.contracts.assessment import Assessment, PublishedResult
+from edgetrain.contracts.metrics import MAE
 from edgetrain.contracts.results import add_caveats
 from edgetrain.models.evaluation.comparison import compare_versions, warn_about, warn_beside_verdict
 from edgetrain.models.evaluation.evaluations import describe_evaluation, join_evaluations
@@ -82,6 +83,34 @@ def test_only_a_round_beyond_the_interval_is_clearly_better(earlier, is_named):
     assert [one.startswith("Round 2 was clearly better") and "--keep best" in one for one in remarks[1:]] == [
         True
     ] * is_named
+
+
+def remark_on_errors(errors, **options) -> tuple[str, ...]:
+    """Return the remarks on a run with these errors, all of which lie within the last one's confidence interval."""
+    history = [{MAE: float(error)} for error in errors]
+    found = Assessment(metric=MAE, examples=87, scores=history[-1], intervals={MAE: (1990, 3505)})
+    return add_history(verdict_of(history[-1], found, is_federated=True), history, {}, **options).remarks
+
+
+@pytest.mark.parametrize(
+    ("may_keep_best", "remedy"), [(True, "use `--keep best`, or fewer rounds"), (False, "try fewer rounds")]
+)
+def test_a_steady_decline_within_the_interval_is_named(may_keep_best, remedy):
+    errors = [3400, 2900, *np.linspace(2243, 2748, 45)]
+    assert remark_on_errors(errors, may_keep_best=may_keep_best) == (
+        "The model has become steadily worse since round 3, when its mean absolute error was 2,243, "
+        f"so it may be overfitting: {remedy}.",
+    )
+    assert remark_on_errors(errors, may_keep_best=False, is_private=True) == ()
+
+
+@pytest.mark.parametrize(
+    "errors",
+    [np.linspace(2243, 2748, 12), np.linspace(2243, 2300, 45), [2243, *[2400, 2748] * 22], np.linspace(2748, 2243, 45)],
+    ids=["short", "slight", "unsteady", "improving"],
+)
+def test_other_courses_within_the_interval_get_no_remark(errors):
+    assert remark_on_errors(errors, may_keep_best=True) == ()
 
 
 @pytest.mark.parametrize(

@@ -52,6 +52,17 @@ def test_a_model_that_loses_to_a_column_gets_a_warning():
     assert "--ahead" not in verdict.advice
 
 
+@pytest.mark.parametrize("metric", ["mae", "r2"])
+@pytest.mark.parametrize(("error", "is_poor"), [(1.5, False), (50_000, True)])
+def test_a_column_that_loses_to_the_constant_is_not_named(metric, error, is_poor):
+    truth = TRUTH + 10_000
+    verdict = judge(truth + error, metric, truth=truth)
+    assert verdict.assessment.naive, "the stored results have it, as in earlier releases"
+    assert verdict.is_poor == is_poor
+    assert "the best constant answer gives" in verdict.summary
+    assert "the column" not in " ".join(verdict.sentences())
+
+
 def test_other_first_metrics_are_compared_by_squares():
     verdict = judge(TRUTH + 1.5, "r2")
     assert (verdict.is_poor, verdict.warning) == (False, None)
