@@ -2,6 +2,10 @@
 
 The run's model is compared with one trained on all data in one place (`pooled`), with each client training `alone`, and
 on clients that took no part (`new_client`). No stored record has these figures.
+
+Each `Baseline` is a *row* of that comparison. Its `metrics` are those of the other way to train, and its `federated`
+those of the run's model on the same examples. The row `Baselines.federated` is the run itself. The *score* is the
+task's main metric. *Folds* are groups of clients, each of which is left out of one training in turn.
 """
 
 from typing import Final, Literal
@@ -26,6 +30,8 @@ class Baseline(Document):
     outcome: Outcome | None = Field(
         default=None, description="Compared with the run. `unclear`: chance can explain the difference."
     )
+    # This applies to the row `new_client`. It means that having less training data explains the worse result, rather
+    # than a difference between the clients.
     is_due_to_size: bool = Field(
         default=False,
         description="True if a model without some clients is worse for the others too, by at least half as much.",
@@ -52,6 +58,7 @@ class PersonalBaseline(Baseline):
     against_alone: Outcome | None = Field(default=None, description="Compared with the row `alone`.")
 
 
+# These stand in for rows that were not measured.
 INTERRUPTED: Final = Baseline(reason="interrupted")
 NOT_ASKED: Final = Baseline(reason="it needs --baselines")
 

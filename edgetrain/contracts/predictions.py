@@ -2,6 +2,11 @@
 
 `ModelInterface` tells a caller how to write an *instance*, which is one input such as a row or an image, and
 `PredictionsReply` has the answers. `OnnxSpec` adds what is needed to run a trainer's `model.onnx`.
+
+A *version* is a published model. A *trainer* is a user's own training code, which can export its model to ONNX. A *gap*
+is a missing value. *Steps* are the positions within one instance, such as times or pixels, if each gets an answer. Logs
+and sound are cut into *windows*, which are answered separately. A *long table* has the rows of several series, and a
+*head* is one of a model's several outputs.
 """
 
 from typing import Annotated, Any, Final, Literal
@@ -17,7 +22,7 @@ from edgetrain.contracts.tasks import Kind, Thresholds
 #: their pixels' scale is unknown.
 FROM_ARRAYS: Final = "from_arrays"
 
-#: `InputKind.takes`.
+#: The name of a kind of input in a model's interface, such as `rows` (`InputKind.takes`).
 Takes = str
 #: The formats of a trainer's boxes (`edgetrain.models.detection.output_formats`).
 BoxFormat = Literal["ultralytics", "torchvision", "transformers"]

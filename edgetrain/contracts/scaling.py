@@ -3,6 +3,9 @@
 `LabelScale` is a task's fixed scale for a regression's labels. `Scaling` is for a run with DP-SGD, which may not look
 at the data without noise: its first rounds measure the centres and scales of inputs and labels with noise, and these
 then travel with the model as an auxiliary tensor (docs/adr/0096-one-private-recipe.md).
+
+An *auxiliary tensor* is stored and sent with the model's weights, but is not a weight. Its name consists of its group,
+the separator `AUXILIARY`, and its own name.
 """
 
 from typing import Final
@@ -16,7 +19,8 @@ from edgetrain.contracts.client_sides import AUXILIARY, ONLY
 #: The group of auxiliary tensors that has a run's centres and scales, and the name of its only tensor.
 SCALING: Final = "scaling"
 SCALING_TENSOR: Final = SCALING + AUXILIARY + ONLY
-#: The rows of that tensor (`edgetrain.federated.scaling.estimators`).
+#: The rows of that tensor: the centres, the scales, and the least variances that earlier rounds have shown
+#: (`edgetrain.federated.scaling.estimators`).
 SCALING_ROWS: Final = 3
 
 

@@ -47,6 +47,8 @@ def parse_public_values(options: OptionFields) -> PublicValues | None:
     Raises:
         UsageError: a value is invalid, or a column is described twice.
     """
+    # This is the privacy budget for computing the columns' means and deviations with noise. With 0, they are derived
+    # from the bounds instead.
     epsilon = options.statistics_epsilon
     if epsilon is not None and (options.bounds is None or number_of(epsilon) is None or epsilon < 0):
         raise UsageError(
@@ -116,6 +118,7 @@ def parse_names(option: str, given: Any) -> tuple[str, ...]:
     names = tuple(str(part).strip() for part in parts) if isinstance(parts, list | tuple) else ()
     if not names or not all(names):
         raise UsageError(f"{option} is {given!r}: expected names with commas between them")
+    # `plain` ignores letter case, extra spaces and Unicode variants, so `Age` repeats `age`.
     seen = set[str]()
     for name in names:
         if plain(name) in seen:

@@ -1,4 +1,4 @@
-"""Convert AWS's error codes into the project's errors. No other module does this.
+"""Convert AWS's error codes into the project's errors, and classify them for callers that handle some themselves.
 
 Calls to AWS are wrapped in `translated`. The main distinction is `TransientError`, after which a retry may succeed, so
 that callers need not know each service's codes.

@@ -24,6 +24,7 @@ DEFAULT_FLOWS: Final = ("ALLOW_REFRESH_TOKEN_AUTH", "ALLOW_USER_SRP_AUTH", "ALLO
 
 def backend() -> Any:
     """Return moto's back end of user pools."""
+    # This import loads moto's Cognito, which can take a second, so it waits until it is needed.
     from localcloud.moto_internals import cognitoidp_backends
 
     return cognitoidp_backends[ACCOUNT][REGION]

@@ -23,6 +23,7 @@ MASKED: Final = str.maketrans(MASKS)
 UNMASKED: Final = str.maketrans({mask: character for character, mask in MASKS.items()})
 #: arn:partition:service:region:account:resource
 ARN_PARTS: Final = 6
+#: The number of compiled patterns that each of the two caches keeps.
 CACHED: Final = 1 << 14
 
 
@@ -77,6 +78,7 @@ def _compiled(pattern: str, any_case: bool) -> "re.Pattern[str]":
 def _compiled_arn(pattern: str) -> "re.Pattern[str]":
     """Compile an ARN pattern part by part: wildcards match colons in the last part only."""
     parts = pattern.split(":", ARN_PARTS - 1)
+    # A shorter pattern, such as `arn:aws:s3:*`, is matched as one text, so that its wildcard covers the other parts.
     if len(parts) < ARN_PARTS:
         return _compiled(pattern, False)
     *first, last = parts

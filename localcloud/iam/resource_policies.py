@@ -1,4 +1,8 @@
-"""Resource policies: those of buckets, functions and keys, and the trust policies of roles."""
+"""Resource policies: those of buckets, functions and keys, and the trust policies of roles.
+
+A `Need` is an action on a resource that a request must be allowed. The policies are read from the records of moto, the
+library that emulates the services.
+"""
 
 import json
 from functools import lru_cache
@@ -43,8 +47,10 @@ def resource_policy(need: Need, identities: Identities) -> Policy | None:
 
 
 def _of_bucket(name: str) -> Policy | None:
+    # This import loads moto's S3, which can take a second, so it waits until it is needed.
     from localcloud.moto_internals import s3_backends
 
+    # moto keeps buckets by partition, and not by region.
     bucket = s3_backends[ACCOUNT]["aws"].buckets.get(name)
     policy = getattr(bucket, "resource_policy", None)
     return None if policy is None else policy.policy

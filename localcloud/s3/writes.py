@@ -91,6 +91,7 @@ def new_version(
     """Add a version that was sent (or copied) as a whole."""
     version = objects.StoredObject(
         key,
+        # This returns only when the body is on disk, so the version survives a restart.
         store.own_lastingly(received.blob),
         bucket=bucket,
         version_id=objects.new_version_id(bucket),
@@ -127,6 +128,7 @@ def objects_to_delete(request: Request, body: bytes) -> list[tuple[str, str | No
 
 def is_quiet(body: bytes) -> bool:
     """Return whether a DeleteObjects request asks for a response that lists only the errors."""
+    # The caller has already passed this body to `objects_to_delete`, which refuses malformed XML.
     root = ET.fromstring(body)  # noqa: S314 (expat of Python >= 3.11 expands no external entities)
     return any(local_name(element) == "Quiet" and (element.text or "").strip() == "true" for element in root)
 

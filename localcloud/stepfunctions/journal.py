@@ -7,6 +7,9 @@ With `synchronous=NORMAL`, a power failure can lose the most recent rows.
 The journal has everything that an execution needs to continue: its definition, its input, the positions of its flows
 (`places.Place`), and the results of map items. Executions that were RUNNING when the process ended continue after the
 journal is opened again. An event and the position that belongs to it are always written together.
+
+A *flow* is a sequence of states within an execution, such as a branch of a Parallel state, and is identified by a path.
+An execution's `key` is its number in the journal. To *redrive* is to continue a failed execution.
 """
 
 import hashlib
@@ -68,6 +71,7 @@ class Journal:
             raise JournalUnreadable(f"{path} has version {version} of the journal's tables, expected {VERSION}")
         if version == 0:
             self._database.executescript(f"begin; {SCHEMA} pragma user_version = {VERSION}; commit;")
+        # This creates the tables that an older journal of the same version may lack.
         self._database.executescript(ADDED)
         self._rows: dict[str, list[tuple[Any, ...]]] = {name: [] for name in _INSERTS}
         # In write order: an execution may end and be redriven within one batch.

@@ -83,6 +83,7 @@ def compare(
             show_default=False,
         ),
     ] = None,
+    # `cli/groups.py` turns these two into shared options, such as `--cloud` and `--json`, and passes their values.
     deployment: "Deployment",
     as_json: bool,
 ) -> None:

@@ -1,6 +1,10 @@
 """Describe the finished rounds of a run: each as a line or as a row of a table, with remarks below them.
 
 Following a run, `edgetrain runs show` and simulations share these functions, so that a round reads the same everywhere.
+
+A round's *score* is the one metric that is shown in addition to the loss. `client_means` names the metrics that are
+means of the clients' values, and `metrics_deviation` is the standard deviation of the noise in the metrics, if they
+have any. A client's *personal* or *own* model is one that a personalised run adapts to that client.
 """
 
 from collections.abc import Sequence
@@ -75,6 +79,7 @@ def count_wanted(round_: "RoundDocument") -> int:
     from edgetrain.contracts.rounds import is_remote
 
     kinds = [update.kind for update in round_.updates] + [refusal.kind for refusal in round_.refused]
+    # Clients that Lambda functions train are not remote, and do not count towards `devices_wanted`.
     absent_devices = max(0, round_.devices_wanted - sum(map(is_remote, kinds)))
     return len(kinds) + absent_devices
 

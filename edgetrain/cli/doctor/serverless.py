@@ -3,6 +3,10 @@
 SageMaker limits the number of serverless endpoints, and their total concurrency. An update needs more than its result,
 because old and new endpoints exist together for a while, and so may its rollback. If only that peak does not fit, the
 finding advises deploying in steps.
+
+A deployment has one *shared* endpoint, and one more for each task in the setting `serve`. Settings are given as `-c
+NAME=VALUE` (docs/reference/settings.md). An `EndpointChoice` describes the endpoints that some settings give, and an
+`Allocation` maps the id of each serverless endpoint to its concurrency. A *step* is an intermediate deployment.
 """
 
 import sys
@@ -116,8 +120,10 @@ def _check_concurrency(quota: int | None, used: int, shares: Collection[int]) ->
     found = f"{quota} for all endpoints of the account{in_use}; the application needs {needed}{parts}"
     if free >= needed:
         return ok(what, found)
+    # Each endpoint needs a concurrency of at least 1.
     if free >= len(shares):
         return fail(what, found, f"{MORE}, or deploy with -c serverless_concurrency={free // len(shares)}")
+    # This advice leaves two endpoints, the shared one and that of the task `objects`, with one request each.
     less = "deploy with -c serve=objects -c serverless_concurrency=1" if free > 1 else WITHOUT_SERVERLESS
     return fail(what, found, f"{MORE}, or {less}")
 
@@ -163,6 +169,7 @@ def _list_changes(step: EndpointChoice, wanted: EndpointChoice) -> dict[str, str
         if not step.tasks:
             changes["endpoints"] = "shared"
     if step.are_own_serverless != wanted.are_own_serverless:
+        # An empty value restores the default, which is serverless.
         changes["instance_type"] = ""
     return changes
 

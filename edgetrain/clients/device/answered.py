@@ -1,4 +1,7 @@
-"""Remember how far a folder's files have been answered, so that a new start continues there."""
+"""Remember how far a folder's files have been answered, so that a new start continues there.
+
+A device watches the folder, and *answers* a file by running its model on it.
+"""
 
 import hashlib
 import json
@@ -9,7 +12,7 @@ from typing import Final, NamedTuple
 
 from edgetrain.clients.device.disk import Disk, replace_file
 
-#: The file is rewritten when more than half of its lines, and more than this many, are out of date.
+#: The file is rewritten once its outdated lines outnumber its current ones by this many.
 SPARE_LINES: Final = 1_000
 
 

@@ -4,6 +4,12 @@ Standard input and growing files give their bytes to `Lines`, in pieces that may
 It decodes them, completes the lines, and yields instances with the same cells and rows as `edgetrain predict` would
 find. A last line without a line end waits, because its writer may not have finished it. `flush` answers it early, and
 it is answered again if it grows after all.
+
+An *instance* is one input for the model, such as a row, and to *answer* it is to predict for it. A *version* is the
+published model that the `Predictor` runs; it can change while a text is read. Some versions take *windows* of
+consecutive rows of a log. For these, `find_follower` is not None, and `Cutting` holds the rows of unfinished windows.
+`Records` parses the lines of a table, in which a quoted cell may span lines. `Reading` has the user's options for
+reading, such as the encoding.
 """
 
 import codecs
@@ -66,7 +72,7 @@ def parse_instance(
 class Lines:
     """One text, which arrives in pieces. Only its header and its unfinished end are kept."""
 
-    #: No line keeps the next ones from being read.
+    #: `sources.py` ends the input if its reader has failed. This reader never does: it continues after a bad line.
     has_failed = False
 
     def __init__(self, origin: InputOrigin, *, is_json: bool | None = None) -> None:
@@ -82,8 +88,9 @@ class Lines:
         #: The unfinished last line, and the number of lines before it.
         self._rest = ""
         self._number = 0
+        #: Whether the text so far ends in a carriage return.
         self._after_return = False
-        #: Whether its first bytes show that it is Unicode.
+        #: Whether the text's first bytes show that it is Unicode, as a byte order mark does.
         self._is_marked = False
         #: Whether the unfinished line has been refused for its length, so that its rest is dropped.
         self._is_within_long_line = False
@@ -121,6 +128,7 @@ class Lines:
         """Yield what waits, as if the text had ended. If its last line grows nevertheless, it is answered again."""
         lines = [] if self._rest == self._early else [(self._number + 1, self._rest)]
         if lines:
+            # No copy is needed, because `_make_chunk` continues with a copy and leaves this object unchanged.
             self._cutting_before_early = self.cutting
         self._flushed = self._number + 1, self._rest
         self._remember_rest()
@@ -194,6 +202,8 @@ class Lines:
             self._is_json = is_json
             return [*self._cut(reader, lines, is_last=is_last)]
 
+        # `Chunk` calls `read` at once, which advances this object's state, and again if the version changes. `read`
+        # works on copies, so that the captured state stays as it was before these lines.
         return Chunk(read, predictor)
 
     def _cut(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Iterator[Part]:

@@ -2,6 +2,9 @@
 
 A difference between their answers then comes from the models, and not from a change of the input. The previous
 version's answers are only counted. Its time is limited by a token bucket, so that it cannot slow the device much.
+
+`Counts` are histograms, each with a *subject* such as `answer`. The device sends them to the server in *parts* of a
+limited size, and the server judges each stage of the roll-out by them.
 """
 
 import time
@@ -40,12 +43,14 @@ class Shadow:
         try:
             # `answer` returns the version, its answers, and the doubtful detections.
             answered = previous.answer(inputs)[1].counts
-        except (InputInvalid, ModelDiverged):  # it may need other columns or windows: the stage has further comparisons
+        # The previous version may need other columns or windows. The stage does not depend on this comparison alone.
+        except (InputInvalid, ModelDiverged):
             answered = None
         self._saved_seconds -= self._clock() - now
         if answered is None:
             return counts
-        # They come first, because a part that is too large loses its last histograms.
+        # The previous version's histograms of answers get the subject `previous`. They come first, because a part that
+        # is too large loses its last histograms.
         return Counts(
             answers=counts.answers, histograms=(*rename_subject(answered, "answer", "previous"), *counts.histograms)
         )

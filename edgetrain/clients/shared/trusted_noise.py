@@ -9,6 +9,11 @@ That is the client's own noise, or that of a mask keeper whose key the client ha
 - Sampling: none.
 - Accountant: `edgetrain.federated.privacy.gaussian`, as a filter over all updates in the ledger.
 - Test: `test_updates_are_charged_until_the_budget_is_spent`.
+
+`max_epsilon` is the privacy budget that a client's owner has set, and the *ledger* is the client's record of what it
+has spent. The *service* is the operator's deployment. The *mask keeper* supplies the sum of the masks in secure
+aggregation, and can add noise to it. A client *pins* a keeper by naming its public key. Updates are summed as
+fixed-point integers, and a *step* of the sum is the value of their last bit.
 """
 
 import hashlib
@@ -20,8 +25,8 @@ from edgetrain.federated.privacy.noise import MAX_SIGMA
 from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.sums.number_format import MAX_FRACTION_BITS
 
-#: In steps of the sum: coarser noise differs from the Gaussian that is accounted,
-#: and larger numbers are not rounded exactly.
+#: Both are in steps of the sum. Noise with a smaller deviation is too coarse to match the Gaussian that is accounted,
+#: and a larger sensitivity means numbers that are not rounded exactly.
 MIN_SIGMA = 16.0
 MAX_SENSITIVITY = 2.0**50
 REMEDY: Final = (

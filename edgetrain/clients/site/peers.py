@@ -4,6 +4,11 @@ Each pair of peers derives a shared seed from their keys and from the *context*,
 these seeds cancel in the sum over all peers, so the operator learns only that sum. The same context gives the same
 masks, and two different results under one mask would reveal their difference. So the site records for ever which result
 the masks of each context have covered.
+
+The *courier* is the part of a site that talks to the operator's API, and `store` is the site's own storage. *Peers* are
+the other sites whose public keys the owner has pinned in the site's `policy`. An *order* describes one piece of work,
+and its `terms` are what the operator asks of all sites. A result has an update, a *tally* (the counts behind metrics),
+or both.
 """
 
 import hashlib
@@ -59,6 +64,7 @@ def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> Site
         )
     # The step that makes a personal model is left out of the context. It sends nothing, and a peer with an earlier
     # release gets terms without it, but has to derive the same masks.
+    # That step is part of `alone`, which says how a site repeats the run's training with only its own data.
     terms = order.terms.model_copy(update={"alone": order.terms.alone and order.terms.alone.drop_local_step()})
     parts = [group, terms.model_dump(mode="json"), *_chosen(store, order.model)]
     context = hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
@@ -114,6 +120,7 @@ def _chosen(store: ObjectStore, model: ModelOrder | None) -> list[object]:
         last = None if model.last_update is None else store.get(layout.masked_update(model.last_update.sha256)).decode()
     except ObjectNotFound as error:
         raise WorkRefused("the ticket continues from an update that this site has not sent", code="task") from error
+    # These are the strategy's code, and the model with which the run began.
     files = [None if file is None else file.sha256 for file in (model.strategy, model.first)]
     return [model.terms.model_dump(mode="json"), hash_program(model), model.weights_sha256, *files, last]
 
@@ -123,6 +130,7 @@ def _private_key(store: ObjectStore) -> X25519PrivateKey:
         body = store.get(layout.PEER_KEY_FILE)
     except ObjectNotFound:
         store.put_once(layout.PEER_KEY_FILE, X25519PrivateKey.generate().private_bytes_raw())
+        # The key is read back, because another process may have written its key first.
         body = store.get(layout.PEER_KEY_FILE)
     try:
         return X25519PrivateKey.from_private_bytes(body)

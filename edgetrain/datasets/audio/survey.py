@@ -1,11 +1,14 @@
 """Choose a new task's settings for sound from a sample of its recordings.
 
-- The *window* is so long that nearly all clips fit into it.
+- The *window* is the stretch of sound that makes one example. It is long enough for nearly all *clips*, which are
+  short recordings.
 - The *band* ends at the highest frequency that nearly all recordings have.
 - The *silence level* is well below any class that is itself a steady sound, such as a fan.
 - The *edge* is the part at both ends of a window in which a sound is only a fragment, and counts as silence.
 
 `edgetrain/inputs/audio/silence.py` defines what is steady.
+
+In `Sound`, `window` and `hop` (the distance between the starts of two windows) are samples at `RATE`, 16 kHz.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -30,9 +33,9 @@ WINDOWS_PER_FILE = 16
 #: The range of a chosen window, in seconds.
 MIN_CHOSEN_SECONDS = 1
 MAX_CHOSEN_SECONDS = 5
-#: Recorders and encoders add up to so many seconds to a round length.
+#: Recorders and encoders lengthen a clip by up to this many seconds, so a clip of 1.05 s still gets a window of 1 s.
 EXCESS: Final = 0.1
-#: So large a share of the files may be longer than the window, have a lower rate, or be silent by mistake.
+#: This share of the files may be longer than the window, have a lower rate, or be silent by mistake.
 OUTLIERS: Final = 0.1
 #: How much quieter than any steady class silence is.
 MARGIN_DB: Final = 15
@@ -98,8 +101,9 @@ def choose_silence_level(settings: Sound, classes: Mapping[str, Sequence[Path]])
 
 
 def choose_edge(settings: Sound, paths: Iterable[Path], below_db: int) -> int:
-    """Return the samples at both ends of a window in which a sound alone counts as silence: `EDGE`, or 0.
+    """Return the samples at both ends of a window whose sound counts as silence if the rest is silent.
 
+    The result is `EDGE` or 0, and `below_db` is the silence level.
     It is 0 if windows overlap too little for the next one to have that sound further inside, or if the rule would turn
     one of these recordings into silence.
     """

@@ -19,7 +19,8 @@ from edgetrain.datasets.boxes.label_files import Labelled, TextFiles, coordinate
 from edgetrain.errors import DataFileInvalid
 
 CORNERS: Final = ("xmin", "ymin", "xmax", "ymax")
-#: An encoding in the XML declaration, unless it is Unicode: editors save in another one and leave the declaration.
+#: Finds the encoding that the XML declaration names. UTF encodings are ignored, because editors may save a file in
+#: another encoding without changing its declaration.
 DECLARED: Final = re.compile(rb"\s*<\?xml[^>]*encoding\s*=\s*[\"'](?!utf)([\w.-]+)", re.IGNORECASE)
 #: The deepest nesting of elements. Pascal VOC has five levels.
 MAX_DEPTH: Final = 100
@@ -31,6 +32,7 @@ class VocFile:
 
     filename: str
     size: tuple[int, int]
+    #: Each has a class, a box (x, y, width, height) in pixels, and whether training ignores it (`difficult`).
     objects: list[Labelled]
 
 
@@ -53,6 +55,7 @@ def read_voc(file: Path, texts: TextFiles) -> VocFile | None:
     for number, entry in enumerate(root.iterfind("object"), 1):
         boxes = _boxes(entry, f"{file}, object {number}")
         if not boxes:
+            # `texts` also collects the remarks about the data set. Such an object is skipped with a remark.
             texts.remark(NO_BOX, file)
         objects += boxes
     width, height = (_side(root, name, str(file)) for name in ("width", "height"))

@@ -15,7 +15,8 @@ import numpy as np
 
 LABEL: Final = "diagnosis"
 CLASSES: Final = ("benign", "malignant")
-#: Round ranges of four measurements, for a task without a description of the tables.
+#: Rounded ranges of four measurements. The demo declares them as public, and so can write a task without asking the
+#: hospitals for statistics of their tables.
 BOUNDS: Final = {
     "worst radius": (5.0, 30.0),
     "worst texture": (10.0, 40.0),

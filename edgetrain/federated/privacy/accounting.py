@@ -11,6 +11,10 @@ A federation's epsilon is the larger of that of its imported clients and that of
 
 The *uses* of a task's data are what is charged to its privacy budget: each run's *share* (its rounds and noisy
 metrics), and each noisy release of the task's column statistics (means and deviations).
+
+*Imported clients* are those whose data are in the deployment, and from which each round draws its *cohort*. The *noise
+multiplier* is the noise's standard deviation divided by the clip norm. Gaussian mechanisms without sampling compose
+exactly, by adding 1 / multiplier^2 for each; `compute_gaussian_epsilon` takes that sum.
 """
 
 from collections import Counter
@@ -40,7 +44,8 @@ MAX_NOISE = 1000.0
 PRECISION: Final = 1.005
 #: The PLD's search starts at RDP's noise multiplier, and widens downwards by this factor.
 SEARCH_FACTOR: Final = 1.25
-#: A metric's noise is at least that of this share of the run's epsilon, which costs the rounds little.
+#: A metric gets at least the noise that would, as the only release, cost this fraction of the run's epsilon. That
+#: leaves nearly all of the budget to the rounds.
 METRIC_SHARE: Final = 0.25
 #: Bounds of the standard deviation of a metric's noise, as a fraction of its range.
 #: A metric that needs more is left out.
@@ -196,7 +201,7 @@ def _compute_device_epsilon(uses: Uses, delta: float) -> float:
 
 @lru_cache(maxsize=256)
 def _compute_cohort_epsilon(rounds: tuple[GaussianRounds, ...], delta: float) -> float:
-    """Return the epsilon of an imported client for somebody who knows in which rounds it was drawn."""
+    """Return the epsilon of an imported client against an observer who knows in which rounds it was drawn."""
     # `unsampled` is an upper bound: the client is drawn in every round. `expected` counts the mean number of draws. If
     # they are equal, sampling gains nothing. Otherwise `expected` only sets the step.
     unsampled = compute_gaussian_epsilon(sum(count / noise**2 for noise, _, count in rounds), delta)
@@ -207,6 +212,7 @@ def _compute_cohort_epsilon(rounds: tuple[GaussianRounds, ...], delta: float) ->
         return unsampled
     step = PLD_STEP * max(1.0, expected / MAX_USEFUL_EPSILON * 10)  # large losses in coarser steps, which round up
     losses = _import_dp_accounting().pld.privacy_loss_distribution
+    # `nothing` is the loss of a round in which the client is not drawn. Each round is a mixture of it and `drawn`.
     total = nothing = losses.identity(step)
     for noise, probability, count in rounds:
         drawn = losses.from_gaussian_mechanism(noise, value_discretization_interval=step)

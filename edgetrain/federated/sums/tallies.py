@@ -2,7 +2,13 @@
 
 A *tally* is a vector of counts or sums from the test set of one site or device, such as its confusion matrix. The sum
 of all tallies gives the metrics of all test sets together. An invalid tally is left out with a reason, so that one
-client cannot prevent the metrics. A tally may be followed by its owner's *omissions* (`omissions.py`).
+client cannot prevent the metrics. A tally may be followed by its owner's *omissions* (`omissions.py`):
+how many examples it has left out, and why.
+
+With secure aggregation, each client adds a random *mask* to its numbers. With `Masks`, it also sends the mask's *seed*,
+encrypted for the *mask keeper*, which reveals only the sum of at least `fewest` masks. With `PeerMasks`, sites mask
+against each other. Their masks cancel in the sum over all of them, provided that all have derived them from the same
+*context*, a hash of the work.
 """
 
 import base64
@@ -100,7 +106,9 @@ def sum_tallies(
         count = len(total) if any(tallies[client].omissions for client in numbers) else size
         try:
             masks = _fetch_mask_sum(keeper, terms, seeds, count)
-        except MasksRefused:  # the keeper does not count a question with a seed that it cannot open
+        # The keeper answers for only one set of clients. A question that it refuses for an unreadable seed does not
+        # count as that answer, so it can be asked again without those clients.
+        except MasksRefused:
             for client in keeper.unreadable(SeedsQuestion(**_make_question_fields(terms), seeds=seeds)):
                 del seeds[client], numbers[client]
                 left_out[client] = "the mask keeper cannot decrypt its tally's seed"

@@ -2,6 +2,10 @@
 
 These comparisons are shown to people. Whether a version goes live is decided in `server/comparison/gate.py`, which
 shares `is_worse` and `allows_change` with them.
+
+A *score* is a metric by which models can be ranked. A version's *verdict* says in words how good it is, and its
+*caveats* are reasons to doubt its figures. Its *interface* is what it takes and answers, such as columns and classes.
+The manifest's `lineage` records how the version was made. *Omissions* are examples that sites or devices have left out.
 """
 
 from collections.abc import Mapping, Sequence

@@ -2,6 +2,10 @@
 
 A task may not know the names of its columns, or whether its examples came from image files. Only the imported data
 set's index does, so these facts are added when a version is published.
+
+`spec` is the content of `task.json`, and its `preprocessing` describes how raw input becomes an example. A *training
+job* trains centrally in SageMaker. A version's *reference* has histograms of its test examples, with which its later
+input is compared to detect drift.
 """
 
 from typing import Any
@@ -24,6 +28,7 @@ def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
     columns = () if index is None else index.columns
     # Columns are found by their names, so these are of use only if all exist and differ. The task's own `columns` win.
     if columns and all(columns) and len(set(columns)) == len(columns):
+        # Each column is declared as a plain number, which gives one input.
         preprocessing.setdefault(TABLE_COLUMNS, Columns(*map(Number, columns)).to_json())
     if index is not None and TABLE_COLUMNS in preprocessing and "label_column" in index.source:
         preprocessing[LABEL_COLUMN] = index.source["label_column"]

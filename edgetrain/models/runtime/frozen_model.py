@@ -60,6 +60,7 @@ class FrozenModel:
         if isinstance(model, Path) and not model.is_file():
             raise ProgramInvalid(f"{model} does not exist: expected a published model")
         source = {"model_path": str(model)} if isinstance(model, Path) else {"model_content": model}
+        # LiteRT's default delegate, XNNPACK, is what makes the faster copy of the weights.
         kernels = OpResolverType.BUILTIN_WITHOUT_DEFAULT_DELEGATES if in_place else OpResolverType.AUTO
         delegates = None if delegate is None else [_loaded_delegate(delegate)]
         try:
@@ -146,7 +147,8 @@ class FrozenModel:
     def read(self, output: str, *, lowest: float | None = None) -> Array:
         """Return an output of the last run.
 
-        A quantised output is converted to floats. If `lowest` is given, it replaces the output's lowest level.
+        A quantised output is converted to floats. If `lowest` is given, it replaces the output's lowest level. A
+        detector needs this, because the quantised range may not reach down to the logit that means no object.
         """
         return self._decode(self.interpreter.get_tensor(self.outputs[output])[0], output, lowest)
 

@@ -24,7 +24,8 @@ from edgetrain.models.runtime.native.noise import SecretNoise
 #: Computes the gradient of the example at this place of the batch, and writes each tensor into its view.
 ExampleGradient = Callable[[int, Sequence[Float64]], None]
 
-#: The clip norm, in units of the sum. The engine in C adds 64 examples in 32 bits.
+#: The sum is counted in whole *units*, of which the clip norm has this many. The engine in C adds 64 examples in 32
+#: bits, which is safe because their sum is at most 2^30.
 UNITS: Final = 2.0**24
 #: Gradients are clipped to this many units, which leaves room for the rounding of their norm,
 #: and for three products in float32.
@@ -53,7 +54,9 @@ def poisson_batches(examples: int, sampling_rate: float, steps: int) -> Iterator
 class NoisyGradients:
     """Computes the clipped and noisy gradients of one client's steps, for a model with these `weights`.
 
-    `examples` is the n of the formula above. A program's gradients are divided by `gradient_unit`.
+    `examples` is the n of the formula above. `gradient_unit` is the factor by which the training program's gradients
+    exceed those for standardised labels, to which `privacy.clip_norm` refers. It is 1 unless labels are scaled. The
+    result has this factor divided out.
     """
 
     def __init__(
@@ -62,7 +65,7 @@ class NoisyGradients:
         #: The norm at which a gradient of the program is clipped.
         self.clip_norm = privacy.clip_norm * gradient_unit
         self._weights = weights
-        #: The gradient for a sum of 1.
+        #: The factor that converts the sum, in units, into the gradient. It includes the division by q n.
         self.unit = privacy.clip_norm / UNITS / (privacy.sampling_rate * examples)
         # All tensors are laid out in one vector. `_rows` has such a vector for each example that is clipped in one go,
         # and `_views` the same memory in the tensors' shapes.
@@ -73,7 +76,10 @@ class NoisyGradients:
         self._total = aligned_zeros((self._size,), np.int64)
 
     def of(self, batch_size: int, compute: ExampleGradient, scale: float) -> list[Float32]:
-        """Return `scale` times the gradient of a step, for each tensor. It is summed in NumPy."""
+        """Return `scale` times the gradient of a step, for each tensor. It is summed in NumPy.
+
+        `scale` is the learning rate for plain SGD, and 1 for an optimiser that applies the rate itself.
+        """
         total = self.noise()
         for begin in range(0, batch_size, len(self._rows)):
             count = min(len(self._rows), batch_size - begin)

@@ -2,6 +2,10 @@
 
 A task that is generated from a table gets a larger network if the table has more rows. A version of the smaller
 network can then still be the starting point (`carry.py`).
+
+A task's `plan` lists its model's operators as *steps*, in order. A kernel has the shape [inputs, units]. `shapes` has
+the shapes of the old weights by name. The returned `Change` replaces the old `weights` in place, and takes all that it
+adds from `fresh`, the new model's initial weights.
 """
 
 from collections.abc import Mapping
@@ -38,6 +42,7 @@ def plan_growth(old: TaskSpec, new: TaskSpec, shapes: Shapes) -> Change | None:
     def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
         grown = {name: array.copy() for name, array in fresh.items()}
         for source, (kernel, bias), (rows, units) in zip(sources, after, carried_shapes, strict=True):
+            # The old units read only their old inputs. The columns of further units stay as they were initialised.
             grown[kernel][:, :units] = 0
             grown[kernel][:rows, :units] = np.eye(width) if source is None else weights[source[0]]
             grown[bias][:units] = 0 if source is None else weights[source[1]]
@@ -58,9 +63,11 @@ def _list_dense_layers(spec: TaskSpec) -> list[tuple[str, str]]:
         # Results are numbered from 1, so `number` is that of the step before: a chain reads nothing else.
         if layers and step.sources != (number,):
             return []
+        # These operators, such as dropout, change no number at inference.
         if step.operator in NEUTRAL:
             continue
-        is_last = number == numbers[-1]  # every layer but the last must have a plain ReLU
+        # Every layer but the last must have a ReLU, without a leak or a cap. The last must have no activation.
+        is_last = number == numbers[-1]
         if step.operator != "dense" or step.relu == is_last or step.leak or step.cap or step.activation:
             return []
         if (layer := get_layer(spec, step)).bias is None:

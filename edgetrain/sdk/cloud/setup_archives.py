@@ -4,6 +4,9 @@ Usage: `python -m edgetrain.sdk.cloud.setup_archives PART APPLICATION FOLDER`. T
 name.
 
 The CDK's synthesis runs this as a separate process, because it must not load TensorFlow itself.
+
+APPLICATION is the folder of the CDK application, which has `web/`. The part `objects` is the small pretrained detector,
+and `coco` is DETR, whose weights may have to be downloaded.
 """
 
 import sys
@@ -41,7 +44,7 @@ def main(part: str, application: str, folder: str) -> int:
     try:
         line = write_archive(part, Path(application), Path(folder)).name
         code = 0
-    # Some systems have no client of the hub, which is an ImportError.
+    # The ImportError arises on systems that lack the client library for downloading pretrained models.
     except (EdgetrainError, OSError, ImportError) as error:
         line = " ".join(str(error).split())
         code = 1

@@ -1,4 +1,7 @@
-"""Annotated and detected boxes of an image, in the form that `edgetrain.models.detection.drawing` takes."""
+"""Annotated and detected boxes of an image, in the form that `edgetrain.models.detection.drawing` takes.
+
+Annotations are in pixels. The edges of all results are fractions of the image's width and height.
+"""
 
 from typing import TYPE_CHECKING
 

@@ -1,4 +1,4 @@
-"""Findings of checks."""
+"""The results of checks of a machine, an account or a deployment, such as those of `edgetrain doctor`."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -12,7 +12,7 @@ Level = Literal["ok", "warn", "fail"]
 
 @dataclass(frozen=True)
 class Finding:
-    """One line of the result: the topic, the finding, and a suggested fix (empty if everything is fine).
+    """One line of the result: the topic `what`, what was `found`, and what to `do` (empty if everything is fine).
 
     `warn`: some features will not work, or not well; `fail`: Edgetrain does not work until this is fixed.
     """
@@ -21,7 +21,7 @@ class Finding:
     what: str
     found: str
     do: str = ""
-    #: Only in the finding on the deployment's release.
+    #: The release of Edgetrain that is deployed. Only the finding about that release has it.
     release: "DeployedRelease | None" = None
 
 

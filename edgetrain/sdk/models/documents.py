@@ -38,6 +38,7 @@ class ModelVersion(Document):
     @classmethod
     def of(cls, manifest: Manifest, privacy: tuple[PrivacyCondition, ...] = ()) -> Self:
         """Convert a manifest, without its format and the fields for devices."""
+        # `golden`, which is dropped below, has the expected detections with which a device tests a version.
         derived = {"client_means": manifest.client_means, "privacy": privacy, "verdict": verdict_on(manifest)}
         return cls.model_validate(manifest.model_dump(exclude={"format", "golden"}) | derived)
 
@@ -229,6 +230,7 @@ class PredictionsDocument(Document):
             name: HeadPredictionsDocument(labels=one.labels, values=one.values.tolist(), classes=one.classes)
             for name, one in found.heads.items()
         }
+        # Each field of this document must be an attribute of `Predictions`. Arrays and objects become lists.
         fields = {name: getattr(found, name) for name in cls.model_fields}
         plain = {"values": found.values.tolist(), "lines": found.lines.tolist(), "objects": objects}
         return cls(**{**fields, **plain, "heads": heads or None})

@@ -2,6 +2,10 @@
 
 A model looks better than it is on such examples. The *sides* of a data set say, by a hash of each example, whether it
 was for training or for testing (`sdk/data/stored_sides.py`). The evaluation's examples are looked up in them.
+
+A `ClientPart` has one client's examples of the evaluation: inputs `x`, labels `y`, and `pictures` if they are image
+files. A hash is *telling* if an equal input indicates a copy. That is not so in data with few possible inputs, where
+equal rows occur by chance. This depends on the size of the data set, which is why `len(known)` is passed.
 """
 
 from collections.abc import Sequence
@@ -61,11 +65,13 @@ class TrainingData:
         while versions[-1] is not None and (base := versions[-1].lineage.get("base_version")) is not None:
             versions.append(find_record(self.models, keys.model_file(version.task, base, keys.MANIFEST_FILE), Manifest))
         known = KnownSides()
+        # Examples at sites were never imported, so they have no sides.
         is_complete = not any(one and "sites" in one.lineage for one in versions)
         for dataset_id in {None if one is None else one.lineage.get("dataset_id") for one in versions}:
             index = None if dataset_id is None else find_dataset(self.data, version.task, dataset_id)
             sides = None
             if index is not None and _can_be_searched(index):
+                # `is_trained` marks the training side as trained on. `known` spares reading image files again.
                 sides = find_sides(self.data, index, known, is_trained=True)
                 # After an erasure, a successor stands for the data set, and lacks examples on which the version was
                 # trained.
@@ -81,6 +87,7 @@ def _can_be_searched(index: DataIndex) -> bool:
     """Return whether a data set is small enough to be read, and its examples can be recognised by their inputs."""
     # The bytes of all examples are estimated by those of the test set, with the division multiplied out.
     is_small = index.test.size * count_examples(index) <= MAX_BYTES * index.test_examples
+    # Inputs recur in data such as those of forecasts, where equal inputs at different times are not copies.
     return is_small and not index.has_recurring_inputs
 
 

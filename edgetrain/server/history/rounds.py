@@ -57,8 +57,9 @@ class RoundSummary:
     train_metrics: Mapping[str, float] = field(default_factory=dict)
     #: Empty until its model is evaluated.
     metrics: Mapping[str, float] = field(default_factory=dict)
+    #: How each metric of the global model varies between clients.
     spread: Mapping[str, MetricSpread] = field(default_factory=dict)
-    #: Of the clients' own models, in a personalised run.
+    #: The same for the clients' own models, in a personalised run.
     personal_spread: Mapping[str, MetricSpread] = field(default_factory=dict)
     #: What sites or devices have reported about its model.
     reported: ReportedRound | None = None
@@ -166,6 +167,7 @@ class RunHistory:
         self._runs = runs
         self._state_table = state_table
         self._tickets = tickets
+        # `_read_drawn` raises for a round without a cohort, so that absence is never cached.
         self._drawn = lru_cache(DRAWN_ROUNDS)(self._read_drawn)
 
     def evaluated(self, run_id: str, number: int) -> FinishedRound | None:
@@ -213,6 +215,7 @@ class RunHistory:
         refused = self._state_table.refusals(
             run_id, number, set(drawn.clients) - {receipt.client for receipt in receipts}
         )
+        # Tickets that only ask for an evaluation of the model bring no update.
         tickets = [row for row in self._tickets.tickets(run_id, number) if not row.is_evaluation] if devices else []
         return RoundInProgress(
             number=number,

@@ -10,6 +10,12 @@ Where the metrics come from depends on the run:
   metrics.
 - A private run without a public test set publishes one metric, with noise.
 - Sites and devices measure a model when they get it, one round later (`reported_metrics.py`).
+
+A run's *position* tells the state machine which round is next. It *hands over* if a new execution runs the remaining
+rounds. A run `is_reported` if sites or devices are asked for its metrics, and `is_protected` if it has privacy for
+clients or for single examples. With `divides_test_set`, `VALIDATION_HALF` of the test set chooses the best round, and
+`TEST_HALF` gives the metrics. A *trainer* is a user's own training code, which runs only on clients and in simulations.
+The *index* describes the run's imported data.
 """
 
 import math
@@ -198,6 +204,7 @@ def _record_final_quality(
     is_measured = run.trainer is None or stores.is_simulated  # the cloud never runs a trainer's code
     program = programs.get(stores, run.task, run.program_id, run.thresholds) if is_measured else None
     spec = read_spec(stores, run.task, run.program_id) if program is None else program.spec
+    # The drift reference has the counts with which the use of the published model is later compared.
     record_reference(stores, program, spec, run, number)
     if spec.kind == "detection":
         record_detector_quality(stores, sessions, program, spec, run, number)
@@ -220,6 +227,8 @@ def _record_final_quality(
         else:
             x, y = read_test_examples(stores, program, run, index)
             part = TEST_HALF if run.divides_test_set else slice(None)
+            # Both have an entry for each test row, or are empty. `clients` has numbers, and is set only if whole
+            # clients are held out as the test set. `owners` has the name of each row's client.
             clients = index.test_row_clients[part]
             owners = index.test_row_owners[part]
             assessment = assess_on(
@@ -233,7 +242,7 @@ def _record_final_quality(
             )
         assessment = add_caveats(assessment, list_caveats(stores, run))
         assessment = add_new_clients(stores, sessions, program, run, evaluated, assessment, began)
-    # `is_protected` means privacy for clients or for single examples. Such a run keeps only these fields.
+    # Of an assessment by sites or devices, a protected run keeps only these fields.
     elif assessment is not None and run.is_protected:
         assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by", "thresholds"}))
     if assessment is not None:
@@ -248,6 +257,7 @@ def _record_final_quality(
 def _prepare_for_publishing(assessment: Assessment, run: RunRecord, index: DataIndex) -> Assessment:
     """Remove what a private run must not show, and number the worst examples as in the whole test set."""
     if run.is_protected:
+        # `naive` (the errors of answers that need no model) and `has_dates` are also derived from the data.
         assessment = drop_examples(assessment).model_copy(update={"naive": {}, "has_dates": False})
     if run.divides_test_set:
         # `rows[i]` is the row in the whole test set of the measured half's example `i`.
@@ -328,6 +338,7 @@ def _evaluate_round(
     # Choosing thresholds takes another pass over the validation images, which only a published model needs.
     may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
     thresholds = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
+    # A detector reports objects from `min_score` on, and a detection below `doubt_score` is doubtful.
     min_score, doubt_score = thresholds or (None, None)
     evaluated_at = clock()
     return EvaluatedRound(

@@ -3,6 +3,11 @@
 A run's executions are numbered (`name_execution`). Step Functions uses a name for only one execution,
 and answers a second start with the same name and input with the first one.
 So if two callers start or resume a run at the same time, one starts it and the other joins.
+
+A run's *record* in RunsBucket has its checked input. Its *row* in the state table has its status, its total of rounds
+and its current execution. Both are written by StartRun, the state machine's first step, so they lag behind an execution
+that has just begun. In this module, `document` is an execution's input as JSON text, and `wanted` is the same input,
+parsed.
 """
 
 import itertools
@@ -103,7 +108,8 @@ def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> Sta
     if not is_id(run_id):
         raise not_found(run_id)
     if (record := find_record(access.runs, keys.run_record(run_id), RunRecord)) is not None:
-        # Without fields that the record lacks: functions deployed by an earlier version would refuse them.
+        # `exclude_unset` leaves out the fields that the stored record lacks. Functions that were deployed by an earlier
+        # version may not know these fields, and would refuse the input.
         recorded = record.input
         document = record.input.model_dump(mode="json", exclude_unset=True)
     elif (latest := find_latest_execution(access.executions, run_id)) is not None:
@@ -131,7 +137,9 @@ def _find_unrecorded_rounds(executions: Executions, row: RunRow) -> int | None:
 
     That happens if the execution has not got through StartRun. A total that StartRun has refused does not count.
     """
-    if not parse_execution_number(row.run_id, row.execution_arn):  # the numbered ones may be older
+    # The number is 0 if the row's execution has a name of another form. The numbered executions may then be older than
+    # that one, so their totals cannot be trusted.
+    if not parse_execution_number(row.run_id, row.execution_arn):
         return None
     latest = find_latest_execution(executions, row.run_id, after=row.execution_arn)
     if latest is None or latest.execution.status == "FAILED" or latest.input.rounds <= row.rounds:
@@ -146,9 +154,11 @@ def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
     if row is None:  # StartRun has not written it yet
         return _start(access, wanted, document)
     refuse_deleted_run(row, "resumed")
+    # An aborted execution leaves RUNNING in the row, so `settled` also asks Step Functions.
     state = settled(access.state_table, access.executions.describe, row)
     if state.status == "SUCCEEDED" and wanted.rounds <= row.rounds:
         return StartedRun(run_id, row.execution_arn, "complete")
+    # `settled` assumes a status for an execution that Step Functions does not know. Such a one cannot be joined.
     if state.status == "RUNNING" and access.executions.describe(row.execution_arn) is not None:
         if wanted.rounds > row.rounds:
             raise RunInputDiffers(

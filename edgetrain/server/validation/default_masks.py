@@ -3,6 +3,10 @@
 The clients of a *learner* (boosted trees, or a solved linear layer) send sums over their examples, from which single
 rows can be read. Such a run therefore gets secure aggregation ("masks") without asking for it, unless its input
 declines, the deployment has no mask keeper, or its rounds are too small. It then gets a warning instead.
+
+With *masks*, each client adds random numbers to its sums, and only their total can be removed. The *mask keeper* is the
+service that supplies that total. Its *terms* include `fewest`, the smallest number of clients for which it does so.
+`wanted` is the input of the run that is being checked.
 """
 
 from typing import Final
@@ -20,6 +24,8 @@ NO_KEEPER: Final = (
 def find_small_size(wanted: RunInput, fewest: int) -> str | None:
     """Name the first setting that lets a round have fewer than `fewest` updates, as in "min_clients is 2"; or None."""
     sizes = {"clients_per_round": wanted.clients_per_round, "min_clients": wanted.min_clients}
+    # The keys appear in the message. `most_updates` is the number of updates with which a round closes at the latest:
+    # those of the imported clients, which Lambda functions train, and those wanted from devices.
     sizes["device_goal with the functions' clients"] = wanted.most_updates
     return next((f"{name} is {size}" for name, size in sizes.items() if size is not None and size < fewest), None)
 

@@ -5,6 +5,12 @@ refuse the same inputs. The other modules of this package hold the single checks
 
 The order matters, because the input is completed on the way: it gets the task's devices, the defaults of the task and
 its data, and the masks and noise that its sites require. Later checks see the completed input.
+
+`wanted` is that input, and `context` reads what is stored in the deployment or the simulation. *Masks* are secure
+aggregation: they are removed with the help of the *mask keeper*, or cancel between sites that are *peers*. A *learner*
+(boosted trees, or a solved linear layer) is fitted from sums over the examples. A run that `is_evaluation` only
+measures its base version. The *rival* is the live version, if sites or devices have to measure it too before the new
+one is promoted.
 """
 
 from dataclasses import dataclass
@@ -74,26 +80,33 @@ class CheckedRun:
     """A run that may start, and what its check has found. `input` has the defaults of the task and its data."""
 
     input: RunInput
+    #: The description of the imported data, and the current build of the task's training program.
     index: DataIndex
     program: ProgramPointer
     spec: TaskSpec
     defaults: RunDefaults | None
     #: Which of the task's defaults the run gets, and what its privacy protects.
     notes: tuple[str, ...]
+    #: The settings with which clients train.
     client: ClientSettings
     strategy_code: bytes
     first_weights: FileEntry
     base: Manifest | None
-    #: Not empty if `first_weights` have to be adapted to the program.
+    #: Sentences on how `first_weights` have to be adapted to the program; empty if they fit.
     carried: tuple[str, ...]
+    #: How an evaluation measures a version that does not fit the task's current program.
     measured_as: MeasuredAs | None
-    #: Those of the version that is measured or trained, if they differ from the program's.
+    #: The decision thresholds of the version that is measured or trained, if they differ from the program's.
     thresholds: Thresholds | None
+    #: The mask keeper's public key and its smallest cohort, if the run uses the keeper.
     keeper: KeeperTerms | None
     #: If the sites mask against each other: the hash of their names and keys.
     peers: str | None
+    #: In a run with `privacy`: whether its task and its metrics come from public values or have noise.
     origins: RunOrigins | None
+    #: In a run with `example_privacy`: the earlier uses of the examples that its model depends on.
     example_uses: ExampleUses | None
+    #: The masks and noise that the run gets because its sites require them, and what it takes of their budgets.
     site_needs: SiteNeeds | None
     #: For a learner's run in a deployment: that its sums are masked by default, or a warning that they are not.
     masks_note: str | None
@@ -129,6 +142,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     is_linear = spec.is_solved
     if protects_examples and not wanted.is_evaluation:
         spec = replace_linear(spec)
+    # This refuses features that cannot be used together.
     check_combinations(Draft(wanted, "simulation" if context.is_simulated else "deployment", spec))
     # This id stands for a task without imported data.
     if index.dataset_id == AT_SITES:
@@ -352,6 +366,8 @@ def _first_weights(
     before = context.spec(files[keys.SPEC_FILE])
     if wanted.is_evaluation:
         check_evaluation(wanted, index, spec)
+    # `model` is the architecture's name, and `weights` describes its tensors. Another name is accepted if the tensors
+    # are the same.
     elif spec.kind == "detection" and before.model != spec.model and before.weights != spec.weights:
         raise InvalidRunInput(other_model(version, before.model, spec.model, index))
     return files[keys.WEIGHTS_FILE]

@@ -3,6 +3,10 @@
 A task's file is executed, and its variables show which of four forms it has: a subclass of `Task`, a trainer
 (`trainer_file`), boosted trees (`trees_file`), or just a Keras `model` (`model_file`). The last three are turned into a
 subclass of `Task` too, so that all forms pass the same checks.
+
+A *trainer* is a user's own training code in place of a Keras model. A *short* task is that of a file with just a
+`model`. A *learner* is fitted from sums over the examples, and not by gradients. `preprocessing` is the part of the
+task that is stored in `task.json` to describe how raw input becomes an example.
 """
 
 import hashlib
@@ -101,6 +105,7 @@ def name_in_file(path: Path) -> str:
     module = _execute_file(path)
     name = vars(module).get("name", path.stem)
     has_class = any(isinstance(member, type) and issubclass(member, Task) for member in vars(module).values())
+    # `_find_task` would call `model`, which is slow. The name of a short task is known without that.
     if callable(vars(module).get(MODEL)) and _is_name(name) and not has_class:
         return str(name)
     return _find_task(module, path).name
@@ -163,6 +168,7 @@ def task_of_model(model: Any, name: str, example: tuple[int, ...] | None = None,
     Raises:
         TaskInvalid: the model has unknown shapes, or the name or the labels are invalid.
     """
+    # This module stands in for an executed file, and is registered like one.
     module = sys.modules[IN_MEMORY] = ModuleType(IN_MEMORY)
     vars(module).update({key: value for key, value in settings.items() if value is not None}, model=model, name=name)
     try:
@@ -235,6 +241,7 @@ def _execute_file(path: Path) -> ModuleType:
     vars(module)[SOURCE_SHA256] = digest_of(sources)
     # The sources are keyed by their modules' names, and the file itself has the empty name.
     make_importable(full.parent, sources.keys() - {""})
+    # If the source uses Keras, this seeds it, so that the model gets the same initial weights each time.
     prepare_keras(source := content_of(sources[""]))
     try:
         # Compiled here instead of imported: an import would cache a .pyc,

@@ -1,4 +1,8 @@
-"""Create, change and delete a custom resource by requests to its function."""
+"""Create, change and delete a custom resource by requests to its function.
+
+`Declared` is a resource as the template wants it, and `Resource` is one that exists. `Made` has the physical id and the
+attributes of a result. `PartlyMade` is a failure that may have had an effect, which a rollback has to undo.
+"""
 
 import uuid
 from collections.abc import Callable, Mapping

@@ -1,4 +1,13 @@
-"""Choose the settings with which a baseline's single owner trains: one client, or the owner of all data."""
+"""Choose the settings with which a baseline's single owner trains: one client, or the owner of all data.
+
+A *baseline* is a model with which a simulated run is compared: that of one client *alone*, or one on the *pooled*
+examples of all clients. A `Recipe` has a run input, client settings and a number of rounds. With `is_local`, it needs
+no server, which is the case unless the strategy has a server optimiser.
+
+*Tables* here are tasks like the generated networks for tables (`has_table_defaults`), whose own client settings also
+train well without a server. The argument `rounds` is the run's number of rounds, and its *cohort* is the number of
+clients in each.
+"""
 
 from dataclasses import replace
 from math import ceil
@@ -23,6 +32,7 @@ def choose_alone(run: RunRecord, spec: TaskSpec, rounds: int) -> Recipe:
     recipe = _follow_run(run, spec, rounds)
     if spec.has_table_defaults:
         recipe = Recipe(recipe.input, spec.client, ROUNDS, is_local=True)
+    # `stops_early` lets a learner (boosted trees, or a solved layer) on few examples skip rounds that hardly help.
     return replace(recipe, stops_early=True)
 
 
@@ -31,8 +41,9 @@ def list_pooled(run: RunRecord, spec: TaskSpec, rounds: int, examples: int) -> l
     of_run = _follow_run(run, spec, rounds)
     cohort = run.input.clients_per_round
     if spec.has_table_defaults:
-        # The candidates for a table are one epoch in a round, several epochs if the examples are few, and the run's own
-        # single steps if it takes such. The longest training in epochs is last, and callers rely on that.
+        # The candidates are one epoch in each round, and several epochs if the examples are few. If the run takes
+        # full-batch steps with a server optimiser, its own recipe is a candidate too. The recipe with the most epochs
+        # has to be last, because a caller takes it by that position.
         lengths = sorted({1, min(MAX_EPOCHS, ceil(ROUND_EXAMPLES / examples))})
         settings = (
             spec.client.changed({"epochs": epochs, "schedule": Schedule(name="cosine", final=0)}) for epochs in lengths
@@ -41,7 +52,8 @@ def list_pooled(run: RunRecord, spec: TaskSpec, rounds: int, examples: int) -> l
         if of_run.client.full_batch and not of_run.is_local:
             recipes.insert(0, of_run)
         return recipes
-    # It sees at least as many examples as all clients of the run together.
+    # If the run fixes the steps of a client, the pooled model takes those of a whole cohort in each round, so that it
+    # sees at least as many examples as the run.
     if of_run.client.steps is not None:
         return [
             Recipe(

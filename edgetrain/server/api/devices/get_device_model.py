@@ -2,6 +2,11 @@
 
 Devices poll this route. The answer has the roll-out's *order* and the version's manifest, both signed with the
 publisher's key, so that a device can check what it downloads. Its headers tell the device when to poll and to report.
+
+A *roll-out* assigns a version to a task's devices, all at once or in *stages* with growing shares of the fleet. Its
+`order` is the signed text, and `ordered` is that text parsed. `Pace` counts the polling clients by group, and computes
+the pause that keeps their requests below a limit; `MODELS` is this route's group. A device's *counts* are histograms of
+its inputs and answers.
 """
 
 import base64
@@ -44,7 +49,7 @@ def get_device_model(
         RequestRefused: no version of the task that it can run was rolled out to this device,
             or the interval is invalid.
     """
-    parameters(request)
+    parameters(request)  # refuses any query parameter
     task = checked_task(request.path["task"])
     rollout = devices.rollout(task)
     version = None if rollout is None else version_for(rollout, request.caller["device"])
@@ -94,6 +99,7 @@ def _choose_pace(
     if rollout is not None and rollout.stages is not None and rollout.is_staged:
         seconds = compute_stage_report_seconds(rollout.stages.plan.wait_seconds, pace.count_clients(now))
         reporting = {"X-Staged": "yes", "X-Report-Seconds": str(seconds)}
+        # This is the shortest time between two uploads of counts.
         reporting["X-Share-Seconds"] = str(rollout.stages.plan.wait_seconds // REPORTS_PER_STAGE)
         order = rollout.ordered
         is_selected = version_for(rollout, request.caller["device"]) == order.version
@@ -110,6 +116,7 @@ def _choose_pace(
     least = poll_seconds
     if request.headers.get("x-may-sleep") == "yes" and (rollout is None or not is_rollout_recent(rollout, now)):
         least = pace.choose_idle_pause(task, poll_seconds, now)
+    # A sleeping device also reports rarely. This replaces any headers about stages.
     if least > poll_seconds:
         reporting = {"X-Report-Seconds": str(limits.IDLE_REPORT_SECONDS)}
     pause = max(least, pace.pause(MODELS, now))

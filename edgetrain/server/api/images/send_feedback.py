@@ -57,7 +57,7 @@ def send_feedback(
         RequestRefused: the body is wrong, or names something that does not exist.
         PictureInvalid: the bytes are not an accepted image.
     """
-    parameters(request)
+    parameters(request)  # refuses any query parameter
     correction = correction_of(json_object(request.body, EXPECTED))
     added = add_feedback(store, catalogue, correction, source=PERSON, now=now())
     reply = FeedbackReceipt(id=added.id, task=added.task, status=added.status)

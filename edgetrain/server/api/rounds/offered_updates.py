@@ -2,6 +2,8 @@
 
 An *offer* announces an update by its size and SHA-256. The routes that accept updates first call `stored_update`, which
 finds the bytes or says where to upload them, and then `judge_update`.
+
+`rounds` has the stores that these routes use, and `opened` is the row of the open round, with its terms.
 """
 
 from edgetrain import keys

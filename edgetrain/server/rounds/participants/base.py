@@ -5,6 +5,10 @@ EvaluateModel calls `read_reports` for the metrics that the clients have measure
 
 A *receipt* names a client's stored update, and a *refusal* says why the client has none that counts. A *ticket* is a
 device's or site's permission to send an update in one round.
+
+The *kinds* are `Functions` (imported clients, which Lambda functions train), `Devices` and `Sites`. Clients of the last
+two are *remote*. A round's `Cohort` lists its imported clients, and its *quorum* is the minimum number of accepted
+updates. An update's *weight* is 1 or its number of examples, depending on the strategy's weighting.
 """
 
 from abc import ABC, abstractmethod
@@ -48,6 +52,7 @@ REQUESTS_AT_ONCE: Final = 16
 class InvitationResult:
     """The result of inviting clients: how many could join the round, and whether there is none left to wait for."""
 
+    #: For devices this is an estimate, for sites their number in the run, and for functions 0.
     available: int
     is_done: bool
 
@@ -111,8 +116,8 @@ class MetricReports:
 class Participants(ABC):
     """The clients of one kind in a run."""
 
-    #: Whether each client's last accepted update, which identifies its state,
-    #: is in the run's records rather than the device registry.
+    #: A client that keeps a state between rounds continues from its last accepted update. If this is True, the run's
+    #: records list that update for each client. Devices set it to False, because their registry has it.
     are_known_to_run: ClassVar[bool] = True
 
     def __init__(self, run: RunRecord) -> None:
@@ -137,7 +142,7 @@ class Participants(ABC):
     ) -> CollectedUpdates:
         """Stop accepting updates, and return the final receipts and refusals.
 
-        `first` is the earlier result of `collect`.
+        `first` is what `collect` returned for this kind of client before the round was closed.
         """
 
     @abstractmethod
@@ -163,7 +168,10 @@ class Participants(ABC):
 
     @property
     def silence_seconds(self) -> int:
-        """Return how long the state machine waits without a heartbeat: half of the whole wait."""
+        """Return how long the state machine waits without any sign of a device: half of the whole wait, rounded up.
+
+        Sites override this with the whole wait, because they send no heartbeat while they train.
+        """
         return -(-self.run.input.device_wait_seconds // 2)
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
@@ -184,7 +192,7 @@ def judge_receipt(
     """Return the receipt if it matches the stored update, or else a refusal.
 
     `member` is the client's entry in the cohort, or None for a remote client.
-    A receipt that is in `checked` is not checked again.
+    `checked` has, by client, the receipts that have already passed. An equal receipt is not checked again.
     """
     try:
         if receipt != checked.get(receipt.client):

@@ -1,4 +1,9 @@
-"""Find and name the devices that have not come to a round (ADR 19)."""
+"""Find and name the devices that have not come to a round (ADR 19).
+
+A `CheckIn` is the row of a client that asks for work, and an `OpenRound` is the row of the round. A *seat* is a place
+in a round, which a client takes with its ticket. A ticket is *lost* if it is unanswered, and was handed back or has had
+no recent heartbeat.
+"""
 
 from collections.abc import Collection, Sequence
 from itertools import islice
@@ -17,7 +22,8 @@ MAX_NAMED: Final = 20
 def read_awaited_clients(store: TicketStore, row: OpenRound, among: Collection[str] | None) -> list[CheckIn]:
     """Return the clients that a round may wait for: those that have asked for the task's work, and are `among` these.
 
-    In a large fleet there are none, because other clients take the seat of an absent one.
+    With None for `among`, all count. In a large fleet the list is empty, because other clients take the seat of an
+    absent one.
     """
     clients = [*islice(store.all_checked_in(row.task), limits.MAX_AWAITED_CLIENTS + 1)]
     if len(clients) > limits.MAX_AWAITED_CLIENTS:
@@ -43,6 +49,6 @@ def find_missing(store: TicketStore, row: OpenRound, now: float, among: Collecti
 
 
 def name_missing(devices: DeviceStore | None, missing: Sequence[CheckIn]) -> tuple[str, ...]:
-    """Return the first names of these devices, without revoked ones."""
+    """Return up to `MAX_NAMED` names of these devices, sorted and without revoked ones; none without a device store."""
     rows = [] if devices is None or not missing else devices.devices_by_id(device.client for device in missing)
     return tuple(sorted(device.name for device in rows if device.revoked_at is None)[:MAX_NAMED])

@@ -4,6 +4,10 @@ Such a convolution is a sum over the elements of its window, each multiplied by 
 operators for each element. A deep network needs fewer, so with `by_rows` the elements of a window's row are first put
 side by side as channels, and the operators are needed only once for each row. `d` is the gradient with respect to the
 convolution's output.
+
+`Windows.seen` returns, for each element of a window, the tensor [batch, height, width, channels] that this element
+reads at all output positions. The window is split in two: `row` gathers the elements that become channels, and
+`windows` slides over that result. Without `by_rows`, `row` has one element and changes nothing (`is_pointwise`).
 """
 
 from collections.abc import Mapping, Sequence
@@ -35,6 +39,7 @@ class Depthwise:
     def _forward(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
         x, filters = inputs
         if is_constant(filters):
+            # This keeps TensorFlow's own operator.
             return again(operation, inputs)
         row, windows = self._windows(operation, x.shape, filters.shape)
         # The filters are [kh, kw, channels, multiplier]; let C be channels * multiplier. By rows, `seen` has kh tensors
@@ -79,6 +84,7 @@ class Depthwise:
         whole = Windows.of(operation, source[1:-1], filters[:-2])
         if not self.by_rows:
             return whole.along(None), whole
+        # Axis 1 is the width, and axis 0 the height. `stops` are the extents of the tensor that `row` yields.
         row = whole.along(1)
         return row, replace(whole, source=row.stops).along(0)
 

@@ -1,4 +1,8 @@
-"""Rotate, move or stretch images by a projective transform; LiteRT has no operator for this."""
+"""Rotate, move or stretch images by a projective transform; LiteRT has no operator for this.
+
+`REPLACEMENTS` maps TensorFlow's operator to a function that computes the same outputs from simpler operators. A *place*
+is a tensor of coordinates along one axis of the images, and `extent` is that axis's length in pixels.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
@@ -10,6 +14,7 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 
 def _projected(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     """Read each pixel from the position that the transform gives; between pixels, interpolate the four neighbours."""
+    # The inputs are the images, the transforms [batch or 1, 8], the output's size, and the scalar fill value.
     images, transforms, _, outside = inputs
     batch, height, width, channels = images.shape
     _, rows, columns, _ = operation.outputs[0].shape
@@ -61,6 +66,8 @@ def _reflected(place: Tensor, extent: int) -> Tensor:
 
 def _wrapped(place: Tensor, extent: int) -> Tensor:
     """Wrap positions outside the image: abcd|abcd|abcd."""
+    # Like TensorFlow's kernel, this counts periods of `extent - 1`, but shifts by `extent` for each. The minimum of 1
+    # avoids a division by zero for an axis with one pixel.
     last = max(extent - 1.0, 1.0)
     below = place + extent * (tf.floor(-place / last) + 1.0)
     above = place - extent * tf.floor(place / last)
