@@ -137,7 +137,7 @@ def _list_spellings(name: str, annotation: Any) -> Iterator[tuple[str, Keyword]]
     choices = list_choices(annotation)
     for spelling in option.flags or (flag(name),):
         if bool in types:
-            # A switch is declared as `--name/--no-name`, or with only the first half.
+            # A switch is declared as its positive and its negative flag with a slash between, or as the first alone.
             yield from zip(spelling.split("/"), (Keyword(name, "True"), Keyword(name, "False")), strict=False)
         else:
             yield spelling, Keyword(name, is_text=int not in types and float not in types, choices=choices)
