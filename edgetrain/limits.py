@@ -2,6 +2,9 @@
 
 They are grouped by service or topic. Many names end in their unit, and the comment says what they apply to. Other
 bounds are next to the code that enforces them.
+
+A comment such as "of one endpoint" or "between two attempts" continues the constant's name. docs/concepts.md has a
+glossary of terms such as ticket, tally and courier.
 """
 
 from typing import Final
@@ -71,7 +74,7 @@ S3_PUT_BYTES: Final = 5 * 1024 * MIB  # an update is stored by one request, so t
 # which shrink on a bad link.
 TRANSFER_PART_BYTES: Final = 8 * MIB
 MIN_PART_BYTES: Final = 256 * KIB
-PARTS_PER_OFFER: Final = 16
+PARTS_PER_OFFER: Final = 16  # presigned URLs for parts in one reply of the API
 UPLOAD_SETBACKS: Final = 1  # how often the API may ask again for bytes that it has got, before the client pauses
 JOINED_BYTES_A_SECOND: Final = 25_000_000  # a careful rate at which a function reads, checks and stores parts
 
@@ -81,8 +84,8 @@ KEPT_FEATURES_BYTES: Final = 64 * MIB
 STORED_FEATURES_BYTES: Final = 2048 * MIB
 FEATURES_DISK_SHARE: Final = 0.75  # of the free space in the folder for temporary files
 JOB_FEATURES_BYTES: Final = 16 * 1024 * MIB  # on disk, for all examples of a training job
-# The user's cache of features has so many bytes in all.
-# Unless they are rounded, one example's have at most the second size.
+# The total size of the user's cache of features on disk, and the largest features of one example that it takes. The
+# second limit does not apply if the frozen layers round their output (`TaskSpec.has_rounded_features`).
 SAVED_FEATURES_BYTES: Final = 16 * 1024 * MIB
 SAVED_EXAMPLE_BYTES: Final = 64 * KIB
 # A training job's images together with their fixed views, whose features it caches (training_jobs.batches).
@@ -177,7 +180,7 @@ DEFAULT_VERSIONS_PAGE: Final = 20
 
 # Runs through the API.
 RUNS_PAGE: Final = 20
-OVERVIEW_RUNS: Final = 1_000
+OVERVIEW_RUNS: Final = 1_000  # that an overview reads in addition to the newest runs
 #: The largest page of a run's rounds. Here and below, `_PAGE` counts the items of one reply.
 ROUNDS_PAGE: Final = 100
 RUN_RATE: Final = 1  # each start costs what the run costs
@@ -193,7 +196,7 @@ DEFAULT_FLEET_PAGE: Final = 25
 CHANGES_PAGE: Final = 100
 DEFAULT_CHANGES_PAGE: Final = 25
 REFUSED_CHANGE_DAYS: Final = 90
-SEARCHED_CHANGES: Final = 1_000  # one request looks through so many for those of a device
+SEARCHED_CHANGES: Final = 1_000  # one request looks through this many for those of a device
 #: A device's history: the changes of version and health that are shown, how long they are kept,
 #: and its runs in each task.
 SHOWN_DEVICE_STATES: Final = 50
@@ -247,10 +250,11 @@ MAX_STAGE_SECONDS: Final = 30 * 86_400
 STAGE_WAITS: Final = 3  # a stage that lacks evidence halts after this many times its wait
 MIN_STAGE_ANSWERS: Final = 200  # of the new version's devices together
 STAGE_RUNNING_SHARE: Final = 0.8  # of the selected devices that are not silent
-STAGE_REFUSING_SHARE: Final = 0.1  # of its devices that may refuse their input, beyond that share of the others
+#: A stage halts if the share of its devices that refuse their input exceeds that of the other devices by more.
+STAGE_REFUSING_SHARE: Final = 0.1
 MAX_ADDED_STAGE_DEVICES: Final = 3  # by which a stage is widened to reach one that gives evidence
-STAGE_CHECKS: Final = 24  # in each further wait
-STAGE_DISTANCE: Final = 0.1  # of the answers, from which a stage halts
+STAGE_CHECKS: Final = 24  # a stage is judged after its first wait, and then this many times in each further wait
+STAGE_DISTANCE: Final = 0.1  # between the histograms of answers that a stage compares; a smaller one passes
 MAX_SCHEDULE_SECONDS: Final = 366 * 86_400  # between two attempts
 MAX_BUDGET_DOLLARS: Final = 1e6  # of a run, and of a schedule's month
 MAX_COMPARING_DEVICES: Final = 100  # that measure both versions for a schedule
@@ -268,15 +272,17 @@ MAX_REFERENCE_IMAGES: Final = 500
 OUTLIER_DEVIATIONS: Final = 6  # from the mean, beyond which a value gets a note if it is also far from the known range
 OUTLIER_DEVIATIONS_WITHOUT_RANGE: Final = 10
 MAX_OUTLIER_NOTES: Final = 10  # for one input
-MIN_BATCH_ANSWERS: Final = 500  # from which an input that has an end is judged as a day
+MIN_BATCH_ANSWERS: Final = 500  # when a finite input ends with this many answers, they are judged as a whole day
 COUNTED_DAY_SECONDS: Final = 86_400
 BASELINE_DAYS: Final = 7  # the first days of a source, with which its later days are compared
 DRIFT_OF_SOURCE: Final = 0.125  # the distance from which one source, such as a device, counts as changed
 DRIFT_OF_FLEET: Final = 0.075  # the same for all sources together
 MIN_FLEET_SOURCES: Final = 5  # fewer are judged together by DRIFT_OF_SOURCE
 DRIFT_OUTSIDE_SHARE: Final = 0.5  # of a number's values that are far from the training data, from which it has a fault
-UNCOVERED_COLUMN_SHARE: Final = 0.25  # the same for a column's values beyond the reference
-UNCOVERED_SHARE: Final = 0.9  # and for a summary's, or without a reference
+# The share of values outside the known bins from which a difference is reported. The first is for a column that is
+# compared with the training data. The second is for summaries such as brightness, and for comparisons with a baseline.
+UNCOVERED_COLUMN_SHARE: Final = 0.25
+UNCOVERED_SHARE: Final = 0.9
 FAULT_STEP_FACTOR: Final = 4  # by which a number's steps have to differ from the usual ones,
 FAULT_DAYS: Final = 3  # on this many days in a row
 DEVICE_LOST_SECONDS: Final = 8 * 86_400  # without a report, after which a silent device raises the alarm
@@ -330,12 +336,12 @@ MAX_CONCURRENCY: Final = 1_000  # functions that train at the same time
 MAX_ROUND_TIMEOUT_SECONDS: Final = 43_200  # half of the day for which tickets and updates are kept at least
 MAX_BATCH_SECONDS: Final = LAMBDA_TIMEOUT_SECONDS - 30
 BATCH_SECONDS: Final = 600  # a longer round has one batch for each function and each of these periods
-BATCH_CLIENTS: Final = 30  # for which the default deadline allows one such period
+BATCH_CLIENTS: Final = 30  # the default deadline allows BATCH_SECONDS for this many clients of one function
 MAX_BATCHES: Final = 1_000  # their outputs must fit into a state's payload
 MAX_TRAINER_FILES: Final = 100  # that a trainer names; each ticket has a URL for each
 MAX_SITES: Final = 100  # each answer of a site reads the rows of all others
 MAX_SITE_TASKS: Final = 20  # their prefixes must fit into a role's policy
-MAX_WAKES_PER_DAY: Final = 100_000
+MAX_WAKES_PER_DAY: Final = 100_000  # the largest `wakes_per_day` in a site's policy
 INVITATION_DAYS: Final = 14
 INLINE_UPDATE_BYTES: Final = MIB  # a site sends a smaller update within its answer, which saves two requests
 SITE_ANSWER_BYTES: Final = 2 * MIB
@@ -344,7 +350,7 @@ SITE_WORK_DAYS: Final = 7  # a run that is resumed later gets a new update, whic
 SITE_FILES_DAYS: Final = SITE_WORK_DAYS - 2  # for which a trainer's files are reused: two jobs of a day may follow
 SITE_FILE_BYTES: Final = 20_000_000_000  # the courier checks and stores a file within one invocation
 SITE_POLL_SECONDS: Final = 5  # between the requests of a site on a server
-SITE_WAIT_SECONDS: Final = 960  # a site's function may take 900
+SITE_WAIT_SECONDS: Final = 960  # the default wait for a site's answer; its function may take 900
 MAX_EVALUATION_CLIENTS: Final = 1_000  # EvaluateModel tests on them one after the other
 DEFAULT_MAX_CONCURRENCY: Final = 10  # Lambda's quota of concurrent executions in a new account
 SPARE_EXECUTIONS: Final = 3  # of the quota, which a run without `max_concurrency` leaves to the API and the ticks
@@ -388,12 +394,12 @@ IDLE_PAUSE_SECONDS: Final = 30  # the same while no run is in progress
 SLEEP_SECONDS_PER_DEVICE: Final = 0.6  # the pause of an idle fleet grows with its size, up to:
 MAX_SLEEP_SECONDS: Final = 600
 IDLE_REPORT_SECONDS: Final = 3_600  # between a sleeping device's reports without news
-AWAKE_SECONDS: Final = 86_400  # after a run or a change of a roll-out
+AWAKE_SECONDS: Final = 86_400  # for which devices keep short pauses after a run or a change of a roll-out
 LIVE_SECONDS: Final = 120  # a run counts as in progress for this long after its last round's deadline
 CHECK_IN_KEPT_SECONDS: Final = 300  # how often a device's availability is stored
 MAX_AWAITED_CLIENTS: Final = 1_000  # up to this many clients, a round ends as soon as all have answered or declined
 CHECK_IN_DAYS: Final = 30  # the row of a client that has never taken part expires this long after its last request
-REFUSED_IN_ROW: Final = 3  # a client is suspended after this many
+REFUSED_IN_ROW: Final = 3  # a client is suspended after this many refused updates in a row
 NEW_BROWSERS: Final = 5  # per person and day
 UPDATE_HEADER_BYTES: Final = 64 * KIB  # allowed size of an update beyond the model's size
 CONTRIBUTION_RATE: Final = 200  # requests of browsers for work, heartbeats and updates

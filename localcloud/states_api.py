@@ -1,4 +1,8 @@
-"""Step Functions: the engine runs executions, and moto stores state machines. Unsupported definitions are rejected."""
+"""Step Functions: the engine runs executions, and moto stores state machines. Unsupported definitions are rejected.
+
+The *engine* is `localcloud.stepfunctions`, and moto is the library that mocks AWS. A `Need` is an IAM action with its
+resource, which the state machine's role must be allowed.
+"""
 
 from collections.abc import Callable
 from typing import Any, Final
@@ -91,6 +95,7 @@ class CloudIntegrations:
         """Return an object's content."""
         self._require(role, Need("s3:GetObject", bucket_arn(bucket, key)))
         try:
+            # These are the permissions for the KMS key with which the object is encrypted, if it has one.
             for need in self._s3.key_needs(bucket, key):
                 self._require(role, need)
             return self._s3.read(bucket, key)
@@ -107,7 +112,7 @@ class CloudIntegrations:
             return call_service(client, service, action, parameters)
 
     def allow_executions(self, machine_arn: str, *, role: MachineRole) -> None:
-        """Check that the role may start executions of its state machine."""
+        """Check that the role may start executions of its state machine, which a Distributed Map requires."""
         self._require(role, Need("states:StartExecution", machine_arn))
 
     def _role(self, role: MachineRole) -> Caller:
@@ -159,6 +164,7 @@ class StatesApi:
 
 def find_state_machine(arn: str) -> StateMachine | None:
     """Return a deployed state machine by ARN, for the engine."""
+    # Importing this name loads moto's Step Functions, which is slow, so it is put off until it is needed.
     from localcloud.moto_internals import stepfunctions_backends
 
     for machine in stepfunctions_backends[ACCOUNT][REGION].state_machines:

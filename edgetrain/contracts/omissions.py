@@ -27,12 +27,15 @@ class Omissions(Contract):
     )
     used: int = Field(ge=0, description="What they train or test on.")
     other_classes: int = Field(default=0, ge=0, description="Left out, because the task lacks their class.")
+    # These two count what was left out because it has no label, or because it cannot be read.
     unlabelled: int = Field(default=0, ge=0)
     unreadable: int = Field(default=0, ge=0)
     unknown_categories: int = Field(default=0, ge=0, description="Used rows with a category that the task lacks.")
     beyond_cap: int = Field(default=0, ge=0, description="Training examples above the run's `max_device_examples`.")
     wrong: int = Field(default=0, ge=0, description="The test examples among `other_classes`, which count as wrong.")
     lacking_classes: int = Field(default=0, ge=0, description="The most classes that the task lacks at one owner.")
+    # "They" are the `wrong` examples. A metric cannot be corrected for them if it would need the model's answers for
+    # them.
     uncorrected: tuple[str, ...] = Field(
         default=(), description="The metrics in which they do not count, except the loss."
     )

@@ -9,7 +9,8 @@ from typing import Final, NamedTuple
 from edgetrain import limits
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 
-#: The first has a model from the beginning; the other's endpoint waits until a model is trained.
+#: The tasks that have their own endpoint by default. The pretrained task has a model from the beginning, and the
+#: endpoint of "detection" waits until one is trained.
 DEFAULT_TASKS: Final = (PRETRAINED_TASK, "detection")
 #: The default concurrency of the shared endpoint and of a task's own. It does not follow the number of tasks,
 #: because an update would then raise some endpoints while those that it removes still exist (docs/adr/0011).
@@ -60,6 +61,7 @@ def is_shared_updated_first(tasks: int) -> bool:
 def divide_concurrency(endpoints: int) -> int:
     """Return an equal part of a new account's quota, and half of it for a single endpoint.
 
-    Applications up to 0.7 always use this.
+    A CDK application of Edgetrain 0.7 or earlier uses this for any number of tasks. `edgetrain deploy` calls it to
+    predict what such a copy deploys, so the formula must stay the same.
     """
     return max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // max(endpoints, 2), 1)

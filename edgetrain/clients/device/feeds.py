@@ -54,6 +54,7 @@ class CameraUrl:
         self._account = found[2]
         self._session = requests.Session()
         self._session.trust_env = False  # it would send requests for the local network to a proxy, and read ~/.netrc
+        # Trust the machine's certificates, including those of SSL_CERT_FILE. `requests` would use only its own bundle.
         trusted = ssl.get_default_verify_paths()
         self._session.verify = trusted.cafile or trusted.capath or True
         #: The way of authentication that the camera has accepted last. The password is not sent before it is needed.
@@ -133,6 +134,7 @@ class CameraUrl:
         if self._account is None:
             return []
         user, _, password = self._account.partition(":")
+        # `challenge` is the camera's WWW-Authenticate header. Basic authentication is tried unless it offers Digest.
         if "digest" in challenge.lower():
             return [HTTPDigestAuth(unquote(user), unquote(password))]
         ways = [HTTPBasicAuth(unquote_to_bytes(user), unquote_to_bytes(password))]

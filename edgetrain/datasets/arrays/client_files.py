@@ -2,6 +2,9 @@
 
 `ClientFolder` serves tables and logs too. In an import, the files are named after their clients. At a site or on a
 device, all files belong to that one client, the *owner*. `NpzSource` turns `.npz` files into clients' examples.
+
+A *part* is one client's training or test examples. `Remarks` collects notes for the user, each with the files that it
+concerns.
 """
 
 import hashlib
@@ -77,7 +80,7 @@ class ClientFolder:
             path.
         hashes: The SHA-256 of each file, by key.
         clients: The client's id of each file, by key.
-        origins: For each file, the name of the file or folder at the top that it belongs to.
+        origins: For each file's path, the name of the file or folder at the top that it belongs to.
         tests: An owner's files that are named as a test or validation split.
     """
 
@@ -214,6 +217,7 @@ class NpzSource(ClientSource):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client, sorted by name."""
         remarks = self._folder.remarks()
+        # This notes a file that begins with the same examples as an earlier one, and so may be a copy.
         beginnings = Beginnings()
         paths_by_client = defaultdict[str, list[Path]](list)
         for key, path in self._folder.files.items():
@@ -236,6 +240,7 @@ class NpzSource(ClientSource):
             tests = {path: test for path, (_, test) in contents.items() if test is not None}
             if contents:
                 examples = join_parts([training for training, _ in contents.values()])
+                # A share of 0 holds nothing out, because this client's files bring their own test set.
                 hold_out = HoldOut(0) if tests else self._hold_out
                 files = repeat_files([(path, len(training[1])) for path, (training, _) in contents.items()])
                 yield from make_parts(self._task, client, str(paths[0]), examples, hold_out, sides, files=files)

@@ -3,6 +3,9 @@
 - `HoldOut` draws by position. It gives an exact share, but every added example changes the choice.
 - `StableHoldOut` draws by each example's content, so an example stays in its set as the data grow.
 - `ImportHoldOut` is that rule for imports and simulations, which also know the other clients and earlier imports.
+
+An example's *side* is the set that it belongs to, training or test. Its *draw* is a number from 0 to 1 that follows
+from its content and the seed. Its *number* is its position among the client's examples.
 """
 
 from collections.abc import Iterable
@@ -85,7 +88,11 @@ class HoldOut:
     def mark_tests(
         self, client: str, x: Inputs | JoinedRows, persons: npt.NDArray[np.int64] | None = None
     ) -> npt.NDArray[np.bool_]:
-        """Return which of these examples are test examples."""
+        """Return which of these examples are test examples.
+
+        `persons` [examples] has a number that the examples of one person share. A rule that chooses by content then
+        keeps them on one side.
+        """
         # A trainer's own data are opaque to Edgetrain, so there are no bytes to hash.
         if isinstance(x, OwnData):
             return self.by_number(client, len(x))
@@ -110,7 +117,8 @@ class HoldOut:
 
 class StableHoldOut(HoldOut):
     """Chooses each example by its own content: other examples, names and labels do not change that.
-    `last` keeps its meaning.
+
+    With `last`, it takes each client's last examples, as `HoldOut` does.
     """
 
     def mark_by_content(self, client: str, count: int, contents: Iterable[bytes]) -> npt.NDArray[np.bool_]:
@@ -141,7 +149,7 @@ class ImportHoldOut(StableHoldOut):
     """The same rule in imports and simulations, where `Sides` also sees all clients and the task's earlier data.
 
     With `is_apart`, no client's sides depend on the examples of another, as an epsilon for whole clients requires.
-    `by` marks the data sets that were divided by content.
+    `by` is a constant. A data set's description includes these fields, and so shows that it was divided by content.
     """
 
     is_apart: bool = False
@@ -154,7 +162,10 @@ class ImportHoldOut(StableHoldOut):
         return bool(self.together) and not self.last
 
     def choose_share(self, examples: int) -> float:
-        """Return the share for data of this size. It never rises as they grow, so growth moves no training example."""
+        """Return the share for data of this size. It never rises as they grow, so growth moves no training example.
+
+        While `share` would give fewer than `together` test examples, at least a fifth is tested.
+        """
         return max(self.share, MAX_OF_A_CLIENT) if self.share * examples < self.together else self.share
 
 

@@ -3,6 +3,9 @@
 `ClassFolders` finds each file's client and class. This subclass decodes the images, and keeps near copies of one
 photograph on the same side of the split, so that the test set does not contain what was trained on.
 `holdout/image_sides.py` has these groups, and `copies.py` recognises the copies.
+
+An image's *side* is training or test. A *part* is one client's examples of one side. An *owner* is a site or a device,
+which reads all images as one client. `decoded` is a cache of the images that an earlier reading has decoded.
 """
 
 from collections.abc import Iterator, Mapping
@@ -93,6 +96,7 @@ class ImageClassFolders(ClassFolders):
 
         A trainer's code always gets float32.
         """
+        # Bytes are used only for colour images in the default range of 0 to 255, and only if none has more than 8 bits.
         if self._task.is_trainer or self._task.x.shape[-1] != COLOURS or self._task.x_range is not None:
             return False
         return not survey_images(one.path for images in self._by_client.values() for one in images).deep
@@ -123,6 +127,8 @@ class ImageClassFolders(ClassFolders):
             else:
                 rows = earlier_images + np.arange(len(y))
                 earlier_images = earlier_images + len(y)
+                # With `is_apart`, a client's sides must not depend on other clients' images, so only its own earlier
+                # images are looked up.
                 owner = client if groups.is_apart and self.has_owners else None
                 # This runs even if the data have their own test split, because `sides` collects the keys for the note
                 # about copies.

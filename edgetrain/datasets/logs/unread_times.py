@@ -2,6 +2,9 @@
 
 The alternative would be to treat the rows as evenly spaced. That would hide their gaps, and would forecast a file with
 the newest row first backwards (ADR 81).
+
+A log's *clock* is the column, or the columns, that give each row its time. Its *channels* are the columns that the
+model gets. `top` is always the log's first rows, and `place` a column's position.
 """
 
 import re
@@ -78,7 +81,8 @@ def _find_written_time(top: Table, place: int) -> int | None:
     name = plain(top.names[place])
     rows = np.flatnonzero(top.numbers(place).words)
     texts = [*map(read_cell_text, distinct(top.columns[place][rows])[0][:MAX_CELLS])]
-    # A named column whose dates or times can be read is not meant here.
+    # A named column whose dates or times can be read is not meant here. `detect` judges by the first value: it returns
+    # None if that is no time, and the default `Notation()` if it is a plain number.
     if len(texts) <= 1 or (name and Notation.detect(top, place) not in (None, Notation())):
         return None
     is_named = any(pattern.fullmatch(name) for pattern in (NAME, YEAR_NAME, DATE_NAME))

@@ -1,6 +1,10 @@
 """Note wrong units in a table's columns of numbers, and codes for gaps such as -999 (ADR 54).
 
 Real clients differ, too. So the other columns decide how large a difference in one column has to be.
+
+A client's *middle half* is the range between the lower and the upper quartile of its values in a column. Clients *lie
+apart* in a column if the middle halves of two of them do not overlap. A client is *unusual* if it is extreme in many
+columns, and a difference that concerns only such clients has to be larger to suggest another unit.
 """
 
 from collections import Counter

@@ -3,6 +3,10 @@
 A task's file is published with its models, so for private runs it must not reveal exact statistics or rare words. The
 user states each column's bounds or categories instead. Numbers are first scaled as if they were spread evenly within
 their bounds. With enough clients, `with_statistics` replaces that guess by means and deviations with noise.
+
+These statements are the *public values*. A *survey* (`TableSurvey`) is what a task is generated from: the label, its
+classes, and the encoding of each input column. A `Spread` holds the mean and the variance of one column. A *gap* is a
+cell without a value.
 """
 
 import hashlib
@@ -55,13 +59,16 @@ class Bounds:
     def spread(self, mean: float = MIDDLE, variance: float = EVEN) -> Spread:
         """Return the spread of numbers that have this mean and variance, if the range is taken as 0 to 1."""
         width = self.high - self.low
+        # The arguments are a count, a mean and a sum of squared deviations. For a count of 1, that sum is the variance.
         return Spread(1, self.low + width * mean, width**2 * variance)
 
 
 @dataclass(frozen=True)
 class PublicValues:
-    """What the user knows about tables without looking at them, by column.
-    `epsilon` is for the statistics of the columns of numbers.
+    """What the user knows about tables without looking at them.
+
+    `bounds` and `categories` are keyed by the name of a column, and `classes` are the label's. `epsilon` is for the
+    statistics of the columns of numbers: 0 turns them off, and None spends `EPSILON` if the result is `USEFUL`.
     """
 
     bounds: Mapping[str, Bounds]
@@ -73,7 +80,10 @@ class PublicValues:
 
     @property
     def checksum(self) -> str:
-        """Return a short checksum, by which a later import recognises the same values."""
+        """Return a short checksum, by which a later import recognises the same values.
+
+        Generated tasks store it, so the checksum of the same values must never change. It does not cover `texts`.
+        """
         values = (
             sorted(self.bounds.items()),
             sorted(self.categories.items()),
@@ -102,6 +112,8 @@ def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool =
     table = next((table for _, table in tables.read(replace(options.reading, names=names), Remarks())), None)
     if table is None:
         raise DataFileInvalid("the tables have no rows: expected at least one")
+    # `owner` is the position of the column that names each row's client, or None. `places` gets the positions of the
+    # columns that can be an input or the label.
     owner, ignored, _ = tables.places(table)
     places = [
         place

@@ -34,9 +34,11 @@ def apply_example_privacy(client: ClientSettings, run_input: RunInput, spec: Tas
             f"example_privacy.sampling_rate is {wanted.sampling_rate:g}, which makes {steps:,} steps in a round: "
             f"expected at most {limits.MAX_CLIENT_STEPS:,}; give a larger rate, or client.steps"
         )
-    # Sites and devices charge Renyi's bound to their ledgers, and a run whose epsilon is their budget has to fit.
+    # The tight accountant needs less noise for an epsilon than the Renyi accountant. But sites and devices charge their
+    # own budgets by the Renyi accountant, and a run that asks for exactly their budget has to fit into it.
     is_tight = not run_input.sites and not run_input.devices
     try:
+        # A run gives either the noise itself, or the epsilon from which it is calculated.
         noise = wanted.noise_multiplier or calibrate_example_noise(
             wanted.epsilon or 0, wanted.delta, wanted.sampling_rate, steps * run_input.rounds, is_tight=is_tight
         )

@@ -2,6 +2,10 @@
 
 A user's own strategy (`custom.py`) may define only some methods, and may return anything. The wrappers give it the full
 interface of a strategy or a rule. They turn its mistakes into `StrategyInvalid`, with the line of its file.
+
+A *strategy* computes the next model from the sums of a round's updates, and may keep a *state* of arrays between
+rounds. A *rule* replaces the plain mean of the updates, to resist outliers. *Auxiliary tensors*, such as SCAFFOLD's
+control variates, travel with the model and are summed like it. docs/strategies.md describes the methods.
 """
 
 import inspect
@@ -58,6 +62,7 @@ class CheckedStrategy:
             StrategyInvalid: it fails, or what it returns cannot be the next parameters and state.
         """
         if not self.has("apply"):
+            # `RATE` is the name of the attribute with the server's learning rate.
             return FedAvg(getattr(self.strategy, RATE, 1.0)).apply(params, state, sums)
         result = call_user_code(self.file, self.strategy.apply, params, state, sums)
         if not isinstance(result, tuple) or len(result) != 2:
@@ -133,7 +138,10 @@ class CheckedRule(Rule):
         return replace(self, tensor=tensor)
 
     def weigh(self, distances: Float64) -> Float64:
-        """Return the user's weight for each update, after checking that none is negative and one is positive."""
+        """Return the user's weight for each update, after checking that none is negative and one is positive.
+
+        `distances` [updates, updates] has the squared Euclidean distances between the updates.
+        """
         shares = self._call_and_check("weigh", len(distances), distances)
         if shares.min() < 0 or not shares.any():
             raise StrategyInvalid(
@@ -142,7 +150,11 @@ class CheckedRule(Rule):
         return shares
 
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
-        """Return the user's combination of `deltas`, or their weighted mean if the rule has no `combine`."""
+        """Return the user's combination of `deltas`, or their weighted mean if the rule has no `combine`.
+
+        `deltas` [updates, numbers] has only the updates with a positive weight, but `weights` has an entry for every
+        update. `fraction_bits` is the precision of the round's fixed-point sums. The result is [numbers].
+        """
         if not self.own.has("combine"):
             return super().combine(deltas, weights, fraction_bits)
         return self._call_and_check("combine", deltas.shape[1], deltas, weights, fraction_bits)
@@ -171,6 +183,7 @@ def call_user_code(file: str, function: Callable[..., Result], *arguments: Any) 
         raise StrategyInvalid(f"{file}{line_of(error, file)}: {error}") from error
     except EdgetrainError:
         raise
+    # A `sys.exit` in the user's code is reported as its mistake, and must not end the process.
     except (Exception, SystemExit) as error:
         text = error.msg if isinstance(error, SyntaxError) else str(error)
         raise StrategyInvalid(f"{file}{line_of(error, file)}: {type(error).__name__}: {text}") from error

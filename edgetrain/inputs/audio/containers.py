@@ -59,6 +59,7 @@ def exceeds_wav_header(file: BinaryIO) -> bool:
         if size % 2 and file.read(1) == b"\0":  # not every program pads
             position += 1
         file.seek(position)
+    # `header` now has the first bytes after the last chunk. A file that states no length of sound is not judged here.
     if not stated_bytes or header.startswith(TAGS) or end - position < MIN_SURPLUS_SECONDS * bytes_per_second:
         return False
     return any(piece.strip(b"\0") for piece in iter(lambda: file.read(PIECE_BYTES), b""))

@@ -208,6 +208,7 @@ def _decode(image: Image.Image) -> Image.Image:
 
     A JPEG that is larger than the API allows is decoded at a fraction of its size.
     """
+    # Only an owner's image can be this large. `draft` keeps at least the given size, and affects only JPEGs.
     if max(image.size) > limits.IMAGE_SIDE:
         image.draft(None, fitting(image.size, limits.DETECTION_SIDE))
     return _upright(_loaded(image), orientation_of(image))

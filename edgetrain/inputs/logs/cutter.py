@@ -6,6 +6,10 @@ time in samples since the last gap, and resamples each window from the rows near
 further samples have arrived, so that no later row can change it.
 
 Forecasts cannot wait that long, and use `forecast_cutter.py`.
+
+*Samples* are evenly spaced, `rate` in a second, whereas rows may come at any time. A *window* has `length` samples, and
+one starts every `hop` samples. A *gap* is a step between two rows of more than `max_gap` samples. These settings are in
+`Windows`.
 """
 
 from collections import Counter
@@ -145,7 +149,11 @@ class Grid:
             self._next += settings.hop
 
     def _compute_samples(self, positions: Array, values: Array) -> Array | None:
-        """Return a window from the rows near it, or None if a channel has a gap in it."""
+        """Return a window from the rows near it, or None if a channel has a gap in it.
+
+        `positions` [n] count from the window's first sample, and `values` [n, channels] has NaN for missing readings.
+        The window is [length, channels].
+        """
         length = self._settings.length
         is_known = ~np.isnan(values)
         is_inside = (positions >= 0) & (positions < length)

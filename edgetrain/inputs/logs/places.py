@@ -1,4 +1,8 @@
-"""Remember which rows of a log a remark is about, so that a note can name them."""
+"""Remember which rows of a log a remark is about, so that a note can name them.
+
+A *remark* is the text of a note about irregular rows, and serves as the key here. A *long table* holds several series,
+such as one for each city.
+"""
 
 from collections.abc import Sequence
 from typing import Self
@@ -15,7 +19,7 @@ class Places:
         self._places: dict[str, list[str]] = {}
 
     def add_rows(self, remark: str, table: Table, rows: Array) -> None:
-        """Add some rows of a table."""
+        """Add the rows at the positions `rows`, under the numbers that they have in the table's file."""
         self._add(remark, [f"{table.unit} {line}" for line in table.lines[rows[: SHOWN + 1]]])
 
     def add_series(self, other: Self, series: str | None) -> None:

@@ -1,4 +1,8 @@
-"""Units of time, in options and in the names of columns."""
+"""Units of time, in options and in the names of columns.
+
+A log's *samples* are the evenly spaced steps to which its rows are resampled. A `Calendar` gives their `rate` in a
+second, and knows about months and working days.
+"""
 
 import re
 from typing import Final, NamedTuple
@@ -19,6 +23,7 @@ from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
 from edgetrain.inputs.logs.steps import Calendar
 
+#: The unit after a rate's number -> its factor. A number without a unit is in hertz.
 HERTZ: Final = {"": 1, "hz": 1, "khz": 1000}
 ROWS: Final = re.compile("(row|sample|step)s?")
 
@@ -34,9 +39,10 @@ class Length(NamedTuple):
     months: float = 0
 
     def count_samples(self, calendar: Calendar) -> int:
-        """Return its samples in a calendar.
+        """Return the number of samples that this duration spans.
 
-        In steps below a day, months have whole days, so that the time of day stays.
+        If samples are less than a day apart, months are rounded to whole days, so that the duration ends at the time of
+        day at which it begins.
         """
         if self.months and calendar.rate * DAY > 1:
             return calendar.count_steps(round(self.seconds / DAY) * DAY)

@@ -27,7 +27,10 @@ MAX_PADDING: Final = 8
 
 @dataclass(frozen=True)
 class Block:
-    """Rows of equal width, by column. Text is in arrays of bytes, as UTF-8."""
+    """Rows of equal width, by column. `lines` has each row's number in its file.
+
+    A column of text has the type "S" in UTF-8, or "T" if padding would waste memory or lose a NUL.
+    """
 
     lines: Array
     columns: Sequence[Array]

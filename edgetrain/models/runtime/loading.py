@@ -25,6 +25,7 @@ def load(program: bytes, threads: int = 1) -> Interpreters:
     from ai_edge_litert.interpreter import Interpreter
 
     try:
+        # Each interpreter copies the program's constants, so `Interpreters` is given their `size` in bytes.
         return Interpreters(partial(Interpreter, model_content=program, num_threads=1), threads, size=len(program))
     except (ValueError, RuntimeError) as error:
         raise ProgramInvalid(f"{len(program)} bytes are not a program that LiteRT can load: {error}") from error
@@ -33,6 +34,8 @@ def load(program: bytes, threads: int = 1) -> Interpreters:
 def check_signatures(interpreter: Any, spec: TaskSpec) -> tuple[int, tuple[int, ...]]:
     """Check the signatures against `spec`. Return `infer`'s batch size and the shape of one example's output."""
     present = sorted(interpreter.get_signature_list())
+    # Four signatures are optional. They serve a task's own metrics, frozen first layers, constraints on weights, and
+    # sequences with padding.
     measuring = [signatures.MEASURE] if spec.own_metrics else []
     features = [signatures.INFER_FEATURES] if spec.features else []
     projection = [signatures.PROJECT] if spec.constrained else []

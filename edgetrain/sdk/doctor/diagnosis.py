@@ -48,6 +48,7 @@ REMEDIES: Final = {
         "requests are throttled: try again when no run is active; `edgetrain doctor --target aws` shows Lambda's quota"
     ),
     "^401": "the API's authoriser has not accepted the new machine user yet: try again",
+    # A call fails with status 200 if the reply is not what this version expects.
     "^200|^404 Not Found": "another version of Edgetrain may be deployed: run `{deploy}`",
     "": "read `edgetrain logs {function}`, and report a bug with this output",
 }

@@ -37,6 +37,7 @@ def upgrade_versions(connection: Connection, say: Callable[[str], None]) -> None
     for task, version in list_versions_with_references(models):
         try:
             # The manifest lists the reference's checksum, so the publisher has to sign a signed manifest again.
+            # The publisher is passed as a function, so that its key has to exist only if there is something to sign.
             if remove_extremes(models, task, version, lambda: connect_publisher(connection)[0]):
                 say(
                     f"Version {version} of task {task} no longer shows its smallest and largest test values, "

@@ -1,4 +1,8 @@
-"""JSON document of `edgetrain compare --json`."""
+"""JSON document of `edgetrain compare --json`.
+
+The command trains one model in three *ways*: centrally with the clients' batch size, centrally with a larger batch, and
+federated. The classes' docstrings and descriptions are published as its schema.
+"""
 
 from typing import Literal
 
@@ -20,6 +24,7 @@ class CurvePoint(Document):
 class CostItem(Document):
     """One item of a way's cost."""
 
+    # `what` names the service that is paid for, and `arithmetic` is the calculation of `dollars` as text.
     what: str
     arithmetic: str
     dollars: float

@@ -2,6 +2,9 @@
 
 If the data can be read already, the policy also gets their rough size and their KMS keys. The owner is then told what
 the budget and the masks protect, and what the tasks still need.
+
+A *policy* is the TOML file in which a site's owner says what the site allows. A *place* is where a task's data are: a
+folder or a URL. *Masks* hide a site's result within the sum over all sites.
 """
 
 import os
@@ -41,6 +44,9 @@ def write_first_policy(
 ) -> None:
     """Write the policy for an invitation, and the invitation itself if it is not a file.
 
+    `data` has the place of each task's data, and `file` is the policy to write. `data_dir` is the folder of the
+    embedded cloud, in case the site's account is there. `say` gets the sentences for the owner.
+
     `epsilon` is the privacy budget for each example. None takes the invitation's proposal, and False means no budget. A
     function gets the proposal, and returns the budget or None.
 
@@ -73,10 +79,12 @@ def write_first_policy(
         chosen = epsilon
     budget = None if chosen is False else chosen
     check_epsilon(budget)
+    # The policy names the invitation's file relative to its own folder.
     beside = os.path.relpath(saved.absolute(), file.absolute().parent)
     # The policy is made twice. A first one says how to read the data, and the final one adds their sizes and keys.
     text_of = partial(first_policy, invitation, beside, places, epsilon=budget and float(budget))
     policy = policy_of(tomllib.loads(text_of()), "the new policy")
+    # The sizes become `declared_examples`. Only a site in an AWS account has KMS keys to look for.
     sizes = _count_sizes(policy, invitation, file.parent, data_dir, say) if budget else {}
     text = text_of(None if policy.account is None else _data_key(policy, data_dir, say), sizes=sizes)
     try:
@@ -93,6 +101,7 @@ def write_first_policy(
         say(f"The invitation has proposed epsilon {invitation.epsilon:g}.")
     specs = [task.spec for task in invitation.tasks.values()]
     say(f"{budget_words(budget, specs)}.")
+    # Without a budget, a learner such as boosted trees gets exact sums, and `SUMS` warns of that.
     if not budget and any(spec and spec.learner for spec in specs):
         say(f"{SUMS}.")
     for task, invited in invitation.tasks.items():
@@ -135,6 +144,7 @@ def _data_key(policy: SitePolicy, data_dir: Path, say: Callable[[str], None]) ->
     """Return the setting `data_key` for the data as they are. A policy can also be written without access to them."""
     try:
         owner = InAccount(policy, data_dir, None).connection
+        # Only `SAMPLE` objects of each task are looked at.
         return as_setting(key for rules in policy.tasks.values() for key in find_kms_keys(owner, rules, SAMPLE))
     except (EdgetrainError, BotoCoreError, ClientError) as error:
         say(f"Whether the data need a data_key is not known ({error}). `edgetrain site check` finds out.")
@@ -142,7 +152,7 @@ def _data_key(policy: SitePolicy, data_dir: Path, say: Callable[[str], None]) ->
 
 
 def _place(invitation: Invitation, place: str, beside: Path) -> str:
-    """Return the place of a task's data as the policy has it."""
+    """Return the place of a task's data as the policy has it. A relative folder is made relative to `beside`."""
     if invitation.account is not None or "://" in place:
         return place
     folder = from_home(place)

@@ -70,18 +70,21 @@ def notes_on_people(
         yield f"With {setting}, new rows move others between the training and the test set{both}{lack}"
     elif examples is not None and not read.test_last and read.person_column is None:
         yield from _about_equal_inputs(examples)
+    # These two notes concern training without DP-SGD, in which no noise hides the examples of a batch.
     if epsilon is None and rules.order == "seed":
         yield (
             'With order = "seed" the operator chooses each batch, and two runs show it single rows: '
             "remove it, except for tests"
         )
+    # A site accepts batches below `min_group` if the approved task itself has such a batch size.
     elif epsilon is None and spec is not None and get_min_batch_size(rules, spec) < rules.min_group:
         yield f"The task trains on batches of {spec.client.batch_size}, so an update may show a group below min_group"
 
 
 def _describe_protection(spec: TaskSpec | None) -> str | None:
-    """Return what a budget protects in a task of logs or sound."""
+    """Return what a budget protects in a task of logs or sound, or None if that is simply a row or a file."""
     settings = None if spec is None else find_settings(spec)
+    # `by_owners` selects the sentence for data at sites and devices, as opposed to imported data.
     protection = None if settings is None else settings.describe_protection(by_owners=True)
     return None if protection is None else protection.removesuffix(".")
 
@@ -99,6 +102,7 @@ def _for_rows(epsilon: float, delta: float, rows: int) -> str:
 
 def _about_own_items(examples: ClientExamples | None, epsilon: float | None) -> Iterator[str]:
     yield "The rules count the items that the trainer's read returns, not people"
+    # `numbers` has the positions of the training items if these are a subset of what `read` returns.
     if examples is not None and isinstance(examples.x, OwnData) and examples.x.numbers is not None:
         lack = ". The budget does not cover how one item moves others" if epsilon else ""
         yield (
@@ -137,7 +141,8 @@ def _likely_ids(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tuple
         tables = [table for _, table in opened.tables.read(reading, Remarks())]
         # Only a column that every table has exactly once can identify people in all of them.
         names = [name for name in tables[0].names if name and all(one.names.count(name) == 1 for one in tables)]
-        # For each column that looks like ids: an array with the number of rows of each id. Empty cells are left out.
+        # For each column that looks like ids: an array with the number of rows of each id. `with_persons` drops
+        # the rows with an empty cell, and `number_persons` numbers the ids of all tables from 0.
         rows = {
             name: np.bincount(number_persons([with_persons(table, name) for table in tables], name))
             for name in names

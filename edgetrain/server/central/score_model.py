@@ -62,9 +62,12 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
     x, y = _read_examples(stores, index.test)
     with unpacked(stores, training) as trained:
         spec = TaskSpec.model_validate_json((trained.folder / keys.SPEC_FILE).read_bytes())
+        # Add what only the import knows about the data, such as the names of the columns.
         spec = complete_spec(spec, index)
         kept = _keep_earlier_thresholds(stores, training, spec)
         spec = set_thresholds(spec, kept.thresholds)
+        # None says that the model has the classes of `spec`. The other two give each test row's client, for the
+        # confidence intervals and for the results by client.
         measured = measure(trained.folder, spec, x, y, index.test_row_clients, None, index.test_row_owners)
         is_detector = spec.kind == "detection"
         # People correct a detector by its worst images, so these come from the validation set if there is one. The
@@ -133,17 +136,22 @@ def _find_version(stores: RoundStores, task: str, version: int | None) -> Manife
 def _make_quality(
     trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array, index: DataIndex
 ) -> Quality:
-    """Return the exported detector's results on the test set, with those of the job on its training images."""
+    """Return the exported detector's results on the test set, with those of the job on its training images.
+
+    `trained` is the manifest that the job wrote, and `objects` are the true boxes of the test images.
+    """
     training = trained.quality.training if isinstance(trained.quality, Quality) else None
     return Quality(
         task=spec.task,
         model=spec.model,
         min_score=measured.min_score,
+        # The job records a `doubt_score` if it has chosen the thresholds on validation images.
         chosen_on="nothing" if trained.doubt_score is None else "validation",
         test=findings_in(
             measured.found, objects, spec.labels, measured.min_score, index.test_row_clients, index.test_row_owners
         ),
         training=training,
+        # This is the reason why results on the training images are missing: an earlier release ran the job.
         unmeasured="earlier" if training is None else None,
     )
 

@@ -55,6 +55,7 @@ def _count_spared_rounds(run: RunRecord) -> int:
     """Return how many of a run's first rounds never count against its patience."""
     # Some of the first rounds of boosted trees add no tree: they find scales and thresholds, or learn the linear part.
     # So the score need not improve in them.
+    # `is_standalone` means that the model is the learner's own forest, and not a layer of a network.
     has_trees = run.learner is not None and run.learner.is_standalone
     return LAST_ROUND_WITHOUT_TREE if has_trees else 0
 

@@ -47,6 +47,9 @@ def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpe
         if spec.kind == "detection":
             reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
             # The answers are counted at the threshold with which the detector is published.
+            # That is the one chosen on validation images, or else the one from the reports of sites or devices. Without
+            # either, `resolve_threshold` takes the base version's or the default. Its second result, the threshold's
+            # origin, is not needed.
             chosen = last.min_score or (reported or last).min_score
             min_score, _ = resolve_threshold(stores.models, run, chosen, "validation")
         reference = sample_reference(spec, x, infer, min_score)
@@ -57,8 +60,10 @@ def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpe
 def _may_describe(run: RunRecord, index: DataIndex) -> bool:
     """Return whether a run may publish statistics of its test set without noise.
 
-    No epsilon would cover those of clients' data.
+    A run with differential privacy may do so only if the test set is public, because its epsilon would not cover exact
+    statistics of clients' data.
     """
+    # A run with privacy for whole clients has recorded in `origins` whether its metrics come from public data.
     if run.input.privacy is not None:
         return run.origins is not None and run.origins.metrics == "public"
     return not run.is_protected or has_public_test(index)

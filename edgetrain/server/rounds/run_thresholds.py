@@ -1,4 +1,8 @@
-"""The score threshold with which a run's detector is measured at the end, and published."""
+"""The score threshold with which a run's detector is measured at the end, and published.
+
+A detector reports only the boxes whose score reaches its threshold, `min_score`. The *base version* is the one that the
+run started from.
+"""
 
 from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, Manifest, RunRecord
@@ -13,7 +17,8 @@ def resolve_threshold(
 ) -> tuple[float, ChosenOn]:
     """Return a detector's score threshold, and where it comes from.
 
-    It is `chosen`, from the data `where`; or else that of the version that the run started from; or else the default.
+    `chosen` is the threshold that the run has found, if any, and `where` names the data on which it was found. Without
+    one, the base version's is taken ("base"), or else the default ("nothing").
     """
     if chosen is not None:
         return chosen, where
@@ -24,7 +29,8 @@ def resolve_threshold(
 def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, float | None]:
     """Return the base version's score threshold, and its score below which a detection counts as uncertain.
 
-    Both are None if the run is private or has no base version, or if that version lacks either value.
+    Both are None if the run has no base version, or if that version lacks either value. They are also None in a run
+    with privacy for whole clients, which does not inherit thresholds.
     """
     base = run.input.base_version
     if base is None or run.input.privacy is not None:
@@ -39,6 +45,7 @@ def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | N
 
 def read_version_threshold(models: ObjectStore, run: RunRecord) -> float:
     """Return the score threshold of the version that a run only evaluates, or the default if it has none."""
+    # Such a run always has a base version, so the 0 only satisfies the type checker.
     min_score = _find_threshold(models, run.task, run.input.base_version or 0)
     return MIN_SCORE if min_score is None else min_score
 

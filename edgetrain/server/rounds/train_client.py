@@ -6,6 +6,10 @@ why it has none. One client's failure does not stop the others, and a retry skip
 While a client trains, the previous client's update is stored, which mostly means waiting for S3. For this, each
 client's work is a generator that yields once, between training and storing. A large update is stored before the next
 client begins, so that only one is in memory.
+
+A client's *session* opens the stores with only that client's rights. The *cohort* is the record of a round's clients
+and its global model. `stores.measures` collects the function's operational metrics. A client's *state* is what its
+strategy keeps from one round to the next.
 """
 
 import logging
@@ -279,6 +283,7 @@ def _make_update(stores: RoundStores, work: _BatchWork, member: ClientData) -> T
     """Train on the client's examples."""
     x, y = work.programs.read_examples(stores, work.program, member)
     assignment = Assignment(work.terms, member.client, work.cohort.base.sha256)
+    # `last_updates` names each client's last update that has counted, and the state of that update is the valid one.
     state = ClientStates(stores.data, member.client, work.run.run_id).read(work.cohort.last_updates.get(member.client))
     return make_update(
         work.program,

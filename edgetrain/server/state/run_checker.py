@@ -1,4 +1,9 @@
-"""Check a run before its start, with what StartRun does not know: the enrolled devices."""
+"""Check a run before its start, with what StartRun does not know: the enrolled devices.
+
+A *learner*, such as boosted trees, trains from sums over the clients' examples. *Masks* (secure aggregation) hide each
+client's sums, so that only their total can be read. The *keeper* holds the masks, and removes them only from a total of
+enough clients.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -25,7 +30,10 @@ class RunCheckStores(default_devices.TaskStores, Protocol):
 
 @dataclass(frozen=True)
 class RunChecker:
-    """A deployment as a command or a route sees it. `check` is `check_run` with that caller's rights."""
+    """A deployment as a command or a route sees it. `check` is `check_run` with that caller's rights.
+
+    `enrolled` lists the enrolled devices, and `find_site` looks up a site.
+    """
 
     stores: RunCheckStores
     check: Callable[[Mapping[str, Any]], CheckedRun]
@@ -47,11 +55,14 @@ def settle_default_masks(checker: RunChecker, run_input: dict[str, Any], say: Ca
     if checked.masks_note is None:
         return run_input
     if checked.input.secure_aggregation and wanted.devices:
+        # Compare two runs: one with the minimum of clients that masks need, and one as the user gave it. `find_lack`
+        # returns a sentence if the fleet is too small for a run, and otherwise None.
         fewest = MIN_MASKED if checked.keeper is None else checked.keeper.fewest
         masked = checked.input.model_copy(update={"min_clients": max(checked.input.quorum, fewest)})
         find_lack = partial(lack_of_devices, checker.enrolled, checker.stores.tickets, spec=spec)
         if (lack := find_lack(masked)) is not None and find_lack(wanted) is None:
             say(warn_of_plain_sums(f"with masks, {lack}"))
             return run_input | {"secure_aggregation": False}
+    # The input stays as it was given, because StartRun arrives at the same default.
     say(checked.masks_note)
     return run_input

@@ -181,6 +181,8 @@ class DynamoStateTable:
 
         The key of each missing receipt is blocked, so either the receipt or the block is written, never both. Receipts
         therefore need not check the seal: transactions that all checked that one item would cancel one another.
+
+        A block is an item without a row, which is written only if the key is free. Reads treat it as absent.
         """
         self._rows.block([_receipt_key(run_id, round_number, client) for client in missing])
         self._rows.put_item(row_key(row_keys.dynamo_round(run_id, round_number), row_keys.DYNAMO_SEAL))

@@ -2,6 +2,9 @@
 
 After such a run, each client takes a *local step*: it picks the best of the shared model, that model trained further on
 its own examples, and a model trained alone. It needs test examples of its own to choose.
+
+A run's clients are sites, devices, or *imported clients*, whose data are in the deployment. `RunInput.functions` is the
+number of imported clients in a round, because Lambda functions train them.
 """
 
 from collections.abc import Iterator
@@ -27,6 +30,7 @@ def choose_personal_settings(run: RunRecord, spec: TaskSpec) -> ClientSettings:
 
     They are the run's, unless those were chosen for a server's optimizer or for noise. Then they are the task's.
     """
+    # `has_table_defaults` marks a generated network for tables, whose own settings train well without a server.
     if spec.has_table_defaults or run.input.strategy.has_server_optimizer or run.input.example_privacy is not None:
         return spec.client
     return run.client

@@ -24,10 +24,12 @@ def check_resumable(record: RunRecord, given: Any) -> RunInput:
         RunInputDiffers: the input is valid, but differs from the stored one.
     """
     original = record.input
+    # With `stored`, only the input's format is checked, and not the rules for a new run.
     wanted = parse_input(given, stored=True)
     if "max_concurrency" not in wanted.model_fields_set and original.max_concurrency < wanted.max_concurrency:
         # The account's quota may have lowered the default when the run started.
         wanted = parse_input({**given, "max_concurrency": original.max_concurrency}, stored=True)
+    # Unset fields get the values that they had at the run's start, even if the task or its data have changed since.
     wanted = record.fill_defaults(wanted)
     inherited: dict[str, Any] = {
         name: default
@@ -50,6 +52,7 @@ def check_resumable(record: RunRecord, given: Any) -> RunInput:
         raise
     if is_longer:
         check_rounds(wanted)
+        # A learner, such as boosted trees, may have a last round after which its result is final.
         check_learner_rounds(record.learner, wanted.rounds)
     return wanted
 

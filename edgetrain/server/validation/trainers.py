@@ -25,6 +25,7 @@ def check_trainer_settings(run_input: RunInput, spec: TaskSpec) -> None:
         has_effect = spec.trainer.uses_sgd and (setting, value) == ("optimizer", "sgd")
         # With DP-SGD, these two determine the steps that the trainer gets in its parameter `dp_sgd`.
         has_effect |= run_input.example_privacy is not None and setting in ("epochs", "steps")
+        # `unread` returns a sentence that begins with the setting's name if no parameter of `train` receives it.
         if not has_effect and (reason := unread(spec.trainer.takes, setting)) is not None:
             raise InvalidRunInput(f"client.{reason}")
 
@@ -32,7 +33,8 @@ def check_trainer_settings(run_input: RunInput, spec: TaskSpec) -> None:
 def check_corrections(strategy: str, client: ClientSettings, trainer: TrainerSpec) -> None:
     """Raise `InvalidRunInput` if a strategy changes gradients, and the trainer cannot.
 
-    A user's strategy shows that only as it runs.
+    A strategy's *client side* is the part of it that runs at each client. Whether that of a user's own strategy changes
+    gradients shows only when it runs, so it is not checked here. `strategy` is the name for the message.
     """
     client_side = client.strategy
     # A trainer that `counts` loads its data itself, so their number is known only after training. `code` is set if the

@@ -3,6 +3,9 @@
 `Linear` computes a model's last layer from sums over the clients' examples, in place of gradient descent. That works
 only if the model's *head*, the part behind its frozen layers, is one linear layer. Settings for gradient descent would
 have no effect, so they are refused.
+
+The head's input is the *features*, whose shape is `spec.seen`. `RescaledLinear` is `Linear` with what the build has
+found behind the layer: a scale and an offset, or the arithmetic of a forecast.
 """
 
 import sys
@@ -22,6 +25,7 @@ from edgetrain.tasks.base import OF_THE_TASK, Task
 from edgetrain.tasks.files.model_file import GENERATED, ShortTask
 from edgetrain.tasks.kinds import CLASSES, OWN
 
+#: The losses that a task with `Linear` may have. `CLASSES` is softmax cross-entropy, and `OWN` a task's own function.
 LOSSES: Final = (CLASSES, "binary_crossentropy", "mean_squared_error", OWN)
 #: The fields of `run_defaults` that concern only gradient descent, with their values for a single round of sums.
 ONE_ROUND: Final = {"rounds": 1, "momentum": None, "strategy": None, "sampling_rate": None, "fedsgd": None}
@@ -42,6 +46,7 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
     settings = complete_settings(cast("Linear", task.learner), find_settings(spec))
     if is_relative := _gives_relative_forecast(spec, head):
         settings = RescaledLinear(**dict(settings), is_relative=True)
+    # This raises if the learner does not suit the task. It is repeated below if the head rescales its output.
     solved = add_learner(spec, settings)
     remarks = []
     unused = _list_gradient_settings(task)
@@ -82,6 +87,7 @@ def complete_settings(given: Linear, input_kind: InputSettings | None) -> Linear
 
 def _list_gradient_settings(task: Task) -> list[str]:
     """Return the names of the task's settings that only gradient descent would use, formatted for a message."""
+    # A `ShortTask` records in `origins` where each setting comes from, and only its own `client` counts.
     is_short = isinstance(task, ShortTask)
     has_client = task.origins.get("client") == OF_THE_TASK if is_short else bool(task.client.model_fields_set)
     run_settings = [

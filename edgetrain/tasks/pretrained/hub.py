@@ -72,6 +72,7 @@ class HubWeights:
     def _find(self, say: Callable[[str], None], *, fail_fast: bool) -> Path:
         if folder := os.environ.get(FOLDER_VARIABLE):
             return from_home(folder) / self.path
+        # A user whose download has failed is asked to save the file here. Downloads go to the hub client's own cache.
         cached = writable_folder(self.name) / WEIGHTS_FILE
         return cached if cached.exists() else self._download(cached, say, fail_fast=fail_fast)
 

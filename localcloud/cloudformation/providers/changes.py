@@ -27,7 +27,8 @@ class Change(Protocol):
     def bring(self, service: Service, names: Properties, resource: Resource, wanted: Properties) -> Properties:
         """Update the properties that differ, and return the service's response.
 
-        `names` are the parameters that identify the resource.
+        `names` are the parameters that identify the resource. `resource.properties` has the old properties, and
+        `wanted` those of the new template. Only a `Call` passes the response on; the others return an empty one.
         """
         ...
 
@@ -107,6 +108,7 @@ class Items:
         new = self._by_key(wanted)
         old = self._by_key(resource.properties)
         for key in sorted(old.keys() - new.keys()):
+            # Unlike `ask`, `remove` ignores the error for an item that no longer exists.
             service.remove(self.remove, {**names, self.key: key})
         for key, item in new.items():
             if old.get(key) != item:

@@ -3,6 +3,9 @@
 The nodes of all trees are in flat arrays, so a forest travels in a safetensors file like any weights. Clients get it
 from the server, and walk it in C, so `Forest.read` checks every index first. A *score* is one output of the model: a
 logit, or a predicted number.
+
+A *feature* is a number or a category. A category's value is an integer *code*: 0 for an unknown word, then one for each
+known word, and last one for a gap. A split of a category has a *subset*, which marks the codes that go right.
 """
 
 import hashlib
@@ -120,7 +123,10 @@ class Forest:
         return self.roots.searchsorted(nodes, "right") - 1
 
     def hash_trees(self, count: int) -> bytes:
-        """Return a digest of all that determines the scores of the first `count` trees."""
+        """Return a digest of all that determines the scores of the first `count` trees.
+
+        A client uses it to check that the scores which it has cached from an earlier round still hold.
+        """
         end = self.roots[count] if count < len(self.roots) else len(self.left)
         parts = [self.bias, self.roots[:count], self.subsets[: self.subset[:end].max(initial=0) + 1]]
         parts += [getattr(self, name)[:end] for name in BY_NODE]
@@ -135,7 +141,8 @@ class Forest:
     def hash_splits(self, first_tree: int, sizes: Array) -> bytes:
         """Return a digest of the splits that the trees from `first_tree` on had when they had these `sizes`.
 
-        It is empty if the trees are missing or smaller.
+        It is empty if the trees are missing or smaller. A client uses it to check that the nodes which its examples
+        reached in an earlier round are still on their paths. `sizes` has the number of nodes of each tree.
         """
         trees = slice(first_tree, first_tree + len(sizes))
         present = self.count_nodes()[trees]

@@ -33,6 +33,8 @@ class Config:
     def __init__(self, name: str, given: Given) -> None:
         self.name = name
         self._function: Callable[..., Any] = given if callable(given) else lambda: {} if given is None else given
+        # These are the function's parameters that Edgetrain can fill: the settings that a trainer's `train` may take
+        # (`PARAMETERS`), and Flower's two names. The empty tuple says that it gets no positional argument.
         self._takes = parameters_of(name, self._function, (), (*PARAMETERS, SERVER_ROUND, RUN_CONFIG))
         self.parameters = {key: one for key, one in self._takes.items() if key in PARAMETERS}
         # Flower's `server_round` is asked of Edgetrain as `round`. It needs a default, like every such parameter.

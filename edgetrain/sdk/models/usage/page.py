@@ -2,6 +2,10 @@
 
 The page is put together from the paragraphs in `wording.py` and the code in `programs.py`. That code reads `usage.json`
 (`facts.py`), which is written here, too.
+
+The *facts* are the contents of `usage.json`. They have "columns" for a model of tables, "windows" for one of logs, and
+neither for other inputs. A *part* is one answer within the model's flat output, and there is one for each head. A *gap*
+is a missing value.
 """
 
 import json
@@ -50,6 +54,7 @@ def _describe_column_graph(facts: Facts, parts: Sequence[AnswerPart]) -> Iterato
         for one in columns
     ]
     yield _tabulate(("input", "type", "column"), rows)
+    # Each key is a tuple of the kinds of columns that its paragraph applies to.
     yield from (text for kind, text in wording.GRAPH_INPUTS.items() if kinds & {*kind})
     rows = []
     for part in parts:
@@ -87,6 +92,7 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
             channels=_list(windows["channels"]),
             hop=windows["hop"],
         )
+        # The entry "steps" is present only if a forecast advances by whole days or months of the calendar.
         has_months = windows.get("steps") == "months"
         if windows["series_columns"]:
             yield wording.SERIES.format(columns=_list(windows["series_columns"]))

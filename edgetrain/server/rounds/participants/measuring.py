@@ -5,6 +5,9 @@ during either kind of `work`: "train", where it first measures the model that it
 of the final model.
 
 This module does not import NumPy.
+
+With *masks* (secure aggregation), only the sum of the tallies can be read. The masks come from a *keeper* (`Masks`), or
+from secrets between the sites (`PeerMasks`). The *nonce* is a value of the run from which they are derived.
 """
 
 import hashlib
@@ -40,6 +43,7 @@ def wants_metrics(run: RunRecord, number: int, work: str) -> bool:
 
     The initial model is not evaluated.
     """
+    # `is_reported` means that the run asks sites or devices for metrics at all.
     return run.is_reported and (work == "evaluate" or number > 1)
 
 
@@ -64,7 +68,8 @@ def build_measuring_request(
 def select_measuring_receipts(receipts: Iterable[Receipt]) -> list[Receipt]:
     """Return the receipts of the devices whose tallies are summed, sorted by client.
 
-    If too many can evaluate, checksums pick a sample.
+    If more than `limits.MAX_TALLIES` can evaluate, those whose updates have the lowest checksums are taken. That sample
+    is arbitrary, but the same in every retry.
     """
     able = sorted((receipt for receipt in receipts if receipt.can_measure), key=lambda receipt: receipt.sha256)
     return sorted(able[: limits.MAX_TALLIES], key=lambda receipt: receipt.client)

@@ -34,6 +34,7 @@ def is_deep(model: Any) -> bool:
 
 def fused_layers(model: Any) -> list[Any]:
     """Return the layers of a model for which `fused` is used."""
+    # The layers inside recurrent layers are left to Keras, as are subclasses and layers with renormalisation.
     in_cells = {
         id(inner) for layer in layers_within(model) if isinstance(layer, layers.RNN) for inner in layers_within(layer)
     }
@@ -49,7 +50,10 @@ def fused_layers(model: Any) -> list[Any]:
 
 
 def fused(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
-    """Return a function that calls a layer on its last axis. For another axis, and with a mask, it uses `call`."""
+    """Return a replacement for a batch normalisation's `call`, which needs a single operator in training.
+
+    The replacement falls back to the original `call` if there is a mask, or if the layer's axis is not the last.
+    """
 
     def called(inputs: Tensor, training: bool | None = None, mask: Tensor | None = None) -> Tensor:
         if mask is not None or layer.axis not in (-1, len(inputs.shape) - 1):
@@ -113,6 +117,7 @@ class Normalizing:
     def _backward(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
         """Return the gradients of the input, the scale and the offset. TensorFlow's two further results are empty."""
         # TensorFlow passes the last three results of `_forward` on to the gradient, which is how `centred` gets here.
+        # `d` is the gradient with respect to the result. Like `x` it is [batch, height, width, channels].
         d, x, scale, _, variance, centred = inputs
         inverse = tf.math.rsqrt(variance + operation.get_attr("epsilon"))
         of_offset = tf.reduce_sum(d, PIXELS)
@@ -126,7 +131,10 @@ class Normalizing:
         return [of_centred - of_mean * shares, of_scale, of_offset, nothing, nothing]
 
     def _shares_for(self, x: Tensor) -> Tensor:
-        """Return [batch, 1, 1, 1]: the weight that a pixel of each example has in a mean."""
+        """Return [batch, 1, 1, 1]: the weight that a pixel of each example has in a mean.
+
+        Without padding all weights are equal, and the result is a single number.
+        """
         pixels = prod(x.shape[1:-1])
         if self._examples is None:
             return 1 / (x.shape[0] * pixels)
@@ -137,4 +145,5 @@ class Normalizing:
 
 
 def _if_ours(replacement: Replacement) -> Replacement:
+    """Restrict a replacement to the operators of `fused`. Any other is copied unchanged, by `again`."""
     return lambda operation, inputs: (replacement if NAME in operation.name else again)(operation, inputs)

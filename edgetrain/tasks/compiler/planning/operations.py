@@ -3,6 +3,11 @@
 `OPERATIONS` has a function for each, which `walk` calls in place of the operation; the layers' functions use them too.
 The engine has few operators, so most are expressed by others: a sum is a mean times a count, and a slice is a crop. A
 *batch* is a tensor that depends on the examples, unlike a weight or a constant.
+
+A *plan* is the list of the engine's steps for a model. `Builder.add` appends a step and returns its symbolic result,
+and `NoPlan` means that the engine cannot express the model. `shape_of` gives the shape of one example, without the
+batch's axis. The engine sees each example as an *image* of three axes. A *mask* is a batch with only 0 and 1, which is
+how the engine holds booleans; `nonzero` makes one.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -60,6 +65,7 @@ def _pair(plan: Builder, operator: PlannedOperator, first: Any, second: Any) -> 
     batch, *example_shape = (1,) * (1 + len(shape) - len(second_shape)) + second_shape
     if batch != (None if is_batch(second) else 1) or len(example_shape) != len(shape):
         raise NoPlan(f"it joins the shapes {list(first.shape)} and {list(second_shape)}")
+    # `repeated` turns a weight or a constant into a batch of equal examples, and only reshapes a tensor.
     return plan.add(operator, [first, plan.repeated(second, tuple(example_shape))])
 
 
@@ -181,6 +187,7 @@ def _any(plan: Builder, operation: Any, x: Tensor) -> Tensor:
 
 
 def _cast(plan: Builder, operation: Any, x: Tensor) -> Tensor:
+    # The engine has only floats, so a cast adds no step. That is right for float32, and for a mask in any type.
     if operation.dtype != "float32" and not plan.is_mask(x):
         raise NoPlan(f"it converts numbers to {operation.dtype}")
     return x

@@ -128,7 +128,11 @@ def _is_known(network: DetectorGraph, step: Node) -> bool:
 
 
 class _Int8Writer(ModelWriter):
-    """Writes a calibrated network."""
+    """Writes a calibrated network.
+
+    The float network identifies its tensors by number. `_observed` has the range and the channel means that calibration
+    saw for each number, and `_written` the int8 tensor that replaces it. `_levels` has the levels of each int8 tensor.
+    """
 
     def __init__(self, network: DetectorGraph, observed: dict[int, Observed]) -> None:
         super().__init__("input", network.shapes[network.input], "int8", VERSIONS)
@@ -143,6 +147,7 @@ class _Int8Writer(ModelWriter):
             self._written[step.output] = self._step(step)
         logits, boxes = (self._written[number] for number in self._network.outputs)
         rows = self._rows(boxes)
+        # The float file keeps only the local maxima of its map of logits, so this file has to do the same.
         if self._network.only_peaks:
             logits = self._peaks(logits)
         return self.model({BOXES: rows, LOGITS: self._rows(logits)})
@@ -192,6 +197,7 @@ class _Int8Writer(ModelWriter):
         return [x, self.quantised(kernel, scales, axis), self.scaled(offsets, bias_scales)]
 
     def _operand(self, number: int) -> Tensor:
+        """Return the written tensor for a number of the float network. A constant is written now."""
         values = self._network.constants.get(number)
         if values is None:
             return self._written[number]
@@ -226,6 +232,7 @@ class _Int8Writer(ModelWriter):
         return self._result(Operator.SUB, [logits, self._times(gap, STEPS, gaps)], shape, levels, schema.SubOptionsT())
 
     def _rows(self, x: Tensor) -> Tensor:
+        """Reshape a map to [batch, cells, channels], the form of the file's outputs."""
         batch, height, width, channels = x.shape
         shape = (batch, height * width, channels)
         return self._result(Operator.RESHAPE, [x, self.integers(shape)], shape, self._levels[x])
