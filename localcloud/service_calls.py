@@ -25,6 +25,7 @@ def call_service(client: BaseClient, service: str, action: str, parameters: dict
     operation = operation_of(service, action)
     arguments = {} if operation.input_shape is None else to_model(operation.input_shape, parameters)
     try:
+        # botocore's generated methods all call this one, which takes the operation's name from the model.
         answer = client._make_api_call(operation.name, arguments)  # type: ignore[attr-defined]
     except ClientError as error:
         details: dict[str, Any] = dict(error.response["Error"])

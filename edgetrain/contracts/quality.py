@@ -117,6 +117,7 @@ class Quality(Contract):
         It leaves out the classes, of which there may be too many for a manifest.
         """
         classes = {"test": {"classes"}, "training": {"classes"}}
+        # `drop_examples` resets the fields that are marked as describing single examples.
         return {QUALITY: drop_examples(self).model_dump(mode="json", exclude=classes)}
 
 

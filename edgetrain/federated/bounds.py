@@ -30,8 +30,9 @@ def compute_value_bound(name: str, statistics: Collection[str], number_format: N
     They may change by as much as fits into the sums, after weighting by the number of examples.
     """
     if name in statistics:
-        # The sums take a statistic as a whole number of split units, and a rest. That whole number times the examples
-        # may be at most `MAX_WHOLE`, so that the sum over a cohort fits into int64.
+        # A statistic may exceed a weight's bound, so it is summed in two parts: a whole number of *split units* (twice
+        # that bound), and a rest. The whole number times the examples may be at most `MAX_WHOLE`, so that the sum over
+        # all of a round's clients fits into int64.
         return MAX_WHOLE * compute_split_unit(number_format) / examples
     return number_format.max_abs_delta
 
@@ -109,7 +110,8 @@ def check_norm(norm: float, bound: float | None, *, client: str = "", advice: st
 def compute_norm(parts: Iterable[Float32]) -> float:
     """Return the Euclidean norm of all parts, in the model's order.
 
-    All but a tensor's last part have a multiple of `BLOCK` elements.
+    Each part except a tensor's last must have a multiple of `BLOCK` elements. The blocks, and so the result's bits,
+    are then the same whether a tensor is passed whole or in parts.
 
     Squares are exact in float64. They are added block by block with NumPy's sum, not with BLAS,
     whose order depends on the processor.

@@ -1,4 +1,8 @@
-"""Selection of the clients that train in a round, their batches, and the updates of a tile."""
+"""Selection of the clients that train in a round, their batches, and the updates of a tile.
+
+A *batch* is a group of clients here, and not one of examples. A *tile* is the range of a round's updates that one
+function aggregates.
+"""
 
 import hashlib
 import heapq

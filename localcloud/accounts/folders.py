@@ -1,4 +1,8 @@
-"""The data directories of a cloud's accounts: those of additional accounts are in the first account's."""
+"""The data directories of a cloud's accounts: those of additional accounts are in the first account's.
+
+The *first* account is the one that every embedded cloud has; `FIRST` is its id and region. An additional account has
+the directory `accounts/<id>` inside the first one's.
+"""
 
 import json
 import re

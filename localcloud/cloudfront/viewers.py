@@ -1,4 +1,7 @@
-"""Turn an origin's full response into the one for a viewer: conditions, ranges, compression."""
+"""Turn an origin's full response into the one for a viewer: conditions, ranges, compression.
+
+In CloudFront's terms, a *viewer* is the client, and an *origin* is the bucket or server that has the content.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

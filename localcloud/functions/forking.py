@@ -3,6 +3,10 @@
 Starting Python, boto3 and the project's layers takes longer than most functions run.
 A fork server does it once for all functions whose layers have the same files for these modules.
 Each function process is a fork with its own variables, folder, layers and output.
+
+`opt` is the folder with a function's unpacked layers, which is /opt in Lambda. A process's *lifeline* is a pipe whose
+closing ends it. An *order* is a JSON request to a fork server; with `sought`, it asks for the top-level modules that
+the server looked for while it preloaded.
 """
 
 import json

@@ -1,4 +1,8 @@
-"""Read the credentials and the time of a request from its signature, in the header or in a presigned URL."""
+"""Read the credentials and the time of a request from its signature, in the header or in a presigned URL.
+
+A *claim* is what a request says about its sender. This module checks it against the known sessions, and does not verify
+the signature itself.
+"""
 
 import time
 from dataclasses import dataclass
@@ -85,7 +89,7 @@ def _end_of(query: dict[str, str]) -> float | None:
 
 
 def about(request: Request | None) -> dict[str, str]:
-    """Return the condition keys that describe the request."""
+    """Return the keys that the conditions of IAM policies can test about the request, in lower case, with values."""
     now = time.time()
     context = {
         "aws:currenttime": datetime.fromtimestamp(now, UTC).isoformat(timespec="seconds"),

@@ -142,7 +142,8 @@ def _with_origins(text: str, names: Mapping[str, str]) -> str:
 def open_doors(endpoint: str, web: str, host: str) -> Iterator[str]:
     """Serve the web app at `web`, and the cloud's endpoint, to devices on the network.
 
-    Yield the web app's URL for them.
+    `endpoint` and `web` are the cloud's local origins, and `host` is this machine's address on the network. Yield the
+    web app's URL for the devices.
     """
     with TemporaryDirectory() as folder:
         certificate = make_certificate(host, Path(folder))

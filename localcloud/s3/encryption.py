@@ -2,6 +2,9 @@
 
 Bodies are stored unencrypted on this machine.
 The permissions that AWS would check are checked here with the same policies.
+
+`bucket` in `of_bucket` and `version` are moto's records of a bucket and of an object's version. In `needs` and
+`require_key`, `bucket` is a name, and `key` is the object's key and not the KMS key.
 """
 
 from collections.abc import Iterator

@@ -1,4 +1,10 @@
-"""Task tokens, and the tasks that wait for an external response."""
+"""Task tokens, and the tasks that wait for an external response.
+
+A task state can hand out a *token*, and then waits until a caller sends a result or an error with it. The task's
+`Place` is its position in the execution, and the place's *notes* are a JSON object with the task's progress.
+`History.keep` queues a place for the `Journal`, the SQLite file from which executions continue after a restart. An
+execution's *key* is its number in that file.
+"""
 
 import asyncio
 import base64
@@ -13,7 +19,7 @@ from localcloud.stepfunctions.identities import new_id
 from localcloud.stepfunctions.journal import Journal
 from localcloud.stepfunctions.places import Place
 
-#: Note with the token of a waiting task, and note with the response.
+#: The keys, in a place's notes, of the waiting task's token and of the response to it.
 TOKEN: Final = "token"  # noqa: S105 - a name
 ANSWER: Final = "answer"
 

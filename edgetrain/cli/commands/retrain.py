@@ -1,4 +1,8 @@
-"""`edgetrain feedback retrain`: start a central training with the accepted feedback."""
+"""`edgetrain feedback retrain`: start a central training with the accepted feedback.
+
+Feedback is images whose objects were corrected, and that a reviewer has accepted. `edgetrain.cli.groups` turns the
+parameter `as_json` into `--json`, and `deployment` into the options that choose a deployment.
+"""
 
 from typing import TYPE_CHECKING, Annotated
 
@@ -35,6 +39,7 @@ def retrain(
     as_json: bool,
 ) -> None:
     """Train on the imported data and all accepted feedback, and promote the model if it scores well enough."""
+    # None selects a setting's default, so a switch that was not given is passed as None and not as False.
     training_input = {"task": task, "min_feedback": least, "epochs": epochs, "base_version": base_version}
     start_and_follow(
         training_input | {"tune_backbone": tune_backbone or None}, deployment, detach=detach, yes=yes, as_json=as_json

@@ -24,6 +24,7 @@ def check_instances(quotas: Mapping[str, int], instances: Iterable[str]) -> Iter
             yield warn(what, "the quota was not found", "check SageMaker's quotas in the AWS console")
             continue
         found = f"{quota} in the account; the application needs {count}, and {2 * count} during an update"
+        # `MORE` is the beginning of the advice: "request an increase ...".
         remedy = f"{MORE} of `{name_quota(instance)}` to {2 * count}"
         if quota >= 2 * count:
             yield ok(what, found)

@@ -8,6 +8,10 @@ proposed label, in a layout that the readers of training data understand:
 - A window of a log is `NAME.csv`, with the class in a column.
 
 The folder belongs to the owner: no visible file in it is ever changed or deleted.
+
+A *window* is the stretch of a log or a sound that the model answers at once, and a `Follower` reads and writes windows
+of one kind of input. A *sight* is a doubtful box with a tiny copy of its pixels; `Scenes` remembers the sights of
+recently kept images. `scale` converts an image into an upright JPEG of limited size.
 """
 
 import os

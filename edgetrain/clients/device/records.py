@@ -3,6 +3,11 @@
 `Lines` passes complete lines to `Records`. It first waits for the header, which gives the table's layout. After that a
 line is usually a row, but a quoted cell may span several lines. A quote that is never closed must not swallow the rows
 after it, so only its first line is refused.
+
+A *version* is a published model, and the device may switch to another while it reads a table. Its `Form` says which
+columns it expects. A `Reading` has the options for reading the file, such as its encoding; `Form.request` adds the
+form's expectations to the user's options. A `Layout` has what was found in the file: the separator, the header, and the
+line after which the rows begin. `is_last` means that no further lines will follow.
 """
 
 import csv
@@ -47,7 +52,7 @@ class Records:
 
     @property
     def has_begun(self) -> bool:
-        """Return whether the header has arrived."""
+        """Return whether the header was found, or lines that may contain it are pending."""
         return self._layout is not None or bool(self._pending)
 
     @property
@@ -95,7 +100,8 @@ class Records:
         first = self._pending[0][0]
         layout = self._try_layout(reading, names, 0)
         if layout is None:
-            # Between spaces, only the row below shows that a line has columns.
+            # If spaces separate the columns, a header is only recognised with a row below it. So a last line that has
+            # all the expected names stays pending.
             keeps_last_line = not is_last and all(plain(name) in plain(self._pending[-1][1]) for name in names)
             passed = self._pending[: -1 if keeps_last_line else None]
             self._passed = [*self._passed, *passed][:MAX_HEAD_LINES]
@@ -171,7 +177,8 @@ class Records:
             return cells
         if layout.header.is_written and cells[0] in names and sorted(set(cells)) == sorted(names):
             self._order = [*map(cells.index, names)]
-        ordered = copy(cells)  # `JoinedCells` keep their type
+        # `cells` may be `JoinedCells`, a list that also records that a quote spans lines. `copy` preserves that.
+        ordered = copy(cells)
         ordered[:] = [cells[at] for at in self._order] or cells
         return ordered
 

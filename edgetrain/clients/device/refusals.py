@@ -1,6 +1,10 @@
 """Classify why input got no answer.
 
 A message may quote the input and stays on the device; only its cause is reported.
+
+A *source* reads a device's input, such as a file or a camera, and yields *instances*: single rows, images or windows. A
+*version* is the published model that answers them. A *cause* is one of a few fixed words, which the device reports to
+the operator. Names of columns are compared in their `plain` form, which ignores letter case and extra spaces.
 """
 
 from collections.abc import Iterable, Sequence

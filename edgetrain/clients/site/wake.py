@@ -2,6 +2,10 @@
 
 A wake-up carries no work. The courier then asks the API for it. The policy's `wakes_per_day` bounds what the operator
 can make the site's account spend.
+
+The *courier* is the part of a site that talks to the operator's API, and the *policy* has the rules of the site's
+owner. Each wake-up is counted by creating an empty object with its number, which only one process can do. A repeated
+message counts, too.
 """
 
 import hashlib

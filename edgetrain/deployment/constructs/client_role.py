@@ -47,6 +47,7 @@ class ClientRole(Construct):
             ),
             inline_policies={"Grants": iam.PolicyDocument(statements=build_statements(access, storage))},
         )
+        # This grants nothing. It gives the linter cdk-nag the reasons for the wildcards in these rights.
         acknowledge_access(access, self.role, storage)
         # A separate policy, because the function's role and this one refer to each other.
         policy = iam.Policy(

@@ -9,6 +9,7 @@ from botocore.loaders import create_loader
 from botocore.session import Session
 from botocore.utils import parse_timestamp
 
+#: A loader caches the descriptions that it has read, so all sessions share this one.
 DESCRIPTIONS: Final = create_loader()
 
 

@@ -3,6 +3,10 @@
 `Setup` fills a new deployment with its *parts*: the web app, the sample digits and two pretrained detectors. Each part
 arrives as a zip file among the CDK's assets. `Operator` invites the first person who may sign in. Both return a
 sentence that becomes an output of the stack, also if they fail (docs/adr/0011).
+
+`Attempts.run` runs a step within the invocation's remaining time, and may repeat it, so each step has to be safe to
+repeat. It returns None, or the reason for the failure. `translated` turns AWS's errors for a missing object or a
+temporary fault into Edgetrain's; its argument names the resource in their message.
 """
 
 import io
@@ -46,7 +50,10 @@ Clients = Callable[[str], Any]
 
 @cache
 def create_client(service: str) -> Any:
-    """Return a service's client. SageMaker ends a request after a minute itself, and then says why."""
+    """Return a service's client.
+
+    It waits a little longer than the minute after which SageMaker ends a request, so that SageMaker's reason arrives.
+    """
     return client(service, replace(PATIENT, read_timeout=70))
 
 
@@ -138,6 +145,7 @@ class SetupResource:
         if find_index(self._data, SAMPLE_TASK) is None:
             self._notes.append("You use task digits without imported data, so the sample was left out.")
 
+    # The "small" detector is the pretrained one of the task `objects`.
     def _add_small(self) -> None:
         detector = PretrainedDetector.from_entries(self._read_archive("objects"))
         register_small_detector(self._models, self._state_table, detector, logger.info)

@@ -3,6 +3,11 @@
 AggregateTile calls `sum_masked` for each tile. The elements of single updates look random, so unlike plain ones they
 cannot be checked. CloseRound then reads the total through `UnmaskedSum`, which looks like an ordinary partial sum to
 the code that makes the next model.
+
+A *mask* is a random vector that a client adds to its fixed-point update, so that only the sum of many updates can be
+read. An *element* is one masked number, an integer modulo 2^(8 size) that takes `size` bytes; these integers are the
+*ring*. The uint64 arithmetic here may wrap around, which does not change a result in the ring. The *mask keeper* is a
+separate function that computes the sum of the masks from the clients' encrypted seeds.
 """
 
 from collections.abc import Iterator, Sequence
@@ -127,7 +132,8 @@ class UnmaskedSum:
         self.size = partials[0].size
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
-        """Fill `buffer`, which begins and ends between two elements."""
+        """Fill `buffer` with the unmasked sum as int64. `offset` and the buffer's length are multiples of 8 bytes."""
+        # `total` is a view of `buffer`, and `sign_extend` turns its elements into signed integers in place.
         total = np.frombuffer(buffer, "<u8")
         self._partials[0].read_into(offset, buffer)
         for partial_sum in self._partials[1:]:
@@ -137,9 +143,11 @@ class UnmaskedSum:
         if self._masks is None:
             sign_extend(total, self._size)
             return
+        # `view_elements` reads eight bytes for each element, so it needs spare bytes after the last one.
         masks = bytearray(self._size * len(total) + SPARE_BYTES)
         self._masks.read_into(self._size * (offset // 8), memoryview(masks)[:-SPARE_BYTES])
         masking = view_elements(masks, len(total), self._size)
+        # A block stays in the processor's cache between the two operations.
         for start, stop in split_into_chunks(len(total), BLOCK):
             total[start:stop] -= masking[start:stop]
             sign_extend(total[start:stop], self._size)

@@ -1,6 +1,9 @@
 """A version without the names of its sites, for devices and for people without a role.
 
 This module does not import NumPy.
+
+A version's *manifest* lists its files, and its *lineage* is the dictionary in the manifest that records how it was
+trained. A promotion's *audience* is a sentence on who can query the live version, and may name sites.
 """
 
 import json
@@ -41,6 +44,8 @@ def choose_signature_file(stored: bytes, offered: bytes) -> str:
 
 def anonymize_promotion(promotion: RunPromotion) -> RunPromotion:
     """Return the outcome of a run's promotion without the fields that may name sites."""
+    # `anonymous_audience` is missing if the audience names no sites, or if an earlier release wrote the record. The
+    # fallback removes the names from such an earlier wording.
     audience = promotion.anonymous_audience or anonymize_earlier_audience(promotion.audience)
     return promotion.model_copy(update={"audience": audience, "anonymous_audience": None, "cause": None})
 

@@ -4,6 +4,9 @@ Every tile must choose the same updates, on whichever processor it runs, so no o
 delta therefore counts as the integer q = rint(d 2^f), which is split into digits of 20 bits. Matrix products of digits
 are integers below 2^53, which float64 holds without rounding, in whatever order a BLAS adds. The sums over all ranges
 are Python integers.
+
+A *delta* d is one number of an update, f is `fraction_bits`, and a *step* is 2^-f. A *range* is a run of consecutive
+positions in the model, taken from all updates.
 """
 
 from collections.abc import Iterable, Iterator

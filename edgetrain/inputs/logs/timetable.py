@@ -5,6 +5,10 @@ and the labels need no rules for months or weekends (ADR 81).
 
 A *local time* is the seconds since the year 2000 on the clock that a row shows. A *position* is the seconds on the even
 axis. `place_times` converts the first into the second, and `Timetable` finds the date that a forecast is for.
+
+A *log* is a table of readings over time, and the *cutter* divides it into the windows that a model takes. A *step* is
+the time between two samples: `Calendar.rate` is the steps in a second, and `Calendar.size` the days or months of one
+step. A row's `seconds` are its time as the cutter uses it, and identify the row here.
 """
 
 from calendar import monthrange
@@ -19,9 +23,10 @@ from edgetrain.common.text.durations import DAY, MONTH
 from edgetrain.inputs.logs.steps import MONTHS_IN_YEAR, WEEKDAYS, Calendar
 from edgetrain.inputs.tables.dates import START
 
-#: The tolerance, in steps, within which a reading matches the time of a sample.
+#: The tolerance, in steps, within which a reading matches the time of a sample. It is just below a half, so that no
+#: reading matches two samples.
 NEAR: Final = 0.49
-#: So many working days in a row may be holidays.
+#: The most working days in a row that may be holidays.
 MAX_HOLIDAYS: Final = 7
 #: The earlier steps that show on which day of its month a row is due.
 SHOWN_STEPS: Final = 12
@@ -79,9 +84,10 @@ def skips_holidays(calendar: Calendar, ahead: int) -> bool:
 
 
 def find_rows(positions: Array, wanted: Array, step: float, *, or_later: bool = False) -> Array:
-    """Return for each wanted position the nearest of the rising `positions`, or -1 if none is `NEAR`.
+    """Return for each wanted position the index of the nearest of the rising `positions`, or -1 if none is `NEAR`.
 
-    With `or_later`, it is then the first one after some holidays.
+    `step` is in the unit of the positions. With `or_later`, a wanted position without a near row gets the next later
+    row, if that is at most `MAX_HOLIDAYS` steps away.
     """
     if not len(positions):
         return np.full(len(wanted), -1)

@@ -39,7 +39,8 @@ def list_zones(log: Table, place: int) -> set[str]:
 def restore_midnights(local: Array, utc: Array, zones: Sequence[str]) -> Array:
     """Return local times in which each converted midnight of one of the `zones` is that midnight again.
 
-    For example, 23:00 UTC becomes 00:00 of the next day if the task has the zone +01:00.
+    `local` and `utc` have each row's time in seconds, as it is written and in UTC. `zones` are those of the training
+    logs. For example, 23:00 UTC becomes 00:00 of the next day if the task has the zone +01:00.
     """
     offsets = [offset for offset in map(parse_zone, zones) if offset is not None]
     # A row stays as it is if it is at midnight already, or if it is written in one of the task's zones other than UTC.

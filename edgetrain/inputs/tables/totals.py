@@ -60,9 +60,9 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
     first = len(table) - candidates
     for row in range(max(first, 1), len(table)):
         above = np.flatnonzero(~totals[:row])
-        # A word that occurs more often is probably a class. One that occurs only here needs the user's choice, unless
-        # the numbers prove it.
-        totals[row] |= counts[row] <= 2 and _is_statistic(columns, row, above)  # a name, a total
+        # The word may occur twice: once as a name, such as Max, and once for the total. One that occurs more often is
+        # probably a class. One that occurs only here needs the user's choice, unless the numbers prove it.
+        totals[row] |= counts[row] <= 2 and _is_statistic(columns, row, above)
         if not totals[row] and counts[row] == 1:
             totals[row] = _require_choice(table, row, choice, "may be a total, by its word")
     # Finally, a last row without such a word may still be the sum of all others.
@@ -81,6 +81,8 @@ class _NumberColumns:
 
     def __iter__(self) -> Iterator[Array]:
         for place, column in enumerate(self.table.columns):
+            # "codes" are words with digits, such as times and ids, which need not be parsed to know that they are not
+            # numbers.
             if get_content(column) != "codes" and not np.isnan(values := self.table.numbers(place).values).all():
                 yield values
 
@@ -101,6 +103,8 @@ def _ends_with_sum(columns: _NumberColumns) -> bool:
 def _rows_by_word(table: Table) -> Iterator[Array]:
     """Yield the rows of each word of totals in each column."""
     for place, column in enumerate(table.columns):
+        # A column with a known content has only numbers or codes. `words` marks the cells that are neither numbers nor
+        # empty.
         if get_content(column) is None and table.numbers(place).words.any():
             cells, codes = distinct(column)
             yield from (

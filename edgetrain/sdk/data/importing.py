@@ -3,6 +3,10 @@
 `import_task` is behind `edgetrain data import`, `Deployment.import_data` and simulations. It builds the program first,
 because the examples are checked against the model. Storing the data is left to `task_data.py` (a task's own data),
 `client_data.py` (the user's files and arrays) or `client_folders.py` (a trainer that reads for itself).
+
+A task's *program* is its compiled model. The data arrive as a `Split` (how to divide the task's own data among
+clients), a `ClientSource` (the user's files or arrays), or `ClientFolders`. A stored data set's *index* lists its
+files. New runs use the data set and the program that are *current*.
 """
 
 from collections.abc import Callable
@@ -83,9 +87,11 @@ def import_task(
         if model is not None:
             progress(f"Model {model}, because an earlier import named it. --model chooses another.")
         elif isinstance(split, ClientSource):
+            # The source then keeps that version's model, and does not choose one from the data.
             split.earlier_version = _find_pretrained_version(federation, task.name, split.labels)
     task = fit_task_to_data(task, split, model, progress)
     built = built or load_or_build(task, model, progress=progress)
+    # `check_ids` refuses examples with an id for which one of the model's embeddings has no row.
     with counting or nullcontext(stored) as count:
         if isinstance(split, Split):
             index = store_split(federation, task, split, count, built.check_ids)
@@ -109,6 +115,8 @@ def import_task(
     built = with_names(federation.models, task, built, index)
     program, uploaded = store_build(federation, task, built, progress)
     progress(f"Program {built.program_id} " + ("is uploaded." if uploaded else "is already uploaded."))
+    # The program in use is recorded as the previous one, so that the old data keep their program until the next line
+    # makes the new data current.
     use_program(federation.models, program, in_use=program_in_use(federation, task.name))
     make_current(federation.data, index)
     _note_pretrained_coco(federation, task.name, progress)

@@ -3,6 +3,9 @@
 A version is a folder in ModelsBucket, with a manifest that lists the checksum of each file. To *promote* a version
 makes the task's endpoint answer with it. To *roll it out* makes enrolled devices install it. The modules that do the
 work are imported inside the methods, so that a command loads only what it uses.
+
+A *trainer* is a user's own training code, whose versions are served as ONNX files. A version's *interface* is its
+inputs and outputs. The session's `federation` holds the deployment's buckets, state table and outputs.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -210,7 +213,7 @@ class Models:
             raise UsageError(why)
         else:
             files = fetch_version_files(self._session.federation, manifest, list_needed_files(manifest))
-            # A standalone model is a learner's own, such as a forest.
+            # A standalone model, such as a forest of boosted trees, also needs its file of weights to predict.
             if keys.SPEC_FILE in files and parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec).is_standalone:
                 files |= fetch_version_files(self._session.federation, manifest, [keys.WEIGHTS_FILE])
         files = {**files, keys.MANIFEST_FILE: manifest.model_dump_json().encode()}
@@ -371,6 +374,8 @@ class Models:
         check_usable(manifest := self._attach(task, manifest, on_devices=False))
         outputs = session.federation.outputs
         models = session.federation.models
+        # The shared endpoint serves every task that has no endpoint of its own. A deployment with only tasks' own
+        # endpoints is of an earlier release.
         if outputs.shared_endpoint is None and outputs.endpoints:
             raise NotDeployed(
                 "the endpoints are of an earlier release, and would not notice a promotion",
@@ -552,6 +557,7 @@ def _omit_change(warning: str | None, comparison: "Comparison | None") -> str | 
         return warning
     if comparison.interface_change is not None:
         warning = warning.replace(comparison.interface_change.summary, "")
+    # `Models._compare` has shown the comparison's summary only if the version is not worse.
     if comparison.threshold_change is not None and not comparison.is_worse:
         warning = warning.replace(comparison.threshold_change, "")
     return warning.strip()

@@ -1,4 +1,13 @@
-"""JSON documents about federated runs: what was run, planned, verified and reported."""
+"""JSON documents about federated runs: what was run, planned, verified and reported.
+
+They are the output of commands with `--json`, and the source of the schemas in docs/reference/, so users read the
+classes' docstrings and descriptions. A field with `optional` defaults to None, and is then left out of the JSON;
+`exclude_if` leaves a field out on its own condition. `Carried` and `TrainerSettings` bring their descriptions with
+them.
+
+A *trainer* is a user's own training code. A *learner*, such as boosted trees, learns from sums over the examples in
+place of averaged weights. A round is *closed* once its next model and its record `closed.json` are written.
+"""
 
 from typing import Literal
 

@@ -1,6 +1,10 @@
 """The Python names of the commands and options that messages advise, for `rewording.py`.
 
 For example, the option `--min-score` is the keyword `min_score`, and `edgetrain runs list` is `deployment.runs()`.
+
+Messages are written for the command line, and `rewording.py` rewrites them for a user of the Python API. The *running
+call* is the function of that API whose message is rewritten. A *switch* is an option without a value. The values in
+`calls`, and a keyword's `constant`, are Python source text that is only shown and never executed.
 """
 
 from collections.abc import Iterator, Mapping
@@ -113,6 +117,7 @@ def choose_vocabulary(role: Role, parameters: Mapping[str, Parameter]) -> Vocabu
     """Return the words for the messages of a call with these parameters."""
     # Later entries replace earlier ones. Each parameter stands for the option of its name, and one with a boolean
     # default is a switch.
+    # `YOUR_REPORTER` is shown as it is, as a placeholder for the user's own object.
     own = {"--verbose": Keyword("progress", "YOUR_REPORTER")}
     own |= {option: keyword for option, keyword in RENAMED.items() if keyword.name in parameters}
     for name, parameter in parameters.items():
@@ -130,7 +135,7 @@ def _list_operators_keywords() -> dict[str, Keyword]:
 
 
 def _list_spellings(name: str, annotation: Any) -> Iterator[tuple[str, Keyword]]:
-    """Yield each way to type an option of a table, with its keyword."""
+    """Yield each way to type the option that an annotation declares, with its keyword; nothing if it declares none."""
     if (option := option_of(annotation)) is None:
         return
     types = list_types(annotation)

@@ -5,6 +5,9 @@ which the state machine sends. Whatever can be refused is refused here, before a
 
 The step may run twice. So its choices (the data set, the base version, the defaults) go into a record that is written
 once, and the request is always built from the stored record.
+
+A data set's *index* lists its files, and a task's *program* is its compiled model, which `TaskSpec` describes. A
+*channel* is a named input of the job. With `views`, a detector trains on a new random view of each image in each epoch.
 """
 
 import time
@@ -116,7 +119,8 @@ def start_training(
         defaults=program.defaults,
         archive_key=program.archive_key,
         model=program.model,
-        # This function may not ask whether the pretrained detector exists, and that has no thresholds to keep.
+        # `find_live_version` would also look for the pretrained detector, which this function has no right to do.
+        # ScoreModel needs the number if the version was only rolled out, because it may not read roll-outs.
         live_version=find_released_version(stores.models, stores.devices, run_input.task),
         dataset_id=index.dataset_id,
         # SageMaker allows no underscore in a job's name, and no hyphen at its end.
@@ -164,6 +168,7 @@ def _of_program(stores: RoundStores, index: DataIndex, run_input: TrainingInput)
             f"model is {run_input.model!r}: expected {spec.model!r}, for which the images were imported, "
             f"or import them again with `{import_command(run_input.task, index.source)} --model {run_input.model}`"
         )
+    # `frozen_cost` is set if the model's frozen layers are slow. It applies only to the program's own model.
     if program.frozen_cost is not None and run_input.model in (None, spec.model):
         # This raises if ScoreModel could not measure the model on these examples in time.
         check_comparison_time(index, program.frozen_cost, further=index.validation_examples)
@@ -241,7 +246,8 @@ def _channels(
             channel_keys["validation"] = index.pictures.validation_manifest.key
         kind = "ManifestFile"
     else:
-        # The folder is taken from a client's key, because after an erasure it is that of an earlier data set.
+        # The folder is taken from a client's key and not from the data set's id. After a client's data were erased, the
+        # new data set refers to the remaining files in the folder of an earlier one.
         clients = index.clients[0].key.rpartition("/")[0] + "/"
         channel_keys = {"train": clients, "test": index.test.key}
         kind = "S3Prefix"
@@ -301,7 +307,9 @@ def _check_base(
     if program.model is not None and base.model != program.model:
         raise InvalidRunInput(other_model(version, base.model, program.model, index))
     spec = program.spec if isinstance(program, _OfProgram) else None
-    # Only the job can run frozen layers, tune them, or build another model.
+    # The weights can be checked here only against the program's own model, and only if that has no `constants` from
+    # frozen layers. In other cases the job checks them, because only it can run or tune frozen layers, or build another
+    # model. A repeated start has no `spec`, because the first one has made this check.
     if spec is not None and not spec.constants and (run_input.model or base.model) == spec.model:
         # Imported here, so that other trainings start without NumPy.
         from edgetrain.server.state.base_weights import plan_for_version

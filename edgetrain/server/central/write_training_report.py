@@ -15,10 +15,12 @@ from edgetrain.storage.base import find_record
 def write_training_report(stores: RoundStores, jobs: Jobs, request: WriteTrainingReportRequest) -> WrittenReport:
     """Write the report, once.
 
-    There is no report if the execution was refused before a training existed,
-    or if its input names another execution's training.
+    A report needs the training's record and its outcome; without either, the result's `key` is None. The record is
+    missing if the execution was refused before a training existed. The outcome is missing if the input names another
+    execution's training that has not ended.
     """
     training_id = training_id_of(request.execution_name, request.input)
+    # The id may come from an input that was refused, so it is checked before it becomes part of a key.
     if not is_id(training_id):
         return WrittenReport(key=None)
     for name, kind in ((keys.TRAINING_FILE, TrainingRecord), (keys.OUTCOME_FILE, TrainingOutcome)):

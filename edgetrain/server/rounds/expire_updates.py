@@ -30,6 +30,7 @@ def expire_updates(
     cutoff = now - request.days * DAY_SECONDS
 
     def expire(run_id: str) -> int:
+        # `content_of` lists only rounds that still have an update or a partial sum, so `min` always has a value.
         due = {
             number: content
             for number, content in content_of(runs, run_id).items()

@@ -41,7 +41,8 @@ REQUESTS_AT_ONCE: Final = 16
 def choose_run_masks(run_input: RunInput, against: KeeperTerms | str | None) -> Masks | PeerMasks | None:
     """Return a new run's settings for secure aggregation, with a fresh nonce, or None if `against` is None.
 
-    `against` is the mask keeper's terms, or the hash of the peers if sites mask against each other.
+    `against` is the mask keeper's terms, or the hash of the peers if sites mask against each other. The nonce
+    distinguishes the run from others with the same id.
     """
     if against is None:
         return None
@@ -113,7 +114,7 @@ def _read_update_header(stores: RoundStores, receipt: Receipt) -> Header:
 def build_keeper_request_fields(masks: Masks, cohort: Cohort) -> dict[str, Any]:
     """Return the fields common to a round's requests to the mask keeper.
 
-    Version 1 omits the newer fields, which its keeper refuses.
+    A run whose masks have version 1 omits `version` and `masked_bytes`, because a keeper of that version refuses them.
     """
     newer = {"version": masks.version, "masked_bytes": cohort.number_format.masked_bytes} if masks.version > 1 else {}
     return {

@@ -3,6 +3,11 @@
 Average precision covers all thresholds, but users run a detector at one. Its *findings* there are the objects that it
 finds and misses, and its false alarms. EvaluateModel writes them to `quality.json` after the last round, for the
 version's manifest and the run's report.
+
+A *tally* has the counts from one client's own test set. A run `is_protected` if it has differential privacy of either
+kind: `privacy` for whole clients, or `example_privacy` for single examples. If a run `divides_test_set`, one half of
+the test set has chosen its best round, so only the other, `TEST_HALF`, is measured. A client's *session* has
+credentials that can read only that client's data.
 """
 
 from typing import Any, Final
@@ -62,9 +67,12 @@ def record_detector_quality(
             _measure_in_cloud(stores, sessions, _PublishedDetector(stores, program, last), run, index, reported),
         )
     elif may_disclose and reported is not None and reported.findings is not None:
+        # `resolve_threshold` returns the score threshold and its origin. Without a chosen threshold, it falls back to
+        # the base version's, and then to the default.
         quality = _build_quality(
             run, spec, *resolve_threshold(stores.models, run, reported.min_score, "test"), reported.findings
         )
+        # This adds the names of the classes for which the run had no training examples.
         quality = with_lacking_classes(quality, run, index, spec)
         quality = quality.with_client_results(None if run.is_protected else rank_evaluations(reported.clients))
         tested_by = "sites" if run.input.sites else "devices"
@@ -118,6 +126,8 @@ def _measure_in_cloud(
     labels = model.spec.labels
     part = TEST_HALF if run.divides_test_set else ALL_ROWS
     detections_and_truth = model.detect(read_test_set(stores, index.test), part=part)
+    # Both have an entry for each test row, or are empty. `clients` numbers the clients if whole clients are the test
+    # set, and `owners` names the client that each row comes from.
     clients = () if run.is_protected else index.test_row_clients[part]
     owners = () if run.is_protected else index.test_row_owners[part]
     test = findings_in(*detections_and_truth, labels, min_score, clients, owners)

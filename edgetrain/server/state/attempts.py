@@ -32,10 +32,11 @@ class Totals(Contract):
     dollars_by_month: dict[str, float] = Field(default_factory=dict)
     epsilon: float = 0
     newest: tuple[str, ...] = ()
-    #: The last attempt with a version, and the last with the price of a round.
+    #: The sort keys of the newest attempt that has published a version, and of the newest that knows what one round
+    #: costs, with which the next attempt is planned. They are empty if there is none.
     trained: str = ""
     priced: str = ""
-    #: The attempts that were charged last, and the newest of those that have left this list.
+    #: The sort keys of the attempts that were charged last, and the largest key that has dropped out of this list.
     charged: tuple[str, ...] = ()
     charged_before: str = ""
 
@@ -110,7 +111,8 @@ class AttemptStore:
         def change(stored: Attempt | None) -> Attempt:
             if stored is not None and stored.outcome != before.outcome:
                 return stored
-            # A `yardstick` is needed only until the attempt's version is live, so ended attempts are stored without it.
+            # A `yardstick` has what later versions will have to reach. It is needed only until the attempt's version is
+            # live, so a revised attempt is stored without it.
             return after.replace(yardstick=None, ended_at=(stored or after).ended_at)
 
         self.rows.change(row_keys.dynamo_attempts(after.task), make_key(after), Attempt, change)
@@ -147,8 +149,8 @@ class AttemptStore:
         partition = row_keys.dynamo_attempts(task)
         page, after = self.rows.page(partition, Attempt, limit=PAGE_ATTEMPTS, after=known.unread_after or None)
         added = reduce(TaskTotals.add, page, known).model_copy(update={"unread_after": after})
+        # If another caller has changed the row since it was read, that row stays.
         self.rows.change(
-            # If another caller has changed the row since it was read, that row stays.
             row_keys.DYNAMO_ATTEMPT_TOTALS,
             task,
             TaskTotals,

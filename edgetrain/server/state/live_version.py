@@ -2,6 +2,9 @@
 
 That is the version that was promoted last. A task that is only used on devices has no promotion, so its live version is
 the last one whose roll-out has reached all devices.
+
+To *promote* a version makes the task's endpoint answer with it, and to *roll it out* makes devices install it. Without
+`devices`, as in a simulation, only promotions count.
 """
 
 from collections.abc import Mapping
@@ -76,6 +79,9 @@ def choose_base(
     models: ObjectStore, given: Mapping[str, Any], live: int | None, spec: TaskSpec | None = None
 ) -> tuple[dict[str, Any], str]:
     """Choose the version from which a scheduled run starts: the `live` one, unless the input says otherwise.
+
+    `given` is the schedule's input. It stays as it is if it names a version by number, or an `initial_seed` for new
+    weights. `spec` describes the task's current program, and is only needed to recognise a learner.
 
     Returns:
         The run's input; and a remark if it starts from new weights although there is a live version.

@@ -1,4 +1,8 @@
-"""Read the source of a user's strategy."""
+"""Read the source of a user's strategy.
+
+A *strategy* decides how updates become the next model. A user's own is a Python file in ModelsBucket, and `code` in its
+settings is that file's SHA-256. The clients' settings have a `code` only if they run a part of the same file.
+"""
 
 from edgetrain import keys
 from edgetrain.contracts import RunRecord, StrategySettings

@@ -2,6 +2,10 @@
 
 The kernels follow the idea of MiniRocket (Dempster et al. 2021).
 Their thresholds come from a seed, and so reveal no example.
+
+Nothing here is trained. The features feed one last layer, usually that of `Linear`, the learner that solves a linear
+layer from sums over the examples. A channel's *level* is its mean over the window, and its *change* is what remains
+without that mean.
 """
 
 from collections.abc import Sequence
@@ -41,9 +45,14 @@ MIN_RECENT: Final = 16
 def build_network(
     length: int, means: Sequence[float], deviations: Sequence[float], *, trends: float = 0, clip: bool = True
 ) -> Model:
-    """Return the frozen network from [length, channels] to features, which are about as large as 1, or as `trends`."""
+    """Return the frozen network from [length, channels] to features, most of which are about as large as 1.
+
+    `means` and `deviations` standardise each channel. Unless `trends` is 0, features of the window's end are added, and
+    features of its slopes, which are multiplied by `trends`. `clip` chooses between clipping and compressing large
+    readings.
+    """
     window = Input((length, len(means)))
-    # Keras's Normalization would take a deviation below 1e-7 for that number.
+    # Keras's Normalization layer is not used, because it would raise any deviation below 1e-7 to 1e-7.
     x = (window - np.array(means, np.float32)) / np.array(deviations, np.float32)
     x = _clip(x, MAX_DEVIATIONS) if clip else _compress(x)
     level = ops.mean(x, 1, keepdims=True)

@@ -48,6 +48,7 @@ def build_network(samples: int, highest_hz: float) -> Any:
     features = layers.GlobalAveragePooling1D(name="features")(_normalise(x, weights, "layer_norm"))
     model = Model(sound, features, name="backbone")
     model.trainable = False
+    # This attaches the weights' licence notice, and the backbone's name by which a build recognises its layers.
     WHISPER.mark(model)
     return model
 
@@ -78,7 +79,8 @@ def _normalise(x: Any, weights: Weights, name: str) -> Any:
 def _apply_layer(x: Any, weights: Weights, name: str, kind: Any, **options: Any) -> Any:
     """Call a new layer with the published weights of this name, rounded to float16.
 
-    PyTorch has their axes in reverse.
+    `kind` is the layer's class. The weights are transposed, because PyTorch has their axes in the reverse order of
+    Keras's. They are rounded so that a model's file can store them as float16 without a further loss.
     """
     layer = kind(name=name.replace(".", "_"), **options)
     # The call creates the layer's variables, so it has to come before `set_weights`.

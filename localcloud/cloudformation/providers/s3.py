@@ -1,6 +1,12 @@
 """CloudFormation's resource types for buckets and their policies, as rows of `ResourceType`.
 
 The functions convert the properties whose structure differs between templates and S3's API.
+
+Each `Call` names an operation of S3's API and the template's properties that it takes. Its `write` converts them to
+parameters, and its `undo` is called in its place when a template no longer has them. A type's `changes` are the calls
+that update a resource in place; `others` are properties that may change without any call. `attributes` are the values
+of `Fn::GetAtt`, `names` the parameters that identify a resource, and `renamed` maps names in templates to those of the
+API.
 """
 
 from collections.abc import Iterator, Mapping

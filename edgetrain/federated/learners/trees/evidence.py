@@ -3,6 +3,10 @@
 Divide pure noise anywhere: the squared difference of both sides' means, in units of its variance, is 1 on average.
 Whatever a round's mean has above 1 is added to the *evidence*, which fades slowly. So no rows have to be held out.
 Little evidence means much *doubt*, and `Trees(version=2)` then split only for large gains (`growing.py`).
+
+A *score* is one of the model's outputs, each with its own gradient and Hessian of the loss. A *histogram* has the sums
+of these over one leaf's examples for each *bin*, a range of one column's values. A *division* is a candidate split of a
+leaf into two *sides*. The sums are fixed-point integers in steps of 1 / `UNIT`.
 """
 
 from typing import Final
@@ -25,10 +29,10 @@ def measure_excess(side: Int64, whole: Int64, squares: Int64, histogram: Array) 
     """Return by how much some divisions of leaves separate the gradients better than chance.
 
     Args:
-        side: for each division, the sums of one side, laid out like a bin's.
+        side: [divisions, 1 + 2 * scores], the sums of one side of each division.
         whole: the same sums for its whole leaf.
-        squares: the leaf's sums of these gradients' squares.
-        histogram: the histogram that each division comes from. All histograms have the same weight in the mean.
+        squares: [divisions, scores], the leaf's sums of these gradients' squares.
+        histogram: [divisions], the number of each one's histogram. All histograms have the same weight in the mean.
     """
     if not len(histogram):
         return 0.0

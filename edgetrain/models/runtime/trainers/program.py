@@ -6,6 +6,12 @@ call of one of them takes the same steps:
 1. The code is imported anew (`modules.py`), and the random generators are seeded.
 2. The function gets copies of the weights and the data, and the settings that its signature names (`parameters.py`).
 3. Its result is checked and copied, and any error is reported with the user's file and line (`calls.py`).
+
+A *built* program is the other kind: one that Edgetrain has compiled from a Keras model. `spec` is the task's
+description, `task.json`. A trainer either takes arrays, or has `read` and loads its own files; its examples are then an
+`OwnData`. Its *frozen* weights do not learn: they are added to the weights that the code gets, and removed from those
+that it returns. A `Delivery` fetches such files by their checksums. `blamed` converts whatever its block raises,
+including `Misused`, into the given class of error.
 """
 
 import math
@@ -67,7 +73,8 @@ class TrainerProgram:
 
     def __init__(self, body: bytes, spec: TaskSpec, trainer: TrainerSpec, delivery: Delivery) -> None:
         code = self._code = Code.of_program(body, trainer, delivery)
-        code.folder()  # here, because a failed delivery is not the code's fault
+        # The files are fetched and written now, outside `blamed`, because a failed delivery is not the code's fault.
+        code.folder()
         self._frozen = FrozenWeights.delivered(trainer, delivery)
         self.spec = spec
         self._trainer = trainer
@@ -75,7 +82,8 @@ class TrainerProgram:
         # This also imports the packages, which may draw random numbers, before the first call.
         with self._module(ProgramInvalid) as module, blamed("its import", None, self._files, ProgramInvalid):
             self.reads_splits = trainer.reads and SPLIT in read_parameters(module.read)
-            # From the code, because an owner may have allowed only its hash, and not that of task.json.
+            # These are read from the code and not from task.json, because the data's owner may have approved only the
+            # code's hash.
             self._tunable = read_tunable(module)
             self._train_metrics = read_train_metrics(module)
             # `from_flower` marks the `train` that it returns with this attribute.
@@ -147,6 +155,7 @@ class TrainerProgram:
         batches = Batches(len(x), settings, rng, lambda: deadline is not None and clock() >= deadline)
         # A function that takes the setting adds FedProx's term itself.
         mu = 0.0 if "proximal_mu" in takes else settings.proximal_mu
+        # `train` calls `correct` before each step, which adds the strategy's terms to the gradients.
         correct = Correct(base, mu, correction, self._frozen.arrays)
         offered = {
             **plain_values(settings),
@@ -242,6 +251,7 @@ class TrainerProgram:
         with ExitStack() as stack:
             with blamed("its import", None, self._files, kind):
                 module = stack.enter_context(anew(self._code))
+                # A wrapper such as `from_flower` can supply `read` and `metrics` for a file that lacks them.
                 complete(module)
             yield module
 

@@ -2,6 +2,13 @@
 
 This is only the table of declarations; `ApiRoute` explains their fields. The arguments without a name are the method
 and path, the group and the title in the OpenAPI document, the replies, the error codes, and a longer description.
+
+A route's `Function` describes its Lambda function, with its environment `variables` and its `access` to buckets and to
+partitions of the state table. Several rights are shared: `SPENDS` records a device's token as used, so that a change
+cannot be replayed; `PACES` counts the clients that poll; and `CHOOSES_CODES` covers the rows about enrolment codes.
+
+`STORED`, `OF_TASK`, `CHANGING`, `FEEDBACK` and `UPDATE` are groups of error codes. `records=CLIENTS_WORK` exempts a
+route from the record of changes, because a client's regular work has its own rows.
 """
 
 from dataclasses import replace
@@ -328,7 +335,7 @@ ROUTES.update(
         function=rounds.ROUTES["AddUpdate"].function,
     ),
 )
-# Sites have keys like devices, so each route that is only for devices can refuse a site.
+# Sites have keys like devices, but may call only the paths below `OF_SITES`. Devices' other routes refuse a site.
 ROUTES.update(
     {
         name: replace(route, errors=(*route.errors, "not_a_device"))

@@ -1,4 +1,9 @@
-"""`GET /models/{task}/versions`: list the published versions in pages, newest first."""
+"""`GET /models/{task}/versions`: list the published versions in pages, newest first.
+
+A version's *manifest* lists its files and metrics, and its *lineage* records how it was trained. The query's `beside`
+names a version with which each listed one is compared. Only administrators, operators and their scripts see the names
+of sites; other callers get their number.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -29,6 +34,7 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
     rest = [version for version in catalogue.versions(task) if query.next is None or version < int(query.next)]
     page = rest[: query.limit]
     beside = None if query.beside is None else catalogue.manifest(task, query.beside)
+    # `with_attached` returns the manifest with the ONNX files that were added after its publication.
     reply = Versions(
         task=task,
         versions=tuple(
@@ -45,6 +51,7 @@ def _version(catalogue: Catalogue, manifest: Manifest, beside: Manifest | None, 
     It has all of the manifest except where the files are stored. Sites are named only with `names_sites`.
     """
     means = manifest.client_means
+    # What the version's epsilon has to cover, and whether it does.
     conditions = list_version_conditions(manifest)
     comparison = None
     if beside is not None and beside.version != manifest.version:

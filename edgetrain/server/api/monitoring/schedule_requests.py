@@ -15,8 +15,10 @@ def read_scheduled_task(request: Request) -> str:
     Raises:
         RequestRefused: the caller may not change schedules, or the task's name is invalid.
     """
+    # An operator passes both checks. A script needs the scope `release` for the first, and `runs` for the second.
     check_operator(request, "release")
     check_admin(request)
+    # These routes have no query parameters, so this only refuses any that were sent.
     parameters(request)
     if not is_id(task := request.path["task"]):
         raise RequestRefused(f"there is no task {shown(task)}", code="task_not_found")

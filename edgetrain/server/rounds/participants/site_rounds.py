@@ -1,6 +1,10 @@
 """The parts of a round that concern sites: their terms, their work, and the reasons why an update is missing.
 
 It does not import NumPy.
+
+A *site* is an organisation that trains on its own data. Its *job* is the round's terms with a ticket for that site, and
+its *outcome* records how the job has ended, if it has. `Alone` holds the settings for what a site trains by itself
+after the run: a *baseline* from only its own data, or a *personal* model that is fine-tuned from the run's.
 """
 
 import secrets
@@ -64,6 +68,7 @@ def choose_local_baseline(stores: RoundStores, run: RunRecord, rounds: int) -> A
     spec = read_spec(stores, run.task, run.program_id)
     if spec.learner is not None:  # `Linear`, which a site solves for itself without noise
         return Alone(rounds=spec.learner.rounds, settings=spec.client)
+    # A generated network for tables has settings that train well without a server. For others that is unknown.
     return Alone(rounds=rounds, settings=spec.client) if spec.has_table_defaults else None
 
 
@@ -83,7 +88,7 @@ def invite_sites(
         terms: the work, and the sites that are to do it.
         opened: the round's files and deadline.
         first: in the final evaluation, the run's initial weights, from which a site can train a local baseline.
-        counted: each site's last accepted update, which identifies its state.
+        counted: each site's last accepted update, which identifies the state from which the site continues.
     """
 
     def build_job(site: str) -> SiteJob:
@@ -100,8 +105,9 @@ def invite_sites(
         )
 
     jobs = {site: build_job(site) for site in terms.sites}
-    # If all sites are at work, the last answer ends the wait. Otherwise some have answered before or cannot be reached,
-    # and there may be no answer left to come. Any job serves for the check, because all have the same terms.
+    # `hand_out` returns True if all sites are at work, and the last answer then ends the wait. Otherwise some have
+    # answered before or cannot be reached, and there may be no answer left to come. Any job serves for the check,
+    # because all have the same terms.
     if hand_out(site_store(stores), wake, jobs):
         return False
     return is_over(jobs[terms.sites[0]], outcomes_of(site_store(stores), terms))
@@ -113,6 +119,8 @@ def require_same_column_order(task: str, outcomes: Iterable[SiteOutcome]) -> Non
     Raises:
         ColumnsDiffer: the columns' names or order differ between sites.
     """
+    # The sites by `input_order`, a checksum of the columns' names in order. A site sends it only if the task does not
+    # name the columns.
     orders: dict[str, list[str]] = {}
     for outcome in outcomes:
         if outcome.result is not None and outcome.result.input_order is not None:

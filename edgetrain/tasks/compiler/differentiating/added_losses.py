@@ -34,8 +34,8 @@ def filled(x: Tensor, examples: Tensor) -> Tensor:
 def summing(model: Any, own_layers: Sequence[Any]) -> dict[int, list[bool]]:
     """Find out which of the losses that these layers add are sums over the examples, and not means.
 
-    The model is called on a batch, and on the same batch twice over. The result has a flag for each loss, by the `id`
-    of each layer that adds any.
+    `own_layers` are the layers whose `call` a user wrote. The model is called on a batch, and on the same batch twice
+    over. The result has a flag for each loss, by the `id` of each layer that adds any.
     """
     if not own_layers:
         return {}
@@ -90,6 +90,8 @@ def _added(model: Any, own_layers: Sequence[Any], x: Any) -> dict[int, list[floa
 
         return replacement
 
+    # Constant noise makes the calls comparable despite random layers, and the stateless scope keeps them from changing
+    # the model's variables.
     with ExitStack() as stack, constant_noise(), StatelessScope():
         for layer in own_layers:
             stack.enter_context(patch.object(layer, "call", recording(layer, layer.call)))

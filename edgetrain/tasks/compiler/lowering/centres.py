@@ -13,6 +13,9 @@ the loss of an image is the sum over all cells and classes of
 
 and BOX_WEIGHT |b - b*| over the cells with a centre; that of a batch is the mean over its images.
 It is not divided by the number of objects, so that the gradients of a batch's parts add up to the batch's.
+
+A *crowd* is a box around many objects that are not labelled one by one, in which a detection is not punished.
+Conditions are written as arithmetic on masks of 0 and 1, because LiteRT's fast backend has no comparisons.
 """
 
 from dataclasses import dataclass
@@ -65,8 +68,9 @@ class Axis:
 def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Targets:
     """Return the targets on a map of `height` x `width` cells for `objects` [batch, most, 6].
 
-    `edgetrain.models.detection.centres` describes an object's six numbers. If two objects have their centres in one
-    cell, the box of the first counts.
+    `most` is the number of places for objects in an image. An object is its class, then xmin, ymin, xmax and ymax as
+    fractions of the image, and then 1 for a crowd or else 0. If two objects have their centres in one cell, the box of
+    the first counts.
     """
     batch, most = objects.shape[:2]
     # Each of the six numbers becomes a row [1, most * batch], in which object i of all images is at i * batch.
@@ -87,6 +91,8 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
     rows = [height, 1, batch, 1]
     columns = [1, width, batch, 1]
 
+    # These two take object `i` of each image: `of` from a tensor of an `Axis`, and `numbers_of` from one with a row for
+    # each object.
     def of(all_objects: Tensor, i: int, shape: list[int]) -> Tensor:
         return tf.reshape(tf.slice(all_objects, [0, i * batch], [all_objects.shape[0], batch]), shape)
 
@@ -112,7 +118,8 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
 def axis_of(low: Tensor, high: Tensor, extent: int, least_spread: float = 0.0) -> Axis:
     """Return the objects between `low` and `high`, given as fractions of the image.
 
-    `least_spread` of a bump is in cells.
+    `low` and `high` are [1, objects * batch]. `extent` is the number of cells along the axis, and `least_spread` is the
+    smallest standard deviation of a bump, in cells.
     """
     cells = tf.constant(np.arange(extent, dtype=np.float32).reshape(extent, 1))
     # `middle` is in cells. The bump is centred on the cell that contains it, so it is exactly 1 there.
@@ -131,6 +138,7 @@ def axis_of(low: Tensor, high: Tensor, extent: int, least_spread: float = 0.0) -
 
 def is_positive(t: Tensor) -> Tensor:
     """Return 1 where t > 0, else 0."""
+    # `SCALE` is 2^60, so the result is exactly 1 for any t from 2^-60 on.
     return tf.minimum(tf.nn.relu(t * SCALE), 1.0)
 
 
