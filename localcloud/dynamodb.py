@@ -240,6 +240,7 @@ class DynamoDbApi:
         body = request.body()
         with self._lock:
             # The body is parsed only if a conflict is possible, or if this request is to hold items itself.
+            # `WRITING` is the operation TransactWriteItems. `_held` has the items of such transactions in progress.
             items = items_of(operation, body) if self._held or operation == WRITING else []
             if not self._held.isdisjoint(items):
                 return refusal(operation, [item in self._held for item in items])
@@ -254,7 +255,8 @@ class DynamoDbApi:
                 reply = replace(reply, body=[answer])
                 texts = {"request": body.decode(errors="replace"), "answer": answer.decode()}
                 self._record({"operation": operation, "status": reply.status, **texts})
-        # Settle even after a read or an error, because the response may depend on another client's unsaved change.
+        # `settle` waits until all earlier changes are on disk. That is needed even after a read or an error, because
+        # the response may depend on another client's unsaved change.
         self._store.settle()
         return reply
 

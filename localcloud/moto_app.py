@@ -20,12 +20,12 @@ MANAGED_POLICIES: Final = "MOTO_IAM_LOAD_MANAGED_POLICIES"
 #: Environment variables that moto reads on import.
 SETTINGS: Final = {
     "MOTO_ACCOUNT_ID": ACCOUNT,
-    # The front determines the bucket, for all addressing styles.
+    # `front.py`, which routes each request before moto sees it, determines the bucket for all addressing styles.
     "S3_IGNORE_SUBDOMAIN_BUCKETNAME": "true",
     "MOTO_EC2_LOAD_DEFAULT_AMIS": "false",
     # Without this setting, moto accepts any code at the user pools' API.
     "MOTO_COGNITO_IDP_USER_POOL_ENABLE_TOTP": "true",
-    # `cdk bootstrap` attaches some of them.
+    # Load AWS's managed policies, because `cdk bootstrap` attaches some of them to its roles.
     MANAGED_POLICIES: "true",
 }
 #: Number of requests after which moto's lists of all objects ever created are cleared.
@@ -41,11 +41,13 @@ class MotoApplication:
         from localcloud.moto_internals import DomainDispatcherApplication, create_backend_app
 
         class Dispatcher(DomainDispatcherApplication):  # type: ignore[misc] # moto is untyped
-            """moto's class, which lists its package's folders for every request."""
+            """moto's dispatcher with a cache. Without it, moto lists its package's folders for every request."""
 
             get_backend_for_host = cache(DomainDispatcherApplication.get_backend_for_host)
 
+        # moto reads each service's botocore model only once, and without its documentation, which saves memory.
         look_up_once(LeanFiles())
+        # moto's Systems Manager would import its EC2, which takes seconds.
         import_ssm_without_ec2()
         _load_managed_policies_once()
 
@@ -68,6 +70,7 @@ class MotoApplication:
             "PATH_INFO": "/",
             "HTTP_HOST": "localhost",
             "HTTP_AUTHORIZATION": f"AWS4-HMAC-SHA256 {credential}, SignedHeaders=host, Signature=",
+            # moto requires this header to route a request to DynamoDB.
             "HTTP_X_AMZ_TARGET": "DynamoDB_20120810.ListTables",
         }
         self._dispatcher.get_application(environ)

@@ -27,7 +27,11 @@ class TimeIsUp(Exception):
 
 
 class TimeLimit:
-    """Counts the seconds of a job on all its instances; `seconds` is None if there is no limit."""
+    """Counts the seconds of a job on all its instances; `seconds` is None if there is no limit.
+
+    `began` is the `time.time()` at which the job began on this instance. A job has several instances in turn if a spot
+    instance is interrupted.
+    """
 
     def __init__(self, seconds: int | None, began: float) -> None:
         self._seconds = seconds

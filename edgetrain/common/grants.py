@@ -16,7 +16,7 @@ class Objects:
     """Key patterns of one bucket. `*` matches any characters, including slashes.
 
     A role that may read a key also gets `s3:ListBucket` for the same prefixes, because without it S3
-    answers 403 instead of 404 for a missing key. `tells_missing` turns that off.
+    answers 403 instead of 404 for a missing key. `tells_missing=False` leaves that right out.
     """
 
     reads: tuple[str, ...] = ()

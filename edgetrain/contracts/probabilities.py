@@ -18,14 +18,14 @@ from edgetrain.contracts.base import Contract, optional
 THRESHOLDS: Final = "thresholds"
 #: The entry that a version has only if an operator has chosen its thresholds: those that the task had then.
 TASK_THRESHOLDS: Final = "task_thresholds"
-#: The entry with the version from which only the thresholds differ,
-#: and that with the run which has measured the new ones.
+#: A version can be a copy of another with new thresholds. `WEIGHTS_OF` is the entry that names the other version, and
+#: `MEASURED_IN` the one that names the run which has measured the new thresholds.
 WEIGHTS_OF: Final = "weights_of"
 MEASURED_IN: Final = "measured_in"
 #: The entry with the data set whose test set has given the metrics, if that is not the one that was trained on.
 TEST_DATASET: Final = "test_dataset_id"
-#: The entry with the `trades` and the `miscalibration` of a version's assessment.
-#: Earlier releases would refuse them in that.
+#: The entry with the `trades` and the `miscalibration` of a version's assessment, which is the record of its test
+#: results. They must stay out of the assessment's own entry, because earlier releases refuse unknown fields there.
 PROBABILITIES: Final = "probabilities"
 #: A class is rare with fewer than this share of the commonest class's examples.
 RARE: Final = 0.25

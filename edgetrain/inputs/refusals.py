@@ -1,4 +1,9 @@
-"""Report every fault in a predictor's input as `InputInvalid`, and word its message."""
+"""Report every fault in a predictor's input as `InputInvalid`, and word its message.
+
+An *instance* is one item of a prediction's input, such as a row or an image. A `ModelInterface` says what a model takes
+and answers. A `Note` is a string that also has a code. By that code, a caller that knows the input's file can recognise
+a stand-in such as "the input", and word the message again with the file's name.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -20,7 +25,7 @@ TOO_LARGE: Final = "input_too_large"
 WRONG_INPUT_TYPE: Final = "input_type"
 #: The options for a log that a request sets in its query.
 LOG_OPTIONS: Final = ("rate", "time_column")
-#: What a request uses in place of reading options that its query lacks.
+#: For reading options that a query cannot set: what the sender of a request can do instead.
 REQUEST_ALTERNATIVES: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
 #: What messages call an input that has no file's name.
 UNNAMED_INPUT: Final = Note("the input", "unnamed_input")
@@ -38,6 +43,7 @@ def as_input_invalid(image: str = "the image") -> Iterator[None]:
     except TooWide as error:
         raise InputInvalid(str(error), code=TOO_LARGE) from error
     except DataFileInvalid as error:
+        # `read_message` keeps the code of a message that is a `Note`, which `str` would lose.
         raise InputInvalid(read_message(error)) from error
     except PictureInvalid as error:
         raise InputInvalid(
@@ -51,7 +57,10 @@ def name_unnamed_example(row: int) -> Note:
 
 
 def name_request_option(name: str, value: str) -> str:
-    """Return how the sender of an HTTP request would set a table-reading option, for an error message."""
+    """Return how the sender of an HTTP request would set a table-reading option, for an error message.
+
+    If a request has no way to set it, the text names the command that has one.
+    """
     if name in QUERY_READING:
         return f"the query {name}={value}"
     if name in LOG_OPTIONS:

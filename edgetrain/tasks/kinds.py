@@ -3,6 +3,9 @@
 The kinds are classification, multilabel, regression and detection. A task may state its `kind`, its `loss`, both or
 neither, and what it leaves out is derived from the rest. `Task` declares these attributes with `following`, which
 computes a value from the class unless a subclass has set one.
+
+A *trainer* is a task with the user's own training code in place of a Keras model. A *head* is one output of a model
+that has several.
 """
 
 import inspect
@@ -16,10 +19,11 @@ from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_meas
 
 Found = TypeVar("Found")
 
+#: The name of the default loss, which is for exclusive classes.
 CLASSES: Final = "softmax_cross_entropy"
 #: A loss that a task defines as a function, or as a configured Keras object.
 OWN: Final = "own"
-#: Losses of logits that are not probabilities.
+#: Losses that take a model's raw scores, and never convert them to probabilities.
 OF_LOGITS: Final = ("hinge", "squared_hinge", "categorical_hinge")
 #: Keras's name of a loss -> the kind of tasks that it is for.
 #: The binary losses are also for two classes with a single logit.
@@ -60,6 +64,7 @@ class _Following(Generic[Found]):
         self._compute = compute
 
     def __get__(self, task: object, kind: type) -> Found:
+        # Here `kind` is the class on which the attribute is read, and not a kind of task.
         return self._compute(kind)
 
 
@@ -109,6 +114,7 @@ def complaint_about(task: Any) -> str | None:
         return "average_boxes is True: expected it only for a detector"
     if isinstance(task.label_scale, LabelScale) and loss != "mean_squared_error":
         return f"label_scale is for the loss mean_squared_error, and the task has {loss}: remove one of them"
+    # The remaining checks, of the labels and the metrics, do not apply to detectors.
     if task.kind == "detection":
         return None
     if task.kind == "classification" and len(task.labels) == 1:
@@ -149,7 +155,8 @@ def complaint_about(task: Any) -> str | None:
 def kind_of(task: type) -> Kind:
     """Return a task's kind according to its loss.
 
-    Two labels are exclusive classes, unless the task sets `multilabel`.
+    With a binary loss, two labels are taken as exclusive classes. A task that means otherwise states
+    `kind = "multilabel"`, and this default is then not used.
     """
     # The attribute is read without computing its default, because `kind` and `loss` follow from each other.
     loss = inspect.getattr_static(task, "loss")

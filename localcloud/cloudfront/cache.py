@@ -17,7 +17,10 @@ Clock = Callable[[], float]
 
 @dataclass(frozen=True)
 class Kept:
-    """An origin's complete response, as it was when it was stored."""
+    """An origin's complete response, as it was when it was stored.
+
+    `stored_at` and `until`, the end of its freshness, are seconds on the cache's clock.
+    """
 
     status: int
     headers: Mapping[str, str]

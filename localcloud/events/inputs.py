@@ -1,4 +1,4 @@
-"""Build the input of a target: the event, a part of it, a constant, or a filled-in template.
+"""Build the input of an EventBridge rule's target: the event, a part of it, a constant, or a filled-in template.
 
 https://docs.aws.amazon.com/eventbridge/latest/userguide/eb-transform-target-input.html
 """

@@ -1,4 +1,7 @@
-"""Measure the memory and processor time of a function process and its descendants."""
+"""Measure the memory and processor time of a function process and its descendants.
+
+`system.PORTABLE` is true on systems other than Linux, or on request. Linux's /proc is then not read directly.
+"""
 
 import re
 import time
@@ -49,7 +52,7 @@ class Usage:
         return self.seen_bytes
 
     def processor_seconds(self) -> float:
-        """Return the processor time of all running processes, and of the children that the process waited for."""
+        """Return the processor time of the process and its known descendants, with that of their ended children."""
         total = 0.0
         for process in (self._process, *self._family):
             try:

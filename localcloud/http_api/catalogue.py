@@ -141,6 +141,7 @@ def describe_stage(api: Any, stage: Any) -> Stage | None:
 
 def define(api: Any) -> Definition:
     """Convert moto's record of an API to its current definition."""
+    # `list` takes a snapshot of each of moto's dicts, which another request's thread may change meanwhile.
     integrations = {
         integration.id: Integration(
             function=_function(integration.integration_uri or ""),

@@ -136,6 +136,7 @@ class _Granted:
 def _by_resource(question: Question, who: Principal) -> _Granted:
     if question.resource_policy is None:
         return _Granted((), (), ())
+    # `reach` says how a statement names the principal: "direct", "role", "account", or "" if it does not.
     reached = [
         (statement, statement.principal.reach(who))
         for statement in _applying(question.resource_policy, question)

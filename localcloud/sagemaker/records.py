@@ -1,5 +1,7 @@
 """Access moto's records of models, configurations and endpoints.
-test_moto_hooks.py tests the internals that this module uses.
+
+A *configuration* is SageMaker's endpoint configuration. moto's parts are imported inside the functions, because
+importing a service takes up to a second. test_moto_hooks.py tests the internals that this module uses.
 """
 
 from collections.abc import Iterable, Mapping
@@ -33,7 +35,7 @@ def endpoints() -> dict[str, Any]:
 
 
 def enter(endpoint: Any, status: str, reason: str | None = None) -> None:
-    """Set the status that DescribeEndpoint returns."""
+    """Put an endpoint into the status that DescribeEndpoint then returns. `reason` is its FailureReason."""
     from localcloud.moto_internals import utcnow
 
     endpoint.endpoint_status = status
@@ -48,7 +50,10 @@ def use_config(endpoint: Any, name: str, config: dict[str, Any]) -> None:
 
 
 def know_job(name: str, arn: str, tags: Iterable[Mapping[str, str]]) -> None:
-    """Create moto's record of a training job, which its operations on tags require."""
+    """Create moto's record of a training job, which its operations on tags require.
+
+    The embedded cloud runs the job itself, so this stand-in has only the ARN and the tags.
+    """
     _backend().training_jobs[name] = SimpleNamespace(arn=arn, tags=[dict(tag) for tag in tags])
 
 
@@ -58,6 +63,7 @@ def tags_of_job(name: str) -> list[dict[str, str]]:
 
 
 def endpoint_arn(name: str) -> str:
+    """Return an endpoint's ARN, which has its name in lower case."""
     return f"arn:{PARTITION}:sagemaker:{REGION}:{ACCOUNT}:endpoint/{name.lower()}"
 
 

@@ -5,6 +5,10 @@ first. If it cannot, it ends with exit code 1 and a line that gives the reason.
 
 A request passes through these modules: `server` accepts it, `app` and `reading` parse it, `models` finds the task's
 live version, and `pool` runs it on a free `Predictor`.
+
+A container without a task serves the *shared endpoint*, and loads each task's version on demand. A *pool* has the
+predictors of one loaded version. The *counts* are histograms of a version's input and answers, by which WatchFleet
+notices drift. boto3 is imported only if a bucket or a table is set.
 """
 
 import json
@@ -26,7 +30,8 @@ from training_jobs.serve.server import serve_until_stopped
 from training_jobs.serve.settings import Settings, read_settings
 from training_jobs.serve.versions import Registry
 
-#: SageMaker gives up on a container earlier.
+#: How long a container for one task waits for its version to load. This is in effect no limit, because SageMaker gives
+#: up on a container earlier.
 START_SECONDS: Final = 3600
 
 

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 DEFAULT_MINUTES = 60
 
 
+# `edgetrain.cli.groups` supplies `deployment` and `as_json` from the options that commands share.
 def logs(
     function: Annotated[
         str | None,
@@ -40,6 +41,7 @@ def logs(
         for line in lines:
             _print(line, named=function is None)
     except KeyboardInterrupt:
+        # Ctrl-C is the normal way to end `--follow`, and is then not an error.
         if not follow:
             raise
 

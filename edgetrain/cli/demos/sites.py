@@ -34,8 +34,10 @@ if TYPE_CHECKING:
 
 TASK = "tumours"
 ROUNDS = 10
+#: Each hospital's privacy budget, for each patient.
 EPSILON = 8
 STACKS: Final = ("EdgetrainEdge",)
+#: The mask keeper's account.
 KEEPER: Final = "999900009999"
 #: Milan, which the operator has to enable.
 OPT_IN: Final = "eu-south-1"
@@ -50,7 +52,8 @@ TABLE: Final = f"{TASK}/patients.csv"
 OWNERS = "sites"
 TASK_FILE = f"{TASK}.py"
 REPORT = "report.html"
-#: Time for a site's comparison after the run, and the pause between two looks.
+#: After the run, each site compares the shared model with one that it trains on only its own data. These are the
+#: seconds that the demo waits for that, and those between two looks at the site's log.
 COMPARING_SECONDS = 120
 PAUSE = 0.2
 

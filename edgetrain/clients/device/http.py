@@ -56,6 +56,7 @@ class UrllibHttp:
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         timeout = urllib3.Timeout(connect=CONNECT_SECONDS, read=READ_SECONDS)
+        # `pools` returns a function that chooses the pool for a URL, with the environment's proxy if it applies.
         self._open_pools = partial(pools, timeout=timeout, retries=False, maxsize=CONNECTIONS)
         self._pools = self._open_pools()
         self._clock = clock
@@ -119,6 +120,8 @@ def may_be_message(start: int, end: int, size: int) -> bool:
     """Return whether a download from byte `start` to `end` may be a proxy's message, and not a part of the file.
 
     That is so if it ended before the file's `size`, and is shorter than one piece.
+
+    The caller then discards these bytes, so that a resumed download does not continue after an error page.
     """
     return end < min(size, start + PIECE_BYTES)
 

@@ -2,6 +2,10 @@
 
 A site never sends an error's text, which could quote its data. It sends a code, and the operator's side has the
 sentence for it (`REFUSALS`).
+
+With secure aggregation, a site adds a random *mask* to its numbers, so that only the sum over sites can be read. The
+masks are removed by the *mask keeper*, a service in another account, or cancel among the site's *peers*, the other
+sites of the sum. The operator *wakes* a site to make it ask for its work.
 """
 
 from collections.abc import Iterable
@@ -49,8 +53,8 @@ REFUSALS: Final[dict[RefusalCode, str]] = {
     "failed": "the work has failed; its owner finds the cause with `edgetrain site log`",
 }
 
-#: Why a site cannot be woken: it is not there for this account, AWS rejects the account's credentials in its region,
-#: or AWS is away.
+#: Why a site cannot be woken: it no longer exists or does not admit the operator's account, AWS rejects that account's
+#: credentials in the site's region, or Lambda does not answer there.
 Obstacle = Literal["gone", "region", "outage"]
 OBSTACLES: Final[dict[Obstacle, str]] = {
     "gone": "it has left, was removed or is suspended, its stack is gone, or it does not admit this account",
@@ -112,6 +116,7 @@ class SiteOutcome(Contract):
     site: Identifier
     wakes: int = Field(default=0, ge=0)
     is_reachable: bool = True
+    # `exclude_if` leaves a field out of the JSON while it has its default, as `optional` does for None.
     obstacle: Obstacle = Field(default="gone", exclude_if=lambda obstacle: obstacle == "gone")
     region: str | None = optional("The site's, if the obstacle is there.")
     has_asked: bool = False

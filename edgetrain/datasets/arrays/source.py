@@ -1,4 +1,9 @@
-"""Read `.npz` files and LEAF's files as clients' data."""
+"""Read `.npz` files and LEAF's files as clients' data.
+
+Each kind of input has a module with such functions, which callers find through
+`edgetrain.datasets.opening.load_source_module`. A `Folder` is the user's data with the options for reading them, and
+`folder.arrays` are its `.npz` files. LEAF is a benchmark for federated learning, whose data sets are JSON files.
+"""
 
 from collections.abc import Callable, Sequence
 
@@ -10,7 +15,7 @@ from edgetrain.tasks.base import Task
 
 
 def open_source(task: Task, folder: Folder) -> ClientSource:
-    """Return the arrays in a folder."""
+    """Return the reader that yields a folder's examples, client by client."""
     if folder.format(task) == "leaf":
         from edgetrain.datasets.arrays.leaf import LeafSource
 
@@ -19,7 +24,7 @@ def open_source(task: Task, folder: Folder) -> ClientSource:
 
 
 def find_growth(task: Task, folder: Folder) -> Growth:
-    """Return the classes in `.npz` files that the task lacks."""
+    """Return the classes in `.npz` files that the task lacks. LEAF's files are not searched."""
     if folder.format(task) == "leaf":
         return Growth()
     files = map(folder.arrays.read, folder.arrays.names)
@@ -27,7 +32,10 @@ def find_growth(task: Task, folder: Folder) -> Growth:
 
 
 def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int:
-    """Return the number of an owner's examples, and `tell` what was skipped."""
+    """Read and check a device's `.npz` files, and return the number of their training examples.
+
+    `tell` receives sentences about the files that were skipped.
+    """
     count = folder.arrays.load()
     tell(folder.arrays.folder.remarks().sentences())
     return count

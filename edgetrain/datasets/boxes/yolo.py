@@ -1,4 +1,9 @@
-"""Read YOLO's format, in the layouts of Darknet and of Ultralytics: a text file of labels for each image."""
+"""Read YOLO's format, in the layouts of Darknet and of Ultralytics: a text file of labels for each image.
+
+A *description* (`config`) is the `data.yaml` or `obj.data` that names the classes and perhaps the images of each
+*split*: training, validation and test. `texts` reads the text files, and collects *remarks* for the user, each a
+heading with the files that it applies to.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -29,8 +34,11 @@ class YoloFolder(AnnotatedFolder):
     """
 
     kind: ClassVar[str] = "yolo"
+    #: The error for a data set without boxes.
     no_boxes: ClassVar[str] = "the label files are empty: expected a line for each object"
+    #: The remarks about images that are left out because they have no annotations.
     unlabelled: ClassVar[tuple[str, ...]] = (NO_LABELS,)
+    #: Boxes are fractions of the image, and not pixels.
     in_fractions: ClassVar[bool] = True
 
     def __init__(
@@ -45,12 +53,14 @@ class YoloFolder(AnnotatedFolder):
     ) -> None:
         texts = TextFiles(absolute(path if path.is_dir() else path.parent), encoding, classes)
         described = None if path.is_dir() else read_config(absolute(path), texts)
-        # A description may be in a large folder that has little to do with its data.
+        # A description may be in a large folder that has little to do with its data. So the folder is not searched if
+        # the description names the training images.
         files = [] if described and Split.TRAINING in described.splits else list(files_below(texts.folder))
         config = described or find_config(path, files, texts, classes if has_owner else ())
         labels = LabelFiles()
         labelled = LabelledImages()
         splits = find_splits(config, files, labels, texts)
+        # `claim` returns an image's label file or None, and marks the file as used. Calling it twice does no harm.
         if not any(labels.claim(image) for images in splits.values() for image in images):
             raise DataFileInvalid(
                 other_format(texts.folder, YOLO)
@@ -67,6 +77,7 @@ class YoloFolder(AnnotatedFolder):
                 # YOLO records no image size, hence (0, 0): its boxes are fractions.
                 labelled.add(split, image, (0, 0), () if file is None else read_labels(file, config, texts))
         for file in labels.list_unused():
+            # A text file that lists a split's images is not a stray label file.
             if recognise_split_list(file) is None:
                 texts.remark(NO_IMAGE, file)
         # Two numbers with the same name are one class.

@@ -3,6 +3,10 @@
 An image's side is the set that it belongs to: training, validation or test. Its key is a hash of its file, and its
 fingerprint is a thumbnail by which resized or recompressed copies are recognised. One image represents each group of
 copies, and all members use its random draws, so they end up on the same side.
+
+A *draw* is a pseudo-random number from 0 to 1, computed from the file's bytes and a seed. An image is drawn for a set
+if that number is below the set's share. `hold_out` has the share and the seed of the test set. If it `is_apart`, no
+client's sides may depend on another's images, as differential privacy for whole clients requires.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -99,7 +103,11 @@ class ImageGroups:
         return originals
 
     def choose_test(self, sides: Sides, client: str, rows: Array, earlier: Array) -> Mask:
-        """Return which of a client's images are test images, given their `earlier` sides."""
+        """Return which of a client's images are test images, given their sides in `earlier` imports.
+
+        `sides` makes the choice, and is the same object for all clients of one reading.
+        """
+        # With the number of all images, no side depends on how the images are divided among the clients.
         sides.pooled = None if self.is_apart else len(self.keys)
         return sides.choose(self._hold_out, client, self.keys[self._deciding[rows]], self._draws[rows, 0], earlier)
 

@@ -13,7 +13,8 @@ from edgetrain.errors import DataFileInvalid, PictureInvalid
 from edgetrain.inputs.images.decoding import read_own_header, read_pixels, read_thumbnail
 
 USUAL_PIXELS: Final = (0.0, 255.0)
-#: Intact files that are remembered, because a command sorts its folder several times, and a device after each change.
+#: The most intact files that `_check_image` remembers. The same files are checked repeatedly: a command goes through
+#: its folder several times, and a device does so after each change.
 MAX_REMEMBERED: Final = 100_000
 
 
@@ -34,7 +35,7 @@ class ImageSurvey:
     def measure_pixel_range(self) -> tuple[float, float]:
         """Return the lowest and the highest pixel that a model gets from the images.
 
-        One with 8 bits counts as 0 to 255.
+        An image with 8 bits counts as 0 to 255, and is not read.
 
         Raises:
             DataFileInvalid: an image cannot be read.
@@ -73,6 +74,7 @@ def find_damage(path: Path) -> str | None:
     try:
         _check_image(str(path.absolute()), read_version(path))
     except PictureInvalid as error:
+        # If the cause is an error of the system, such as a denied permission, its own text is returned.
         return getattr(error.__cause__, "strerror", None) or str(error)
     except OSError as error:
         return error.strerror or str(error)

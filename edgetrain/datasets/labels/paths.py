@@ -2,6 +2,13 @@
 
 In a pattern, `{class}` and `{client}` stand for those names, `*` for any text, and a list such as `{walk,run}` for one
 of these classes. `{class}_{client}_*` gives `walk_anna_3.csv` the class `walk` and the client `anna`.
+
+A `Found` is a file's path, its split (training, validation or test), and the names of its folders from the top down,
+without that of the split. An *owner* is a client that has a top folder to itself. A `FileLabel` is a class and a
+client, which is empty if the path names none.
+
+Each function returns a `Labelling`, whose arguments are: the value of `--labels-from` that selects it, words that
+complete "The classes are", words that complete "Skipped images", and the labels by path.
 """
 
 import re
@@ -19,6 +26,7 @@ CLIENT: Final = "{client}"
 #: The parts of a pattern that are not plain text. Each further one multiplies the time that a mismatch takes.
 FIELD: Final = re.compile(r"(\{[^{}]*\}|\*+)")
 MAX_FIELDS: Final = 10
+#: A separator is any character other than a letter or a digit.
 SEPARATOR: Final = re.compile(r"[\W_]")
 EXAMPLES: Final = "'{class}_{client}_*' or '*{walk,run}*'"
 
@@ -58,13 +66,15 @@ def label_by_pattern(files: Sequence[Found], pattern: str) -> Labelling:
     for path, _, folders in files:
         name = path.name if pattern.lower().endswith(path.suffix.lower()) else path.stem
         text = unicodedata.normalize("NFC", "/".join([*folders, name]))
-        # The strict form comes first. The loose one also accepts a class or client that contains a separator.
+        # The strict form comes first. The loose one also accepts a class or client that contains a separator, such as
+        # the class `walking_up` if an underscore follows `{class}` in the pattern.
         tried = {word: strict[word].fullmatch(text) or loose[word].fullmatch(text) for word in strict}
         matches = {word: match for word, match in tried.items() if match}
         if not matches:
             continue
         # A path with `walking_up` also matches the class `walking`. That is no conflict, and the longer one counts.
         longest = max(matches, key=len)
+        # `plain` ignores letter case, extra spaces and the Unicode form.
         if any(plain(word) not in plain(longest) for word in matches):
             raise DataFileInvalid(f"{path} has the classes {listed([*matches])}: expected one; rename it")
         fields = matches[longest].groupdict()
@@ -94,6 +104,7 @@ def _compile_pattern(pattern: str, *, is_strict: bool) -> dict[str, re.Pattern[s
         # The parts alternate between plain text and fields.
         if at % 2 == 0:
             return re.escape(part)
+        # The separators among the two characters that touch this field. No name ever contains a slash.
         beside = SEPARATOR.findall(parts[at - 1][-1:] + parts[at + 1][:1]) if is_strict else []
         name = f"[^/{re.escape(''.join(beside))}]+?"
         if part in of_class:

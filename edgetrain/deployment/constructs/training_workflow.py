@@ -11,6 +11,10 @@ docs/adr/0015 has a table of all states.
 Only ids, keys, counts and metrics are passed from state to state. A task passes on its function's reply. Each state
 lists the fields of its request, because contracts refuse unknown fields. In these lists, `$.field` is a field of the
 state's input, and `$$.Field` one of Step Functions' context object.
+
+A key that ends in `.$` takes its value from such a path, as do all fields that pass through `build_payload`. A *batch*
+is a group of clients that one invocation of TrainClient trains. `acknowledge_access` and `acknowledge_resources` give
+cdk-nag, which checks the templates, the reason for a wildcard in a policy.
 """
 
 import json
@@ -93,6 +97,7 @@ class TrainingWorkflow(Construct):
                 f"with an input such as {json.dumps(sample_input(RunInput))}."
             ),
             definition_body=sfn.DefinitionBody.from_chainable(self._build_definition()),
+            # The CDK may not add its own grants. All of them are in `_create_role` and `_allow_executions`.
             role=role.without_policy_updates(),
             tracing_enabled=True,
             # Input and output are not logged: a run's records are in RunsBucket and in the state table.

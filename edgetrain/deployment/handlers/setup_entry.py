@@ -2,6 +2,10 @@
 
 It never raises, because CloudFormation would roll the stack back, or refuse to delete it.
 A failure becomes the attribute `Result`.
+
+`Setup` fills a deployment's buckets with the web app and the example tasks. `Operator` invites the first operator to
+the user pool. `Attempts` runs their steps: it retries each, interrupts it at the deadline, and returns None or the
+reason for its failure. `Clients` is a function that returns a service's boto3 client.
 """
 
 import logging
@@ -51,12 +55,13 @@ def _change_resource(event: dict[str, Any], clients: Clients, attempts: Attempts
     """Do what the event asks for, and return a sentence for the stack's output. `command` is the remedy."""
     properties = event["ResourceProperties"]
     is_deleted = event["RequestType"] == "Delete"
-    # Any other resource is `Operator`. The account is that of the invited person.
+    # Any other resource is `Operator`. Deleting it keeps the invited person's account in the user pool.
     if event["ResourceType"] != SETUP_TYPE:
         return "The account stays." if is_deleted else invite_operator(properties, clients, attempts, command)
     setup = SetupResource(properties, clients)
     if not is_deleted:
         return setup.fill(attempts, command)
+    # CloudFormation deletes only an empty bucket. The files are removed only if the whole stack is being deleted.
     failure = attempts.run(lambda: setup.empty_site(event["StackId"]))
     if failure is not None:
         return f"The web app's bucket was not emptied ({failure}): run `edgetrain web remove`."

@@ -3,6 +3,14 @@
 The aggregator cannot round numbers that it cannot read. So the client itself computes the fixed-point integers of
 `sums/aggregation.py`, and adds its mask to these. The file has one tensor of bytes. Its metadata have the mask's seed,
 encrypted for the mask keeper, or the context that a site shares with its peers.
+
+A *mask* is a stream of pseudo-random integers that is added modulo 2^48 or 2^64, so each masked *element* takes 6 or 8
+bytes. The *mask keeper* is a service in another account that unmasks only sums. Masks among a site's *peers* cancel in
+the sum instead.
+
+`spec.statistics` names the moving means and variances of normalisation layers, which can be too large for the
+fixed-point range. Each is divided by a power of two, the *split unit*, into a rounded quotient, its *whole*, and a
+remainder, its *rest* (`sums/large_numbers.py`). The rest takes the number's place, and the wholes are appended.
 """
 
 from collections.abc import Mapping
@@ -57,6 +65,7 @@ def mask_update(
     client = metadata["client"]
     examples = int(metadata["num_examples"])
     size = number_format.masked_bytes or 8
+    # In a private run, the standard deviation of the noise that the mask keeper adds to the sum.
     noise = number_format.masked_noise
     drawn = draw_mask(
         masks, MaskTarget("update", metadata["run_id"], int(metadata["round"]), client, size, noise), peers
@@ -107,7 +116,7 @@ def quantize_and_mask(
             # Adding `MAGIC` has rounded each float64 to an integer, which is now in its lowest bits. The bits above
             # them are those of `MAGIC` itself.
             integers = numbers.view(np.int64)
-            if size == 8:  # 6 bytes do not include these bits
+            if size == 8:  # an element of 6 bytes keeps only the lowest 48 bits, which are 0 in `MAGIC`
                 integers -= MAGIC_BITS
             _write_masked(masked, integers, first + start, mask, size)
         first += tensor.size

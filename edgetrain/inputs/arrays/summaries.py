@@ -14,9 +14,10 @@ MAX_SINGLE_NUMBERS: Final = 64
 
 
 def summarize(settings: InputSettings, x: Array) -> dict[str, Array]:
-    """Return each number of small examples.
+    """Return the monitored quantities of the examples `x` by name, each with one value for each example.
 
-    Larger ones give their mean and deviation, unless they have the shape of an image.
+    A small example gives each of its numbers. A larger one gives its mean and the logarithm of its standard deviation,
+    or the summaries of an image if it has that shape. `settings` are only passed on to those.
     """
     flat = x.reshape(len(x), math.prod(x.shape[1:]))
     if flat.shape[1] <= MAX_SINGLE_NUMBERS:

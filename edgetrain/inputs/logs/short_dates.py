@@ -1,6 +1,8 @@
 """Short dates: periods without a day, such as `1949-01` and `1990 Q1`, and dates in digits, such as `20210101`.
 
 They are rewritten in ISO 8601, a period as its first day, so that all further code reads them like other dates.
+
+`place` is a column's position in a table. A *gap* is a cell without a value.
 """
 
 import re
@@ -20,7 +22,8 @@ MONTH_NAMES: Final = (
 YEAR: Final = r"(?P<year>[12]\d{3})"
 MONTH_NAME: Final = r"(?P<name>[a-z]{3,9})\.?"
 QUARTER: Final = r"(?:q|qtr|quarter) ?(?P<quarter>[1-4])"
-#: A date in digits. With a time, it is from 1900 on, because today's Unix times begin with 17 or 18.
+#: A date in eight digits. The form that appends a time in digits accepts only years that begin with 19 or 20, because
+#: it would otherwise match today's Unix times, which begin with 17 or 18.
 DIGITS: Final = rf"{YEAR}(?P<month>\d\d)(?P<day>\d\d)"
 #: In turn: 2021010114, 20210101, 202101 and 2021, 1949-01 and 1949M01, 01/1949, Jan 1949, 1949 Jan, 1990Q1,
 #: Q1 1990, 2020-W05.

@@ -3,6 +3,11 @@
 A gap is a cell without a value, and a word is a cell that is neither a gap nor a number. A mark is the decimal mark,
 `.` or `,`. A cell such as `1,5` proves a mark, because it can be read with only one of them, whereas `1,250` proves
 nothing. Most readers call `distinct` first, so that a repeated text is parsed only once.
+
+`Cells` is a column: a NumPy array, or a `PackedColumn`, which keeps a large file's cells as bytes in pieces, with the
+values of plain numbers already parsed. A packed column knows its `content`: "unmarked" for numbers without a mark, "."
+or "," for numbers with that mark, "codes" for words with digits, or None if it is mixed or unknown. `missing` are the
+user's further texts for a gap, in lower case.
 """
 
 import math
@@ -25,13 +30,13 @@ from edgetrain.inputs.tables.packed import Cells, PackedColumn
 
 #: Cells without a value, in the notation of programs and spreadsheets, in lower case.
 GAP: Final = re.compile(r"|[?.-]|--|[-+]?nan|nat|n/?a|n\.a\.|<na>|null|\\n|#(n/a|nv|[a-zäöü]+(/0)?[!?])")
-#: Further ones in a column of numbers. Among words, they are words.
+#: Further texts for a gap, but only in a column of numbers. Among words, they are words.
 NO_NUMBER: Final = ("none", "nil")
 #: Characters that no number has. The letter e is missing, because exponents have it.
 TEXT: Final = re.compile(r"[a-df-zA-DF-Z:/]")
 #: A number that may be a whole one with a thousands separator.
 THOUSANDS: Final = re.compile(r"[-+]?[1-9]\d{0,2}[.,]\d{3}")
-#: The first rows of a large column, which mostly show what it has.
+#: How many rows of a large column are looked at first. They usually show what it contains.
 FIRST_ROWS: Final = 10_000
 #: Models compute in float32, which has no larger number.
 MAX_NUMBER: Final = float(np.finfo(np.float32).max)
@@ -43,7 +48,8 @@ MAX_INDEXED: Final = 2**16
 @dataclass(frozen=True)
 class Numbers:
     """A column's `values`, NaN where a cell has no number, and which cells are `gaps`.
-    `doubt` says why the values may be wrong.
+
+    `doubt` is a message if the decimal mark is ambiguous or inconsistent, so that the values may be wrong.
     """
 
     values: npt.NDArray[np.float64]
@@ -71,7 +77,7 @@ def read_cell_text(cell: Cell) -> str:
 
 
 def spell_number(value: float) -> str:
-    """Return the text of a number as a category or a class. Rounding writes -0.0, which is 0."""
+    """Return the text of a number as a category or a class. Adding 0.0 turns -0.0 into 0.0."""
     return read_cell_text(value + 0.0)
 
 
@@ -108,7 +114,8 @@ def clip_to_float32(values: Array) -> Array:
 def find_too_large(values: Array) -> Array:
     """Return which numbers would be infinite in float32.
 
-    `3.4028235e38`, as its largest one is written, still rounds to that.
+    They are converted, and not compared with `MAX_NUMBER`: the usual spelling of that number, `3.4028235e38`, is
+    slightly larger than it, but still rounds to it.
     """
     with np.errstate(over="ignore"):
         return np.asarray(np.isinf(values.astype(np.float32)))
@@ -160,8 +167,6 @@ def get_content(cells: Cells) -> str | None:
 def find_proven_marks(cells: Cells) -> dict[Mark, str]:
     """Return the decimal marks that a column's cells prove, each with an example (see `proofs`)."""
     content = get_content(cells)
-    # A packed column knows its `content`: numbers without a mark ("unmarked"), numbers with the mark "." or ",", or
-    # words with digits ("codes"). It is None if that is mixed or unknown.
     if content in ("unmarked", "codes"):
         return {}
     # All cells of such a column have the same mark, so the first proof is enough.
@@ -176,6 +181,7 @@ def proofs(cells: Iterable[Cell]) -> dict[Mark, str]:
     for cell in cells:
         if (
             isinstance(cell, str)
+            # Once the point is proven, only a cell with a comma can add anything.
             and ("," in cell or ("." in cell and "." not in cell_by_mark))
             and not TEXT.search(cell)
         ):
@@ -195,12 +201,14 @@ def plain_numbers(cells: Cells, missing: Collection[str], mark: Mark | None = ".
         if cells.content is None or cells.content not in ("unmarked", mark):
             return None
         values = cells.read_values()
+        # Here `codes` are numbers that stand for a gap, such as -999.
         if codes := gap_numbers(missing):
             values[np.isin(values, codes)] = np.nan
         return Numbers(values, np.isnan(values))
     if mark != ".":
         return None
     try:
+        # The kind "T" is NumPy's type for strings of any length.
         values = (np.where(cells == "", "nan", cells) if cells.dtype.kind == "T" else cells).astype(np.float64)
     except (TypeError, ValueError):
         return None
@@ -216,6 +224,7 @@ def parse_numbers(cells: Cells, mark: Mark, missing: Collection[str]) -> Numbers
         # Codes are never numbers, so only the empty cells are gaps, unless one of the user's texts for gaps may be a
         # code, too.
         if cells.content == "codes" and not any(TEXT.search(text) and re.search(r"\d", text) for text in missing):
+            # Cells are padded with zero bytes, so one that begins with a zero byte is empty.
             gaps = np.concatenate([view_bytes(part)[:, 0] == 0 for part in cells.read_parts()])
             return Numbers(np.broadcast_to(np.nan, len(cells)), gaps)
     different, codes = distinct(cells)
@@ -241,7 +250,7 @@ def number_with_mark(cell: Cell, mark: Mark) -> float | None:
     if isinstance(cell, str) and TEXT.search(cell) and cell.strip().lower() not in BOOLEANS:
         return None
     if isinstance(cell, str) and (mark == "." or "." not in cell):
-        try:  # ten times as fast
+        try:  # `float` is ten times as fast as `number_in`
             value = float(cell if mark == "." else cell.replace(",", "."))
         except ValueError:
             return number_in(cell, mark)

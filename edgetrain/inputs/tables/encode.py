@@ -2,6 +2,14 @@
 
 This is the `InputEncoder` of tables. Each row is encoded without regard to the others, so its answer is the same in any
 batch (ADR 54). A file is read in pieces, so it may be larger than the memory.
+
+`Encoder.form` is what the task expects of a table: `columns` encodes the inputs, `learned` names the columns with
+labels, and `heads` are the outputs of a model that has several. `form.request` adapts the user's reading options to a
+prediction. `form.align_new_rows` renumbers the columns of a table without a header, if it lacks the label column that
+the training data had.
+
+In messages, `where` names the input, and `words` spells an option as the caller would give it, for example as a flag or
+in a query. A table's `notes` are remarks for the user, each with the name of its table.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -51,7 +59,7 @@ class Encoder(InputEncoder):
     form: Form
 
     def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
-        """Return the tables, then JSON, arrays and other text."""
+        """Group a folder's files by format, in order of preference: tables, JSON, arrays, and `.txt` files."""
         return [
             select_endings(files, *endings) for endings in ({*ENDINGS} - {TEXT}, JSON_ENDINGS, ARRAY_ENDINGS, [TEXT])
         ]
@@ -91,6 +99,7 @@ class Encoder(InputEncoder):
             return super().encode_raw(inputs, words)
         if isinstance(inputs, TableFile):
             return self._encode_pieces(str(inputs.path), self._read_pieces(inputs, columns), columns, words)
+        # The list makes a table in memory be encoded now, so its errors are raised by this call.
         return iter([*self._encode_pieces(inputs.where, [inputs], columns, words)])
 
     def _encode_pieces(
@@ -103,11 +112,13 @@ class Encoder(InputEncoder):
         notes = PieceNotes()
         held: EncodedInputs | None = None
         for piece in pieces:
+            # Encoding appends notes, so it works on a copy of the list.
             table = replace(piece, notes=[*piece.notes])
             if len(table):
                 if held is not None:
                     yield held
                 with as_input_invalid(), worded(words):
+                    # With `alone`, each row is read as it would be without the others.
                     held = EncodedInputs(columns.encode(table, alone=True), table=table)
                     # A note names the columns that are neither inputs, nor ignored on purpose, nor labels.
                     learned = (*self.form.learned, *(head.name for head in self.form.heads))
@@ -118,12 +129,14 @@ class Encoder(InputEncoder):
         yield replace(held, notes=tuple(notes.list_sentences()))
 
     def _read_pieces(self, file: TableFile, columns: Columns) -> Iterator[Table]:
+        """Yield a file's rows as tables that are small enough for `BATCH_NUMBERS`."""
         reading = self.form.request(file.origin.reading or Reading())
         # The rows of a batch. Each takes its inputs, and for its answers the memory of eight numbers for each label.
         size = max(BATCH_NUMBERS // (columns.width + 8 * len(self.form.labels)), 1)
         try:
             with as_input_invalid():
-                # A total shows only in the light of all rows.
+                # The user wants rows with totals skipped. Such a row can be recognised only by comparing it with all
+                # others, so the file is then read whole.
                 tables: Iterable[Table]
                 if reading.totals == "skip":
                     tables = [read_table(file.path, reading)]
@@ -152,6 +165,7 @@ def build_table(
 
     Messages call each object a `unit`, and count from `first`.
     """
+    # [columns, rows], because a `Table` stores its cells by column.
     cells = np.empty((len(names), len(instances)), object)
     wanted = {*names}
     unused_keys = dict[str, None]()

@@ -15,7 +15,8 @@ MAX_EXPONENT = 30.0
 def decode_boxes(encodings: npt.NDArray[Any], anchors: Float64, decoder: SsdDecoder) -> Float64:
     """Return boxes [n, 4] (xmin, ymin, xmax, ymax as fractions of the image, clipped at its edges).
 
-    `encodings` and `anchors` are [n, 4] with y before x: the centre is moved by `encoding / centre_scale` anchors,
+    `encodings` and `anchors` are [n, 4]: the centre's y and x, the height and the width. An anchor is a fixed
+    reference box, in fractions of the image. Its centre is moved by `encoding / centre_scale` times its size,
     and height and width are the anchor's times exp(encoding / size_scale).
     """
     raw = encodings.astype(np.float64)

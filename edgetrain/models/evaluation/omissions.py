@@ -3,6 +3,14 @@
 Owners skip examples that they cannot use: those without a label, unreadable ones, and those of classes that the task
 lacks. The server sees only their counts (`Omissions`). Lacking classes make the figures misleading, so they become a
 caveat and a warning. The other reasons become remarks.
+
+An *owner* is a site or a device, and `tested_by` is "sites" or "devices" if they have measured the model. A `Verdict`
+is the judgement of a model that the user sees. A *caveat* qualifies its figures, and a *remark* only informs.
+
+In `Omissions`, `used` counts what the owners train or test on, in the `unit`. `other_classes` counts what they have
+left out because the task lacks its class. `wrong` are the test examples among these, which count as wrong answers in
+all metrics except the loss and those named in `uncorrected`. `owners` have reported their counts, and `unknown_owners`
+have not.
 """
 
 from edgetrain.common.text.figures import counted, format_percent, name_metric
@@ -71,6 +79,7 @@ def list_omission_remarks(results: ModelResults | None, task: str, *, is_noisy: 
     Another sentence says if counts are unknown. `is_noisy` is whether sites have added noise to their results.
     """
     if results is None or results.tested_by not in ("devices", "sites"):
+        # No results from owners are at hand. Noisy metrics still show that sites have measured the model.
         return (describe_unknown_omissions("the sites"),) if is_noisy else ()
     omissions = results.omissions
     owners = results.tested_by

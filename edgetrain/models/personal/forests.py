@@ -3,6 +3,13 @@
 A forest's scores are linear in the values of its leaves. So with one feature for each leaf, a ridge regression can fit
 all these values again (`refitting.py`). Before that, the forest gets a few random trees and linear terms from the
 client's examples, for patterns that the shared trees cannot express.
+
+A *term* is a feature of the forest's linear part: the constant 1, an indicator of one category, or one number within a
+range. `values` [examples, features] are the inputs as the trees see them, with NaN for a missing number. A model's
+*scores* are its logits or predicted numbers.
+
+The result is a set of `Candidates`: three forests with the same trees, and the proportions (`REFITTED_SHARES`) in which
+their values are mixed. `contest.py` chooses among the mixtures.
 """
 
 from dataclasses import dataclass, replace
@@ -52,6 +59,7 @@ class _LeafDesign:
     nodes: int
 
     def compute_gram(self, rows: Array) -> Float64:
+        """Return the inner products [rows, rows] of these examples' features."""
         # Two examples gain a tree's squared scale if they reach the same leaf in it.
         gram = self.terms[rows] @ self.terms[rows].T
         for scale in np.unique(self.scales):
@@ -63,12 +71,14 @@ class _LeafDesign:
         return gram
 
     def multiply(self, weights: Float64) -> Float64:
+        """Return the matrix of features times `weights`, as [examples, n]."""
         # The weights are [features, n]: first those of the terms, and then those of the nodes.
         of_terms, of_nodes = np.split(weights, [self.terms.shape[1]])
         of_leaves = np.stack([self.scales @ one.take(self.reached) for one in of_nodes.T], 1)
         return np.asarray(self.terms @ of_terms + of_leaves)
 
     def project(self, values: Float64) -> Float64:
+        """Return the transposed matrix of features times `values` [examples, n], as [features, n]."""
         # For each node, the sum of the scaled values of the examples that reach it.
         of_nodes = [
             np.bincount(self.reached.ravel(), np.outer(self.scales, one).ravel(), self.nodes) for one in values.T
@@ -85,10 +95,12 @@ def continue_forest(
     forest = learner.read_forest(shared)
     values = encode_features(learner.features, examples.x)
     targets = examples.targets - examples.targets.mean(0)
+    # These targets only guide the choice of terms and splits. Standardised, all predicted numbers count equally.
     if spec.kind == "regression":
         targets /= np.where(targets.std(0) > 0, targets.std(0), 1)
     terms, factors = _choose_terms(learner, forest, values, targets)
     rows = rng.permutation(len(values))[:MAX_GROWING_EXAMPLES]
+    # The added trees' leaves are 0, so `grown` still answers as the shared forest does.
     grown = add_random_trees(forest, values[rows], targets[rows], rng)
     is_category = np.array([one.categories > 0 for one in learner.features])
     # `walk` adds the trees' values to `scores`. With the bias and the linear part, they are the shared model's scores.
@@ -105,10 +117,14 @@ def continue_forest(
         np.repeat([(1 - OWN_TREES) / shared_trees, OWN_TREES / max(added_trees, 1)], [shared_trees, added_trees])
     )
     design = _LeafDesign(terms.compute_terms(values).T * factors, reached, scales, len(grown.left))
+    # The correction is added to the shared scores, and the replacement is fitted to the labels without them.
     correction, replacement = refit(spec, design, examples, scores, len(forest.bias))
-    # The further trees and terms have seen the labels, so they would find a difference at every client.
+    # `difference` measures, in standard errors, how much a correction helps this client on examples that it was not
+    # fitted to. It uses only the shared trees and the constant: the further trees and terms have seen the labels, so
+    # they would find a difference at every client.
     of_shared = replace(design, terms=design.terms[:, :1], reached=reached[:shared_trees], scales=scales[:shared_trees])
     difference = measure_difference(spec, of_shared, examples, scores)
+    # [nodes, 1]: the scale of each node's tree, which converts a fitted weight to a leaf's value.
     by_node = scales.repeat(grown.count_nodes())[:, None]
     if forest.linear is not None:
         # The first of the new terms is the constant, which the forest has already. `make_model` adds its weight to the

@@ -2,6 +2,9 @@
 
 Batches are faster, but might round differently, or might not work for a model. So a sample of each call's rows is
 compared with the model's own answers. After any difference or error, the caller goes back to one row at a time.
+
+`spec.is_standalone` means that the model is a learner's own, such as a forest, and not a network. A forest's batches
+are computed from its weights, by code that imitates the exported file.
 """
 
 import logging
@@ -21,8 +24,9 @@ from edgetrain.models.runtime.frozen_model import FrozenModel
 
 #: Fewer rows do not repay the preparation.
 MIN_ROWS: Final = 1000
-#: The rows of each call that are compared with the model's own answers, and those that are computed at once.
+#: How many rows of each call are compared with the model's own answers.
 CHECKED_ROWS: Final = 32
+#: The rows in one batch, for a network and for a forest.
 NETWORK_ROWS: Final = 256
 FOREST_ROWS: Final = 2048
 
@@ -50,7 +54,8 @@ class RowBatches:
             checked = np.linspace(0, len(x) - 1, CHECKED_ROWS).astype(int)
             single = [self._model.run(x[row], self._output) for row in checked]
             self._is_usable = len(outputs) == len(x) and np.array_equal(outputs[checked], single)
-        except (OSError, ValueError, RuntimeError, EdgetrainError) as error:  # a faulty row fails again, by its name
+        except (OSError, ValueError, RuntimeError, EdgetrainError) as error:
+            # No error is lost: a faulty row fails again when the caller runs it singly, and the error then names it.
             logger.info("The model answers row by row: %s", error)
             self._is_usable = False
         return outputs if self._is_usable else None
@@ -65,5 +70,6 @@ class RowBatches:
         from edgetrain.models.runtime.learners import load_learner
 
         if not isinstance(learner := load_learner(self._spec), TreesLearner):
+            # This is a `RuntimeError`, so `run` catches it and returns None.
             raise NotImplementedError("only networks and trees take batches")
         return learner.imitate_export(decode((self._folder / keys.WEIGHTS_FILE).read_bytes()))

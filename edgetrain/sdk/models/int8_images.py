@@ -1,6 +1,10 @@
 """Choose the images on which a detector is calibrated for int8, and others on which it is measured.
 
 They are the task's imported images, or those of a user's folder.
+
+*Calibration* runs the model on typical images, to find the range of each activation for its 8-bit scale. A test set is
+a pair: images [n, height, width, 3], and their objects [n, objects, 6]. An object has its class first, which is
+negative in an unused row. `make_reader_task` makes a stand-in for the task from its `spec`, for the readers of data.
 """
 
 from collections.abc import Iterator, Sequence
@@ -59,10 +63,13 @@ def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec)
             f"images: {REMEDY}"
         )
     dataset_id = lineage.get("dataset_id")
+    # An index lists the files of an imported data set. The first one that is usable and has the version's classes is
+    # taken.
     indices = (
         dataset_id and find_record(data, keys.dataset_index(manifest.task, dataset_id), DataIndex),
         find_index(data, manifest.task),
     )
+    # An index `is_retired` if some of its files may have been erased or deleted.
     index = next(
         (one for one in indices if one and one.clients and not one.is_retired and one.labels == spec.labels), None
     )
@@ -82,7 +89,10 @@ def own_images(path: Path, spec: TaskSpec) -> Images:
     Raises:
         DataFileInvalid: it has no images, or a file is invalid.
     """
+    # With an `owner`, whose name does not matter, all images belong to one client. No test or validation images are
+    # drawn, so only the folder's own splits count.
     folder = open_folder(path, FolderOptions(owner="pictures", hold_out=HoldOut(0.0), validates=False))
+    # For a detector, these are the formats of annotations that the folder has.
     if folder.formats(make_reader_task(spec)):
         return _with_boxes(folder, spec)
     if not folder.image_files:

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.session import Session
 
 
+# The decorator rewrites the commands that messages suggest as the corresponding Python calls.
 @word_for_python()
 class Privacy:
     """Differential privacy over all runs on a task's data (docs/privacy.md). A run is private with `epsilon=`."""

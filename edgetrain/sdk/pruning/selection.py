@@ -1,4 +1,8 @@
-"""Which items the user wants to delete: by kind, age and number, or by name."""
+"""Which items the user wants to delete: by kind, age and number, or by name.
+
+Every item is deleted unless it has a reason to stay (`Item.why`). A *stray file* is a file in a task's archive that the
+task's code does not name.
+"""
 
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
@@ -13,6 +17,7 @@ from edgetrain.sdk.pruning.documents import Kind
 #: Only on request, because finding these files means downloading all of a task's archives.
 STRAY_FILES: Final = "stray-files"
 KINDS: Final = tuple(f"{kind}s" for kind in get_args(Kind) if f"{kind}s" != STRAY_FILES)
+# A `Note` is a string with a code, by which other modules recognise this reason.
 UNCONFIRMED: Final = Note("its deletion was not confirmed", "deletion_unconfirmed")
 #: An item's task, kind and id.
 Name = tuple[str, Kind, str]
@@ -48,7 +53,15 @@ class Item:
 
 @dataclass(frozen=True)
 class Selection:
-    """The arguments of `Deployment.prune`. If `confirmed` is set, all other items stay.
+    """The arguments of `Deployment.prune`.
+
+    Attributes:
+        now: the time from which ages are counted.
+        older_than: the least age of a deleted item, in days.
+        keep: how many of a task's newest items of each kind stay.
+        only: the kinds that may be deleted, in the plural.
+        runs: the ids of runs to delete, in place of an age or a number.
+        confirmed: None for the preview. Afterwards, the items that the user has agreed to delete; all others stay.
 
     Raises:
         UsageError: an argument is invalid, or nothing is selected.
@@ -93,6 +106,7 @@ class Selection:
         counts = dict.fromkeys(get_args(Kind), 0)
         # Newest first, so that the count of a kind is the item's rank for `keep`. An item that stays anyway takes a
         # rank, too; one that is marked as deleted takes none.
+        # Of two items with the same time, one that stays anyway comes first.
         for item in sorted(items, key=lambda item: (item.created_at, item.why is not None), reverse=True):
             if not item.is_marked:
                 counts[item.kind] += 1

@@ -1,4 +1,8 @@
-"""The methods of `Deployment` for runs, evaluations and central trainings."""
+"""The methods of `Deployment` for runs, evaluations and central trainings.
+
+The methods import their implementations when they are called, so that importing `Deployment` does not load them all.
+Their docstrings are the reference of the Python API.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -226,8 +230,10 @@ class RunMethods:
         typed = format_task_argument(task)
         session.check_task(typed)
         trainings = connect_trainings(session.connection)
+        # If the task is given as a file, that is uploaded for the job. With a name, the job gets the last upload.
         name = prepare_job(lambda: session.federation, typed, session.reporter.note)
         note_model(session.federation, name, session.reporter.note)
+        # An interface is what a model takes and answers. If it would change, this calls `confirm`.
         training_input = announce_change(session.federation, {**settings, "task": name}, confirm, session.reporter.note)
         return Training(session, trainings, start_training(trainings, training_input))
 

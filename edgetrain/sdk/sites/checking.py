@@ -3,6 +3,15 @@
 The data are read with the code that the site uses for its work, and nothing is sent. A task's `spec` is the `task.json`
 of its newest program; it is None as long as the operator has offered none. `rules` are the part of the policy for one
 task.
+
+A *trainer* is a user's own training code in a task. With a function `read`, it opens the data itself
+(`spec.reads_own_data`). A Flower `ClientApp` loads them only while it trains, so even their number is unknown before
+(`spec.counts_own_data`). A *learner*, such as boosted trees, sends sums over the examples in place of trained weights.
+
+`rules.shares` lists what may leave besides updates, and `rules.min_group` is the fewest examples about which anything
+is reported. *Masks* hide a site's numbers, so that only the sum over sites can be read. They are removed by a mask
+keeper in another account, or cancel among the site's *peers*. `max_example_epsilon` is a privacy budget for single
+examples, under which the site trains by DP-SGD. `max_epsilon` is one for noise on the whole update.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -70,7 +79,11 @@ def read_allowed_code(
 
 
 def find_core_limit(policy: SitePolicy) -> int | None:
-    """Return the most cores that a site's work uses, or None for all of a job's instance."""
+    """Return the most cores that a site's work uses, or None for all of a job's instance.
+
+    A site without an `account` runs on this machine. One in an AWS account works in a SageMaker job if it has an
+    `instance_type`, and otherwise in a Lambda function, whose memory decides its cores.
+    """
     if policy.account is None:
         return usable_cores(policy.cores)
     if policy.instance_type is not None:
@@ -217,7 +230,10 @@ def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tupl
 
 
 def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_order: bool) -> Iterator[str]:
-    """Yield a phrase for each thing that the policy lets leave the site for this task."""
+    """Yield a phrase for each thing that the policy lets leave the site for this task.
+
+    `has_own_order` means that the task does not name the columns, so the site's tables decide their order.
+    """
     rules = policy.tasks[task]
     masked = (
         "without masks, if the run has none"
@@ -228,7 +244,7 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
         masked = describe_masking(policy)
     noise = [f"by DP-SGD within epsilon {policy.max_example_epsilon:g}"] if policy.max_example_epsilon else []
     noise += [f"with noise within epsilon {policy.max_epsilon:g}"] if policy.max_epsilon else []
-    # Such a run first measures how the inputs and labels have to be scaled.
+    # A run with DP-SGD may spend its first rounds on measuring how the inputs and labels have to be scaled.
     scales = spec is not None and spec.has_dp_sgd and policy.max_example_epsilon is not None
     # With a budget for examples, the layer of `Linear` is trained by DP-SGD, so updates leave, and not a learner's
     # sums.

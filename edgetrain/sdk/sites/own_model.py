@@ -2,6 +2,10 @@
 
 The site stores only the weights and the `task.json`. For trees that is enough to make the model's file. A network also
 needs the files of the run's shared model, whose weights are then replaced.
+
+`task.json` is the task's `spec`. It `is_standalone` if the model is a forest, and not a network. To *stage* a model is
+to write its files into a working folder. A `ModelSource` does that when `save_model` asks for it, and a `StagedModel`
+is the result.
 """
 
 from collections.abc import Callable
@@ -57,6 +61,8 @@ def save_site_model(
         source = ModelSource(_stage_trees(_require_trees(spec, run_id), body), reporter.note)
     else:
         source = open_saved_folder(open_offline_session(reporter), shared, None)
+    # These files describe the run and not the site's model, so they are left out. `personalize` passes the shared model
+    # to `check_fit`, and replaces its weights with those that are returned.
     of_run = (REPORT_FILE, HISTORY_FILE, CHOICES_FILE)
     save_model(personalize(source, site, check_fit, lambda: about, without=of_run), folder, Format())
 
@@ -91,5 +97,6 @@ def _fits(shared: StagedModel, own: Weights, spec: TaskSpec | None) -> bool:
     if spec is not None and any(getattr(spec, name) != getattr(shared.spec, name) for name in compared):
         return False
     if shared.spec.is_standalone:
+        # The shapes of two forests cannot be compared, so one tensor name in common is enough.
         return not own.keys().isdisjoint(shared.weights)
     return {name: one.shape for name, one in own.items()} == {name: one.shape for name, one in shared.weights.items()}

@@ -3,6 +3,14 @@
 A task fixes its classes, columns and categories, and later data may have more. That difference is a `Growth`. The
 remedy depends on the task: `edgetrain tasks update` changes a generated file, while the user of a hand-written one is
 told which lines to change.
+
+A `Growth` has the new `classes` with their numbers of examples, the new `categories` by column, and the new `columns`.
+`unclear` are new columns whose cells do not show their kind. `gone` are the task's columns that no table has, and
+`incomplete` those that only some tables have.
+
+A task has *public values* if it declares that its classes and scales do not come from the clients' data, as private
+runs need. Nothing may then be copied into it from the data. `TaskFile` reads a task's source, and edits it in memory. A
+*note* is a sentence from a reader of data, with a code and a subject by which it can be recognised.
 """
 
 import shlex
@@ -52,6 +60,7 @@ class TaskData:
 
     def find_growth(self) -> Growth:
         """Read the data, and return what is new. Raises `UsageError` if they cannot be read."""
+        # Files and DataFrames are searched by the module for their kind of input. Otherwise there are only `labels`.
         if self.frames or (not self.labels and self.options.source() in list_formats()):
             options = detect_format(self.options, lambda: self.task)
             folder = open_named_data(options, task=self.task, frames=self.frames)
@@ -76,6 +85,7 @@ class TaskData:
                     growth = self.find_growth()
             # New columns and categories alone do not make an import fail, so they explain only a contradiction.
             if growth.classes or growth.gone or growth.incomplete or (is_contradiction and describe_growth(growth)):
+                # The message is changed in place, so that the error keeps its class.
                 error.args = (f"{reason}. {self.advise(growth)}",)
             raise
 
@@ -134,6 +144,7 @@ class TaskData:
         """Return the command that updates the task from the same data; for DataFrames, the call in Python."""
         name = file.stem if find_file_in_current_folder(file.stem) == file else str(file)
         if self.frames:
+            # The options that are repeated in the call. `MEASURING` names those that say how labelled files are read.
             names = (*MEASURING, "text_column", "keep_column", "classes", "bounds", "categories")
             given = {key: getattr(self.options, key) for key in names}
             given["ignore_column"] = [*list_texts(self.options.ignore_column), *growth.incomplete]

@@ -107,6 +107,7 @@ def compute_tile(
     # Imported late: only sums need the engine in C, and not the start of every function.
     from edgetrain.models.runtime.native.sums import fastest_sums
 
+    # `rules` are the checks that every update has to pass. They are unrelated to a robust `Rule`.
     terms = make_round_terms(run, cohort)
     rules = make_update_rules(terms, spec, cohort.base.sha256)
     if run.input.strategy.is_robust:
@@ -175,5 +176,6 @@ def _build_tile_result(
         weight=summed.weight,
         accepted=summed.accepted,
         refused=tuple(Refusal.of(cohort.run_id, cohort.round, error, kinds[error.client]) for error in summed.refused),
+        # A private run with an adaptive clip norm needs the number of updates below that norm. Otherwise it is None.
         unclipped=count_unclipped(run.input, cohort, summed.norms),
     )

@@ -3,6 +3,9 @@
 A *schedule* retrains or measures a task at intervals, within budgets. Each time is an *attempt*: the current one is in
 the schedule's row, and ended ones are in `attempts.py`. An *appointment* tells a task's sleeping devices when an
 attempt will need them.
+
+A *tick* is one run of the function RunSchedules, each minute. A *charge* is the dollars and the epsilon (privacy loss)
+that an attempt has spent. A *roll-out* sends a version to devices in stages, by signed orders.
 """
 
 import json
@@ -60,7 +63,7 @@ class ScheduleStore:
     def schedules(self, task: str | None = None) -> list[TaskSchedule]:
         """Return the schedules of a task, or of all tasks.
 
-        An unreadable one is logged here, and makes RunSchedules fail.
+        An unreadable one is only logged here. RunSchedules parses the rows itself, and reports it as a failure.
         """
         found = []
         for key, body in self.read_unparsed(task).items():
@@ -89,7 +92,10 @@ class ScheduleStore:
             return None
 
     def set_paused(self, schedule: TaskSchedule, since: datetime | None) -> TaskSchedule:
-        """Pause a restored schedule, or with None resume any, even if a tick has changed it since it was read."""
+        """Pause a schedule from the time `since`, as after restoring a backup. With None, end any kind of pause.
+
+        Unlike `replace`, this succeeds even if a tick has changed the row since it was read.
+        """
         paused_at = None if since is None else format_time(since)
         fields = {
             "is_paused": since is not None,
@@ -123,7 +129,9 @@ class ScheduleStore:
         """Record and charge an attempt that has ended, once. One with a charge or a version never expires."""
         expires_at = None
         if not (attempt.dollars or attempt.epsilon or attempt.version):
+            # The schedule that is deployed with `-c retrain` has no interval in its row, so a day is assumed.
             expires_at = now.timestamp() + KEPT_INTERVALS * (schedule.every_seconds or 86_400)
+        # The yardstick, the results that later versions have to reach, is needed only during the attempt.
         self.ended.add(attempt.replace(ended_at=format_time(now), yardstick=None), expires_at)
 
     def attempts(self, task: str, totals: TaskTotals | None = None) -> list[Attempt]:
@@ -152,6 +160,8 @@ class ScheduleStore:
                 return []
             return [summarise_schedule(one, totals, now, attempts) for one in schedules]
 
+        # A removed schedule keeps its row until its current attempt is charged. The rows' keys begin with the task, so
+        # each task's schedules are adjacent, as `groupby` requires.
         shown = (one for one in self.schedules(task) if not one.is_removed)
         by_task = {name: [*schedules] for name, schedules in groupby(shown, lambda one: one.task)}
         with ThreadPoolExecutor(TASKS_AT_ONCE) as pool:

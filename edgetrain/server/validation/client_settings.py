@@ -3,6 +3,14 @@
 The input overrides the task. A strategy may add a *client side*: work that each client does before and after its
 training, such as SCAFFOLD's corrections. The strategies are imported only for such runs, so that the others start
 without NumPy.
+
+A *learner* (boosted trees or a solved linear layer) learns from sums, without gradient steps. A *trainer* is a user's
+own training code in place of a Keras model, and `tunable` has the values of the settings that it declares. With
+`shared_moments`, Adam's second moments travel with the global model and the updates. With `scaling`, a run with DP-SGD
+trains on centred and scaled numbers. `local_layers` are layers that each client keeps to itself.
+
+`ClientHalf` is the record of a client side. A `Draft` has the parts of a run that are known so far, and is checked for
+features that cannot be combined.
 """
 
 from collections.abc import Sequence
@@ -37,6 +45,7 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
         except ValueError as error:
             raise InvalidRunInput(f"client.tunable: {error}") from error
         client = client.model_copy(update={"tunable": values})
+    # These augment a detector's images: by horizontal flips, and by a new random view in each epoch.
     for name in ("mirror", "views"):
         if getattr(client, name) and spec.trainer is not None and spec.kind == "detection":
             raise InvalidRunInput(
@@ -95,8 +104,10 @@ def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings,
 
     strategy = get_strategy(wanted, code=code)
     client_side = None
+    # A `CheckedStrategy` wraps an object with a strategy's methods, which is its attribute `strategy`.
     if isinstance(strategy, CheckedStrategy):
-        # The input records whether the file has a rule over single updates, and other checks rely on that.
+        # A *rule* combines or weighs single updates, as a median does, instead of using only their sum. The input
+        # records whether the strategy's file has one, and other checks rely on that.
         if wanted.rule != strategy.rule:
             raise StrategyInvalid(
                 f"strategy.rule is {wanted.rule}, and its file has {strategy.rule}: start the run with --strategy FILE"

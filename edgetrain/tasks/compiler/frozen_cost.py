@@ -1,4 +1,9 @@
-"""Count the arithmetic and the memory of a training program's frozen layers, without running them."""
+"""Count the arithmetic and the memory of a training program's frozen layers, without running them.
+
+*Frozen* layers are the first layers of a model, which are not trained. Their parameters are the program's *constants*,
+and their output for an example is its *features*. The program is a `.tflite` file, whose signature `INFER_FEATURES`
+computes them. That graph is read here with LiteRT's FlatBuffers schema.
+"""
 
 from itertools import accumulate
 from math import prod
@@ -9,7 +14,8 @@ from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.models.runtime.signatures import INFER_FEATURES
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 
-#: With fewer multiply-adds for an example, a function computes the features of a client's most images in a few minutes.
+#: The multiply-adds for one example from which frozen layers count as costly. Below that, a Lambda function computes
+#: the features of even the largest client's images in a few minutes.
 HEAVY: Final = 2 * 10**9
 #: LiteRT holds the constants in float32, and once more in the order in which it multiplies them.
 BYTES_PER_CONSTANT: Final = 8
@@ -18,7 +24,8 @@ BYTES_PER_CONSTANT: Final = 8
 def find_frozen_cost(built: BuiltProgram, least: int = HEAVY) -> FrozenCost | None:
     """Return the cost of a program's frozen layers, or None if they take fewer multiply-adds than `least`.
 
-    Loops are not counted.
+    The result is also None if the model has no frozen layers. Operators inside loops are not counted, because they are
+    in other subgraphs.
     """
     if built.spec.features is None:
         return None

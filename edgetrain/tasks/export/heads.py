@@ -1,6 +1,6 @@
 """Give a model whose outputs were concatenated for training its own outputs again.
 
-Importing this module imports TensorFlow.
+A *head* describes one of these outputs. Importing this module imports TensorFlow.
 """
 
 from collections.abc import Sequence

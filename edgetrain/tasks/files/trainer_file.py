@@ -3,6 +3,14 @@
 A trainer is a user's own training code in place of a Keras model: the functions `initial_weights`, `train`, and
 `evaluate` or `predict`. Clients run this code as it is. They pass it examples as arrays, unless the file has a function
 `read` that reads a client's folder itself. The parameters of `train` decide which settings of a run it gets.
+
+`tunable` declares further settings that are the file's own. *Frozen* weights are not trained, and *statistics* are
+weights that change without gradients, such as moving means. Two parameters of `train` are special: `correct` is a
+function by which a strategy changes the gradients, and `dp_sgd` has the settings for private training. `from_flower`
+makes the functions from an app for the framework Flower.
+
+The checks raise `Misused` for a mistake in the file. `blamed` converts that, and any other error in its block, to a
+`TaskInvalid` that names the place in the user's code.
 """
 
 import inspect
@@ -54,7 +62,7 @@ from edgetrain.tasks.files.trainer_variables import (
 )
 
 FUNCTIONS: Final = ("initial_weights", "train", "evaluate")
-#: The same for a file that returns its answers.
+#: The required functions of a file that has `predict`, whose answers Edgetrain measures, in place of `evaluate`.
 WITH_PREDICT: Final = ("initial_weights", "train", "predict")
 #: The name of a trainer's only model.
 TRAINER: Final = "trainer"
@@ -188,6 +196,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     supplied = complete(module)
     code = code_of(full)
     reads = _has_read(module)
+    # The names that the code uses. They show whether a variable is meant for Edgetrain, or for the code itself.
     mentions = Mentions.of(code.files.values())
     used_globals = globals_read(code.files[code.main])
     predicts = should_call_predict(defined, mentions, reads=reads)
@@ -208,6 +217,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         train_metrics = read_train_metrics(module)
         parameters = parameters_of("train", module.train, WITH_READ if reads else FIRST, (*PARAMETERS, *tunable))
         own_defaults = _read_own_defaults(tunable, parameters, supplied.run_config)
+        # From here on, `parameters` has only the settings that Edgetrain defines.
         parameters = {name: parameter for name, parameter in parameters.items() if name not in tunable}
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
     name = settings.get("name", path.stem)
@@ -266,6 +276,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "folder": full.parent,
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,
+        # A Flower `ClientApp` loads its data while it trains, so only its results show the number of examples.
         "counts_own_data": supplied.read is not None,
         "statistics": statistics_of(defined, used_globals),
         "frozen": frozen_of(defined, used_globals, path),
@@ -287,7 +298,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
 def _describe_detector(x: TensorSpec, path: Path) -> dict[str, Any]:
     """Return the attributes of a trainer that finds objects.
 
-    Its room for objects is the limit, so that no data decide it.
+    Its labels have room for the most objects that any image may have, so that their shape does not depend on the data.
     """
     if x.shape[2:] != (3,):
         raise TaskInvalid(f"{path}: example_shape is {x.shape}: expected (height, width, 3) for a detector")
@@ -378,7 +389,7 @@ def _describe_example(defined: Mapping[str, Any], path: Path) -> dict[str, Any]:
 
 def _read_client_settings(stated: Any, parameters: Mapping[str, inspect.Parameter], path: Path) -> ClientSettings:
     """Return the task's settings: the file's `client`, or else the defaults of `train`."""
-    if callable(stated):  # the obvious name of the function for `from_flower`
+    if callable(stated):  # a Flower user may well name a function `client`; it is then not a setting
         stated = ClientSettings()
     if not isinstance(stated, ClientSettings):
         raise TaskInvalid(f"{path}: client is {type(stated).__name__}: expected ClientSettings")

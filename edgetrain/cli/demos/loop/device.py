@@ -24,7 +24,7 @@ class Device:
     folder: Path
 
     def join(self, url: str, code: str) -> None:
-        """Enrol the device."""
+        """Enrol the device at the API's `url`, with an enrolment `code` from the operator."""
         self._run("enrol", "--api", url, "--code", code)
 
     def look(self, images: Sequence[Sight], *, send: str) -> tuple[int, Found]:
@@ -38,6 +38,7 @@ class Device:
             old.unlink()
         write_files(camera, {image.name: image.body for image in images})
         printed = self._run("run", "--task", TASK, "--camera", str(camera), "--send", send, "--once")
+        # The program prints one line of JSON for each image.
         lines = [json.loads(line) for line in printed.splitlines()]
         found = {line["picture"]: line["detections"] for line in lines}
         return int(lines[-1]["version"]), found

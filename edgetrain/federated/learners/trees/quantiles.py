@@ -6,6 +6,11 @@ Clients can only send sums, so the server cannot sort their values. Instead, the
 
 A row of a grid or of candidates is sorted, and ends with at least one `MAX_FLOAT`. Cell i has the values above edge i -
 1, up to edge i.
+
+Clients see the grid and the candidates, so neither may locate a few examples: `min_group` is the fewest examples on
+which the server may base a threshold. For one feature, `edges` is its row of the grid, `counts` has the clients' total
+in each cell, and `running` is the cumulative sum of these. `low`, `high` and `below` describe only the occupied cells:
+their lower and upper edges, and the number of values up to each upper edge.
 """
 
 from collections.abc import Sequence
@@ -20,13 +25,17 @@ from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT
 from edgetrain.federated.small_groups import select_cuts
 
+#: The bounds on the cells of one feature's grid. The learner chooses their number from the room in an update.
 MIN_CELLS = 32
 MAX_CELLS = 1024
+#: A row of the grid is this many times as long as a row of candidates.
 CELLS_PER_CANDIDATE = 4
-#: The first rounds refine the grid. Later counts are for clients that were missing until then.
+#: Clients count in each of the first rounds, which refine the grid. Afterwards they count in every `COUNT_EVERY`-th
+#: round, for the sake of clients that were missing until then.
 FIRST_COUNTS = 4
 COUNT_EVERY = 4
-#: The most edges that a cell gets for each `min_group` of its examples, with its own two.
+#: When a cell is divided, it gets at most this many edges for each `min_group` of its examples. The cell's own lower
+#: and upper edge count among them.
 EDGES_PER_GROUP: Final = 5
 MIN_NORMAL: Final = float(np.finfo(np.float32).tiny)
 
@@ -51,7 +60,10 @@ def make_first_grid(features: Sequence[Feature], cells: int) -> Float32:
 
 
 def count_cells(values: Float32, places: Sequence[int], grid: Float32) -> Int64:
-    """Return how many values of the features at `places` are in each cell. Missing ones are in none."""
+    """Return how many values of the features at `places` are in each cell. Missing ones are in none.
+
+    `values` is [examples, all features], with NaN for a missing one. `grid` and the result are [places, cells].
+    """
     below = [np.sort(values[:, at]).searchsorted(edges, "right") for at, edges in zip(places, grid, strict=True)]
     return np.diff(np.array(below, np.int64).reshape(grid.shape), prepend=0)
 
@@ -69,6 +81,7 @@ def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tu
     old = candidates[candidates < MAX_FLOAT]
     new = _find_candidates(low, high, below, running[edges.searchsorted(old)], step.min_group)
     thresholds = _sort_distinct(np.concatenate([old, new]))
+    # A row holds one threshold fewer than its length, because it must end with `MAX_FLOAT`.
     if len(thresholds) >= len(candidates):
         # There are too many thresholds, so evenly spaced ones are kept. A threshold's rank blends its quantile in this
         # round with its position among the earlier candidates, which have the weight `memory`.
@@ -116,6 +129,7 @@ def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Flo
     `below` and `below_old` are the running counts at these cells and at the earlier candidates. Sparse places come
     first, so that no candidate close to a gap between two clusters rules out the one in that gap.
     """
+    # The cuts between neighbouring cells, ordered by the distance that the two cells span, the widest first.
     order = np.argsort(low[:-1].astype(np.float64) - high[1:], kind="stable")
     # After the first rounds, most cells are too close to an earlier candidate. Leaving them out here is much faster.
     borders = np.concatenate([[0], below_old, below[-1:]])
@@ -159,6 +173,8 @@ def _select_evenly(ranks: Array, count: int) -> Array:
     # No step may be more than twice the mean spacing. Each cap lowers that mean, so it is repeated a few times.
     for _ in range(8):
         steps = np.minimum(steps, steps.cumsum()[-1] * 2 / count)
+    # Each position gets a stretch as long as its steps to both neighbours. Evenly spaced points then select the
+    # positions into whose stretches they fall.
     spaced = (steps + np.append(steps[1:], steps.max())).cumsum()
     return _sort_distinct(spaced.searchsorted((np.arange(count) + 0.5) / count * spaced[-1]))
 

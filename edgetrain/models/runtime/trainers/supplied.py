@@ -2,6 +2,10 @@
 
 A Flower app already knows its metrics, and a `ClientApp` loads its own data. `from_flower` can only return functions,
 so it stores these facts in an attribute of `train`. After the trainer's module has run, `complete` copies them into it.
+
+A *trainer* is a user's file with training code: `train`, `evaluate` or `predict`, and perhaps `read`, which opens a
+client's folder. `from_flower` makes such functions from an app for the framework Flower. `Misused` reports a mistake in
+that file. `examples_in` checks the number of examples that such a function reports.
 """
 
 import os
@@ -14,7 +18,7 @@ from edgetrain import limits
 from edgetrain.contracts.trainers import EXAMPLES
 from edgetrain.models.runtime.trainers.calls import Misused
 
-#: The attribute of `train` that has it.
+#: The name of the attribute that holds a `Supplied`. `train` has it, and so does the `evaluate` of a `ClientApp`.
 SUPPLIED: Final = "supplied"
 
 
@@ -31,12 +35,13 @@ class Supplied(NamedTuple):
     run_config: Mapping[str, Any] = MappingProxyType({})
 
     def check(self, module: ModuleType, folder: Path, named: Collection[str]) -> None:
-        """Check a completed module against it. `named` are the files in its `folder` that clients get.
+        """Check a module after `complete`. `named` are the files in its `folder` that clients get.
 
         Raises:
             Misused: the module has functions that do not fit a `ClientApp`,
                 or clients would lack the run's configuration.
         """
+        # Only a `ClientApp` supplies `read`, and only it restricts what the file may define.
         if self.read is None:
             return
         defined = vars(module)
@@ -72,6 +77,8 @@ def complete(module: ModuleType) -> Supplied:
 
 def examples_in(what: str, report: dict[str, Any], *, least: int) -> int:
     """Remove the number of examples from what a function has returned, and return it.
+
+    `what` names the function in the error, and `report` is its result.
 
     Raises:
         Misused: it is not a whole number from `least`, or more than a round takes.

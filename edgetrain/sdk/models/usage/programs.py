@@ -2,6 +2,15 @@
 
 The code runs without Edgetrain: it needs only NumPy, a runtime and `usage.json`. So it repeats how inputs are encoded
 and answers are decided, and tests check that it gives the answers of `predict`.
+
+`USAGE.md` is the page in a model's folder that shows how to run the model. `facts.py` makes the content of
+`usage.json`, which the code reads as `usage`: `columns` describes each input column of a table, `windows` how a log is
+cut, `answers` each part of the output, and `example` has sample rows.
+
+A *gap* is a cell without a value. A *log* is a table of readings over time, a *series* is the rows of one source in it,
+and a *channel* is a column that the model reads. A *step* is a row's position on a regular grid of time, and a *window*
+is a fixed number of consecutive steps. The *calendar channel* is a further input with the row's month or its hour of
+the week. A *head* is one output of a model that has several.
 """
 
 from typing import Final
@@ -68,6 +77,7 @@ def encode_number(cell, column):
     return [column["mean"], 1] if np.isnan(number) else [number, 0]
 """
 
+# A one-hot encoding. Categories have codes from 1, the last position marks a gap, and an unknown category is all 0.
 CATEGORY: Final = """
 def encode_category(cell, column):
     text, gap = plain(read_text(cell)), len(column["values"]) + 1
@@ -95,6 +105,7 @@ def read_moment(text):
         ) from None
 """
 
+# The year is one number. Each other part of a date is a cycle, given as the sine and the cosine of its angle.
 DATE: Final = (
     MOMENT
     + """
@@ -232,6 +243,7 @@ def place_rows(rows, windows):  # the row and the season at each step
     return placed
 """
 
+# For a log whose times are not needed: each row is one step.
 WITHOUT_CLOCK: Final = """
 def place_rows(rows, windows):
     return {step: (row, []) for step, row in enumerate(rows)}
@@ -296,6 +308,8 @@ def answer(output):
     return {part["prefix"] + name: one for part in usage["answers"] for name, one in read_part(output, part).items()}
 """
 
+# The pieces for the runtimes each define `predict`. This one is for an ONNX file that has an input for each column,
+# encodes numbers and categories itself, and returns finished answers.
 ONNX_WITH_COLUMNS: Final = f"""
 import onnxruntime
 

@@ -3,6 +3,12 @@
 The console's default list (`view=nested`, newest first) comes from the index of runs, so that it reads only one page.
 Every other query reads the rows of the runs, and filters and sorts them in memory. In the nested view, a run that only
 compares another run's version with the live one is listed under the run that caused it.
+
+A run's *row* in the state table has its task, status and progress. Its *record* in RunsBucket has its whole input, and
+takes another request: `runs` reads rows and the index, and `rounds` reads records and results. The view `brief` leaves
+out all that `rounds` would add to an entry. The view `overview` looks only at the newest runs and a limited number of
+others. A query with `ids` also returns the *differences*, the settings in which these runs differ, unless its view is
+`nested` or `brief`.
 """
 
 from collections.abc import Callable, Mapping
@@ -56,6 +62,7 @@ def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     places = runs.index.find_places(row.run_id for row in page.rows)
 
     def describe(row: RunRow) -> RunEntry:
+        # If the row says that the run is running, the status of its execution decides.
         state = runs.settled(row)
         entry = runs.entry(state, places.get(row.run_id), admin=admin)
         return entry if query.view == "brief" else rounds.described(entry, measured_rounds(state.row), admin=admin)
@@ -69,6 +76,7 @@ def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     # A run has a strategy once its record exists, from which the differences are read.
     recorded = [entry.run_id for entry in entries if entry.strategy is not None]
     has_differences = query.ids is not None and query.view not in ("nested", "brief")
+    # `fresh` makes a response with status 200 that must not be cached.
     return fresh(
         RunList(
             runs=entries,
@@ -86,6 +94,7 @@ def _read_page(runs: Runs, query: RunsQuery) -> _Page:
     try:
         page = runs.index.page(query.task, after=query.next, limit=limits.RUNS_PAGE)
     except RunNotFound as error:
+        # The run that `next` names is not in the index, so the parameter is wrong.
         raise refuse_next(str(query.next)) from error
     return _Page(runs.find_rows(page.run_ids), page.run_ids[-1] if page.has_more else None, page.total)
 
@@ -102,7 +111,8 @@ def _search_rows(runs: Runs, rounds: WatchedRounds, query: RunsQuery) -> _Page:
         places = runs.index.find_places(row.run_id for row in rows)
         caused = {run_id for place in places.values() for run_id in place.comparisons}
         rows = [row for row in rows if row.run_id not in caused]
-        if search is not None and search.isdecimal():  # most ids contain every digit
+        # Digits are matched with a run's number or its whole id. As a part of an id, they would match most runs.
+        if search is not None and search.isdecimal():
             numbered = {run_id for run_id, place in places.items() if place.number == int(search)}
             rows = [row for row in rows if row.run_id in numbered or row.run_id == search]
             search = None

@@ -1,4 +1,12 @@
-"""The sample of the clients that poll the API (`edgetrain.federated.fleet.pace`)."""
+"""The sample of the clients that poll the API (`edgetrain.federated.fleet.pace`).
+
+The API tells each client when to ask again, so that a fleet of any size sends a fixed rate of requests. It estimates
+the fleet's size from this sample. A `Poller` is the row of one sampled client in one `group`, such as the clients that
+ask for work on a task. It counts until the time `until`, in seconds since 1970.
+
+An `Appointment` is a period in which a schedule needs a task's sleeping devices. `edgetrain.server.state.schedules`
+writes those rows.
+"""
 
 from edgetrain.common import row_keys
 from edgetrain.contracts import Poller
@@ -14,6 +22,7 @@ class Pollers:
 
     def add(self, row: Poller) -> None:
         """Store a row until it expires. Rows are never changed, so writers do not conflict."""
+        # The sort key begins with the time of expiry, so that `current` can start its query at the present.
         sort = row_keys.dynamo_poller(row.until, f"{row.group}#{row.client}")
         self._rows.add(row_keys.DYNAMO_POLLERS, sort, row, expires_at=row.until)
 

@@ -2,6 +2,15 @@
 
 The learning rate is multiplied into the output's gradient, which takes fewer products than one for each weight.
 A batch whose mask is all zero has loss 0 and gradient 0.
+
+These losses are for *lowered* models, whose backward pass is written by hand, with operators that XNNPACK, LiteRT's
+fast back end, supports. It has no comparisons, so signs and steps are computed by scaling and clipping: `positive`
+gives 1 for a number above 0, and 0 for 0. In the functions for single numbers, `z` is the model's output, `y` the
+label, and the result is the loss and its derivative by `z`.
+
+A detector's output is a *map*: for each cell of a grid, a logit for each class and four numbers for a box. It is stored
+as *rows*, [height, width * batch, channels]. Its labels are *objects* [batch, most, 6], with room for `most` objects in
+an image. Each has its class (-1 for none), xmin, ymin, xmax, ymax, and 1 for a crowd.
 """
 
 from collections.abc import Callable, Mapping
@@ -114,7 +123,8 @@ FAST_LOSSES: Final[Mapping[str, Loss]] = {
 
 #: For an output [height, width, batch, classes + 4], this returns each image's loss, and the gradient of their sum.
 MapLoss = Callable[[Tensor], tuple[Tensor, Tensor]]
-#: These return that function for objects [batch, most, 6], the map's height and width, and the number of classes.
+#: A detector's loss by name -> a function that returns its `MapLoss`. The arguments are the objects, the map's height
+#: and width, and the number of classes.
 DETECTOR_LOSSES: Final[Mapping[str, Callable[[Tensor, int, int, int], MapLoss]]] = {
     "centres": lambda *given: partial(losses_and_gradient, targets=centres.targets_of(*given)),
     "regions": lambda *given: partial(losses_and_gradient, targets=regions.targets_of(*given)),
