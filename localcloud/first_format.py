@@ -1,4 +1,12 @@
-"""Read keys and user pools from version 1 of the store. They are saved again in the current format."""
+"""Read KMS keys and Cognito user pools from version 1 of the store, which keeps the cloud's state between starts.
+
+They are put into the back ends of moto, the library that imitates these services in memory. The caller,
+`moto_keeping/keeper.py`, then saves them in the current format and deletes the old rows.
+
+Version 1 has a row of JSON for each key, pool and user, whose `owner` is the pool's id for the last two. An object in a
+pool is written as `{"$type": its class, "fields": its content}`. moto's classes are imported inside the functions,
+because that takes up to a second for each service.
+"""
 
 import base64
 import json
@@ -17,7 +25,7 @@ from localcloud.kms.keys import backend as kms
 KEY: Final = "key"
 POOL: Final = "pool"
 USER: Final = "user"
-#: Types of moto's records of user pools.
+#: The classes of moto that may be restored from a pool's or a user's row.
 RECORDS: Final = frozenset(
     {
         *("CognitoIdpGroup", "CognitoIdpIdentityProvider", "CognitoIdpUser", "CognitoIdpUserPool"),
@@ -50,6 +58,7 @@ def _read_key(row: dict[str, Any]) -> None:
     key = kms().create_key(row["policy"], row["key_usage"], row["key_spec"], row["description"], None)
     # moto has registered the key under a new random id. It is registered below under the saved one.
     kms().keys.pop(key.id)
+    # Most entries of the row are attributes of moto's key under the same name.
     vars(key).update(
         {name: value for name, value in row.items() if name in vars(key) and name not in _CONVERTED_FIELDS}
     )
@@ -60,6 +69,7 @@ def _read_key(row: dict[str, Any]) -> None:
     if row["private"]:
         key.private_key.private_key = load_pem_private_key(row["private"].encode(), None)
     for fields in row["grants"]:
+        # The constructor is skipped, because the saved fields are all of the grant's attributes, including its id.
         grant = object.__new__(Grant)
         vars(grant).update(fields)
         key.grants[grant.id] = grant
@@ -70,7 +80,7 @@ def _read_key(row: dict[str, Any]) -> None:
         kms().tagger.tag_resource(key.id, row["tags"])
 
 
-#: Fields of a key that need a conversion.
+#: Entries of a key's row that have the name of one of moto's attributes, but another form. They are not copied.
 _CONVERTED_FIELDS: Final = frozenset({"aliases", "grants"})
 
 
@@ -93,6 +103,7 @@ def _read_user(pool: Any, name: str, row: Mapping[str, Any]) -> None:
 
 
 def _read(value: Any) -> Any:
+    """Return a parsed JSON value in which each `$type` object is replaced by the object that it describes."""
     if isinstance(value, list):
         return [_read(item) for item in value]
     if not isinstance(value, Mapping):
@@ -103,6 +114,7 @@ def _read(value: Any) -> Any:
 
 
 def _typed(name: str, written: Any) -> Any:
+    """Return an object of the class `name`. For one of `RECORDS`, `written` has its attributes by name."""
     from localcloud.moto_internals import cognito_models
 
     if name == "datetime":

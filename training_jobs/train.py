@@ -2,10 +2,14 @@
 
 It uses the folders of `training_jobs.folders`, prints one line of metrics for each epoch, and returns 0,
 or 1 with the reason in `output/failure`.
-Channels: `train`, `validation` and `test`, which is only for the final measurement. Without `validation`, a part
-of `train` is used, chosen by the examples' content. `base` may have initial weights, and `task` the parts of the task
-that the image lacks. With the `task.json` of these weights in `base_spec`, they are carried over to other classes and
-columns.
+
+A *channel* is a named folder of input that SageMaker provides:
+
+- `train`, `validation` and `test` have examples, and `test` is only for the final measurement. Without `validation`, a
+  part of `train` is used, chosen by the examples' content.
+- `task` may have the parts of the task that the container's image lacks.
+- `base` may have initial weights. If `base_spec` has their `task.json`, they are carried over to a task whose classes
+  or columns have changed since.
 """
 
 import os
@@ -36,6 +40,7 @@ def main() -> int:
     try:
         run(folders)
     except Exception as error:
+        # Edgetrain's own errors are written for the user. Any other is unexpected, so its type and traceback are shown.
         reason = str(error) if isinstance(error, EdgetrainError) else f"{type(error).__name__}: {error}"
         folders.write_failure(reason)
         sys.stderr.write(f"{reason}\n" if isinstance(error, EdgetrainError) else traceback.format_exc())
@@ -54,12 +59,14 @@ def run(folders: JobFolders) -> TrainedModel:
     """
     hyperparameters = read_hyperparameters(folders.hyperparameters)
     check_gpus(folders, list_tensorflow_gpus, _say)
+    # The task's files from the channel `task` are unpacked into this folder, which must exist while the task is used.
     with tempfile.TemporaryDirectory() as unpacked:
         return _train(folders, read_task(folders, hyperparameters.task, Path(unpacked)), hyperparameters)
 
 
 def _train(folders: JobFolders, task: Task, hyperparameters: Hyperparameters) -> TrainedModel:
     """Read the job's channels, train the chosen model, save its files, and return its record."""
+    # A task may have several models, each with its own input and settings. So the model is chosen before data are read.
     name = chosen_model(task, hyperparameters.model)
     task, channels = _read_data(folders, task.with_model(name))
     train = channels[TRAIN]
@@ -77,8 +84,10 @@ def _train(folders: JobFolders, task: Task, hyperparameters: Hyperparameters) ->
         _say,
         validation=None if validation is None else (validation.x, validation.y),
         base=read_base(folders),
+        # These are the positions of the examples from users' feedback, which `fit` repeats in each epoch.
         corrected=train.corrected,
-        # SageMaker writes the configuration when the instance's time begins, and downloads the data after it.
+        # The job's time limit counts from `began`. SageMaker writes the file of hyperparameters when the instance's
+        # time begins, and downloads the data after that.
         began=folders.hyperparameters.stat().st_mtime,
     )
     return save(folders, fitted, hyperparameters.model_dump(mode="json"), _say)
@@ -94,6 +103,8 @@ def _with_defaults(
     for_this_size = defaults.for_examples(examples)
     hyperparameters = for_this_size.fill(hyperparameters)
     if defaults.examples_seen is not None:
+        # `for_examples` aims at `examples_seen`, with at least `MIN_EPOCHS` and never more than `defaults.epochs`
+        # epochs.
         least = min(limits.MIN_EPOCHS, defaults.epochs)
         _say(
             f"Epochs: {hyperparameters.epochs}. By default a training sees about {defaults.examples_seen:,} examples, "
@@ -120,6 +131,7 @@ def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel
             task = task.changed(weighted=True)
         return task, channels
     # The model's labels have one shape, so every channel is padded to the most objects that any image has.
+    # A detector's `y` is [images, objects, 6].
     most = max(channel.y.shape[1] for channel in channels.values())
     return task.with_objects(most), {name: pad_objects(channel, most) for name, channel in channels.items()}
 
@@ -131,10 +143,12 @@ def _say(line: str) -> None:
 
 
 if __name__ == "__main__":
+    # This keeps the messages of TensorFlow's C++ code out of the job's log, unless they are fatal.
     os.environ.setdefault("TF_CPP_MIN_LOG_LEVEL", "3")
     if platform.machine() == "x86_64":
         # TensorFlow chooses oneDNN only since Cascade Lake, but it also speeds up a detector on Skylake,
         # which ml.m5 and ml.c5 may have.
         os.environ.setdefault("TF_ENABLE_ONEDNN_OPTS", "1")
+    # This makes Python's full garbage collections rare.
     collect_rarely()
     sys.exit(main())

@@ -3,6 +3,10 @@
 A column's *notation* is how the training data wrote its values: the decimal and thousands marks, the time zone, and the
 order of day and month. Earlier devices and sites refuse further fields of a column, so the notations are stored in a
 list of their own, parallel to `columns`.
+
+The *stored form* is a dictionary. Its `columns` has an entry for each column, with its `kind` and its encoding, and
+`missing` has the texts that mean a missing value. `Columns.to_json` adds further keys, such as `IGNORED`. Functions
+that take None in its place get that for a task without columns.
 """
 
 from collections.abc import Mapping, Sequence
@@ -30,7 +34,7 @@ def column_entries(document: Mapping[str, Any]) -> list[dict[str, Any]]:
 
 
 def count_buckets(document: Mapping[str, Any] | None) -> int:
-    """Return the number of inputs that the columns of free text have together."""
+    """Return how many model inputs all columns of free text have. Words are hashed into `buckets`, one input each."""
     return 0 if document is None else sum(entry["buckets"] for entry in document["columns"] if entry["kind"] == "text")
 
 
@@ -40,12 +44,19 @@ def has_dates(document: Mapping[str, Any] | None) -> bool:
 
 
 def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | None:
-    """Return the part of a stored form that says what a model's inputs mean."""
+    """Return the part of a stored form that says what a model's inputs mean: all but the notations and `IGNORED`.
+
+    Imported data record the checksum of this part, so a change to the rest needs no new import.
+    """
     if document is None:
         return None
     return {name: value for name, value in document.items() if name not in (NOTATIONS, IGNORED)}
 
 
 def _is_notation(name: str, value: Any) -> bool:
-    """Return whether a column's field is stored among the notations. `day_first` stays in the column if it is true."""
+    """Return whether a column's field is stored among the notations.
+
+    `day_first` stays in the column if it is true. Earlier releases store and read it there, and it is part of the
+    checksums of their data.
+    """
     return name in ("decimal", "thousands", "zone") or (name == "day_first" and not value)

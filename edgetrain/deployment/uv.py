@@ -30,6 +30,7 @@ SAME: Final = {
     "default-timeout": "UV_HTTP_TIMEOUT",
 }
 #: The sections from which pip reads options of `pip install`. The last one with the option wins.
+#: `:env:` is how `pip config list` shows environment variables such as `PIP_INDEX_URL`.
 SECTIONS: Final = ("global", "install", ":env:")
 HINT: Final = (
     "edgetrain: uv failed. Behind a mirror or a proxy: it has pip's settings (`pip config list`), "
@@ -49,11 +50,12 @@ def uv_command(*arguments: str) -> list[str]:
 
 
 def uv_environment() -> dict[str, str]:
-    """Add pip's settings, under uv's names, to this process's environment."""
+    """Return a copy of this process's environment with pip's settings under uv's names."""
     options = pip_options()
     if "REQUESTS_CA_BUNDLE" in os.environ:  # pip reads it, too
         options = {"cert": os.environ["REQUESTS_CA_BUNDLE"], **options}
-    # Later entries win, so a variable that is already set is never replaced.
+    # Later entries win, so a variable that is already set is never replaced. `caches_elsewhere` moves uv's cache if the
+    # home folder is not writable.
     return {**translated(options), **caches_elsewhere({PACKAGE: "UV_CACHE_DIR"}), **os.environ}
 
 
@@ -61,7 +63,9 @@ def translated(options: Mapping[str, str]) -> dict[str, str]:
     """Return pip's options under uv's names: variable -> value."""
     variables = {variable: options[option] for option, variable in SAME.items() if option in options}
     if "index-url" in options and "extra-index-url" in options:
-        # By default, the public index has all locked packages. Hashes make every index equally safe.
+        # Extra indexes are passed on only together with a custom index. The public index has all locked packages, and
+        # they could shadow it with other files. The strategy lets uv search every index, as pip does. It is safe here,
+        # because the locked packages have hashes.
         variables |= {
             "UV_INDEX": " ".join(options["extra-index-url"].split()),
             "UV_INDEX_STRATEGY": "unsafe-best-match",

@@ -24,6 +24,8 @@ group = new_group("Import a task's data, hold out test sets, or erase a client."
 LISTED: Final = 64
 
 
+# `with_data_options` replaces `options` by the data options such as `--csv`, and collects their values in it. The group
+# replaces `deployment` by `--cloud`, `--stack` and `--data-dir`, and passes the Python API for that deployment.
 @group.command("import")
 @with_data_options
 def import_(
@@ -67,8 +69,10 @@ def _format_counts(counts: Mapping[str, int]) -> str:
 
 def _show(document: "ImportDocument", task: str) -> None:
     """Print the sizes of an imported data set, its classes without examples, and the next command."""
+    # Every start of the program imports this module, so this import waits until it is needed.
     from edgetrain.common.text.names import listed
 
+    # For text, the classes are the characters of an alphabet. Their counts are not printed.
     is_text = document.is_text
     console.result(document.describe_sizes())
     for group, counts in (("class", document.examples_per_label), ("client", document.examples_per_client)):
@@ -79,7 +83,7 @@ def _show(document: "ImportDocument", task: str) -> None:
         console.result(f"source: {document.source}")
     console.result(f"data set {document.dataset_id}, program {document.program_id}")
     missing = [label for label, count in document.examples_per_label.items() if not count]
-    if missing and not is_text:  # no text has all characters
+    if missing and not is_text:  # it is normal that a text lacks some characters of the alphabet
         console.note(
             f"No client has an example of {listed(missing)}: "
             "check that the labels have the meaning that the task gives them."

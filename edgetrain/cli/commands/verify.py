@@ -2,6 +2,10 @@
 
 A round's sum is exact, so the same updates must give the same model bit for bit. A failure is raised through `give_up`,
 because with `--json` the document has been printed already.
+
+Each round has a record, `closed.json`, with the SHA-256 of the previous records. These form the *chain*, and the hash
+of the last one, the *head*, covers them all. A *finding* is an object that is missing, altered or different. Updates
+that have expired or were erased do not count as findings: their round has the reason in `deleted`.
 """
 
 from typing import TYPE_CHECKING, Annotated
@@ -18,6 +22,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.runs.documents import VerifiedRound, VerifiedRunDocument
 
 
+# The command's group replaces `deployment` by `--cloud`, `--stack` and `--data-dir`, and passes the Python API for
+# them.
 def verify(
     run: RunArgument,
     *,
@@ -44,6 +50,8 @@ def verify(
         console.emit(document)
     else:
         _show(document)
+    # If deleted updates are the only obstacle, the error says that nothing was altered. If there are findings too,
+    # `_show` prints the deletions.
     if not document.findings and (deleted := _describe_deletions(document)):
         raise give_up(
             RunNotVerified(f"run {run!r} could not be verified completely: {deleted}; everything else is intact")
@@ -58,6 +66,7 @@ def verify(
 
 def _describe_deletions(document: "VerifiedRunDocument") -> str:
     """Return which rounds can no longer be recomputed, and why; nothing if no update was deleted on purpose."""
+    # Every start of the program imports this module, so this import waits until it is needed.
     from edgetrain.common.text.numbers import named_ranges
 
     rounds: dict[str, list[int]] = {}

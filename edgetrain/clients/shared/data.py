@@ -1,7 +1,11 @@
 """Read the files of a site or a device as the examples of one client, with the settings of its owner's policy.
 
 The readers are those of `edgetrain.datasets`, whose messages name command-line options. An owner has a policy in place
-of these options, so `format_as_setting` words each as the line to write there.
+of these options, so `format_as_setting` words each as the line to write there. `Words` is the type of
+such a function. Within `for_the_owner`, the readers use it, and their `UsageError` becomes a `DataFileInvalid`.
+
+`SiteData` has the owner's settings for reading. An owner has only a task's `task.json` (`TaskSpec`), from which
+`make_reader_task` makes a task without a model for the readers.
 """
 
 from collections.abc import Mapping
@@ -33,7 +37,7 @@ from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 ALWAYS: Final = ("format", "test_share", "test_by")
 #: The settings that apply if a trainer reads the files itself.
 WITH_READ: Final = ("test_share", "test_by", "test_last")
-#: Options whose settings have another name, or need a value.
+#: Flags without a value, each with the line that a policy has in its place.
 SETTING_BY_OPTION: Final[Mapping[str, str]] = {
     "header": "header = true",
     "no_header": "header = false",
@@ -46,13 +50,17 @@ def format_as_setting(name: str, value: str) -> str:
     # Some options name a format, which a policy chooses with the one setting `format`.
     if name in list_owner_formats():
         return f'format = "{name}"'
+    # An option for which a policy has no setting keeps its form as a flag.
     if name in SETTING_BY_OPTION or name not in SiteData.model_fields:
         return SETTING_BY_OPTION.get(name) or as_flag(name, value)
     return f'{name} = "{value}"' if value else name
 
 
 def make_hold_out(options: SiteData) -> HoldOut:
-    """Return the owner's choice of test examples."""
+    """Return the owner's rule for choosing test examples.
+
+    `HoldOut` draws them by position, so new examples change the choice. `StableHoldOut` decides by each one's content.
+    """
     return (HoldOut if options.test_by == "position" else StableHoldOut)(options.test_share, last=options.test_last)
 
 
@@ -67,8 +75,10 @@ def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
         FolderOptions(
             format=options.format,
             owner=client,
+            # An owner cannot change the task, so examples of classes that it lacks are skipped with a note.
             skips_new_classes=True,
             hold_out=make_hold_out(options),
+            # A share that differs from the default counts as the owner's own choice.
             has_share=options.test_share != SiteData().test_share,
             input_options=options.model_dump(include={*INPUT_OPTIONS}),
             tables=TableOptions(
@@ -83,6 +93,8 @@ def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
 
 def _parse_reading(settings: SiteData) -> Reading:
     """Return how an owner's tables are read: with the reading options, and with the renames that only owners have."""
+    # A policy has one setting for two flags: `header = false` stands for `--no-header`, and None leaves it to the
+    # files.
     options = ReadingOptions(**settings.model_dump(include={*POLICY_READING}), no_header=settings.header is False)
     return replace(
         Reading.from_options(options),
@@ -98,6 +110,7 @@ def read_examples(folder: Path, spec: TaskSpec, client: str, options: SiteData) 
     """
     with for_the_owner(format_as_setting):
         opened = open_owner_folder(folder, options, client)
+        # "csv" is the format of all tables, including Parquet files.
         if opened.format(make_reader_task(spec)) == "csv":
             _check_parquet(opened)
     return read_opened_examples(opened, spec, options, format_as_setting)
@@ -117,6 +130,7 @@ def read_by_trainer(
         raise DataInvalid(f"task {program.spec.task} has no trainer: expected one with `read`")
     check_own_settings(options)
     with for_the_owner(words):
+        # After that check, any given setting is about the test set, and `has_share` keeps it from being ignored.
         return read_own(
             program, folder, Reader(client), make_hold_out(options), has_share=bool(_list_given_settings(options))
         )
@@ -140,15 +154,18 @@ def read_opened_examples(folder: Folder, spec: TaskSpec, options: SiteData, word
     """
     with for_the_owner(words):
         task = make_reader_task(spec)
+        # The kind of input, such as tables or logs, and the files' format determine which settings have an effect.
         _check_settings(folder.choose_kind(task).get_format(folder.format(task)), options)
     return read_client(folder, spec, words)
 
 
 def _list_given_settings(options: SiteData) -> list[str]:
+    """Return the names of the settings that differ from their defaults."""
     return [name for name, value in options if value != SiteData.model_fields[name].default]
 
 
 def _check_settings(chosen: FileFormat, options: SiteData) -> None:
+    """Raise `DataFileInvalid` for a given setting that has no effect on files of this format."""
     for name in _list_given_settings(options):
         if name not in {*ALWAYS, *chosen.policy_settings}:
             # If several kinds of input share the format, its name would not say which of them lacks the setting.
@@ -157,7 +174,7 @@ def _check_settings(chosen: FileFormat, options: SiteData) -> None:
 
 
 def _check_parquet(folder: Folder) -> None:
-    """Refuse Parquet files if their reader is missing. It is too large for a site's function."""
+    """Refuse Parquet files if pyarrow is missing. A site's Lambda function lacks that package because of its size."""
     for path in () if find_spec("pyarrow") else folder.files:
         if path.suffix.lower() in ENDINGS and is_parquet(path):
             raise DataFileInvalid(

@@ -2,7 +2,9 @@
 
 `train/*.json` and `test/*.json` contain `users`, `num_samples` and `user_data: {user: {"x": [...], "y": [...]}}`. Each
 user, which messages call a writer, is a client. Examples of text are strings, and their labels are characters
-(`leaf_text.py`).
+(`leaf_text.py`). A task is for text if it has an alphabet, `task.characters`.
+
+The *halves* of a data set are its training files and its test files. A *part* is the examples of one user in one half.
 
 S. Caldas et al.: "LEAF: A Benchmark for Federated Settings" (2018).
 """
@@ -27,13 +29,21 @@ from edgetrain.tasks.base import Task
 #: The two halves of a data set, and whether they are for testing.
 HALVES: Final = {"train": False, "test": True}
 LAYOUT: Final = "an object with users, num_samples and user_data"
-#: Characters of a client's name; LEAF puts the name of the play before that of the role.
+#: The longest name of a client. Those in LEAF's Shakespeare can be longer, because they join a play and a role.
 MAX_NAME_LENGTH: Final = 64
 
 
 @dataclass(frozen=True)
 class LeafFile:
-    """One file: its users with their numbers of samples, and the SHA-256 of its bytes."""
+    """What is known of a file before its samples are read.
+
+    Attributes:
+        path: Where it is.
+        name: Its path below the data set's folder.
+        held_out: Whether it belongs to the test half.
+        users: The entry of `num_samples` for each user, by the client's id.
+        sha256: The SHA-256 of its bytes.
+    """
 
     path: Path
     name: str
@@ -49,6 +59,7 @@ class LeafSource(ClientSource):
 
     def __init__(self, task: Task, folder: Path) -> None:
         self._task = task
+        # One user's samples are in memory together. Texts take less of it than lists of numbers, so more are allowed.
         most = leaf_text.MAX_EXAMPLES if task.characters else MAX_EXAMPLES
         self._files = [_scan_file(path, folder, held_out, most) for path, held_out in _files(folder)]
         for held_out in HALVES.values():
@@ -70,7 +81,7 @@ class LeafSource(ClientSource):
         return sum(map(bool, (count for file in self._files for count in file.users.values())))
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """Yield the parts, file by file, sorted by name."""
+        """Yield the parts of the training files and then of the test files, and list skipped users in `notes`."""
         empty = sorted({user for file in self._files for user, count in file.users.items() if not count})
         self.notes = [f"Skipped, because they have no samples: {listed(empty)}"] if empty else []
         for file in self._files:
@@ -102,7 +113,7 @@ def _files(folder: Path) -> list[tuple[Path, bool]]:
 
 
 def _scan_file(path: Path, folder: Path, held_out: bool, most: int) -> LeafFile:
-    """Read a file's hash and its list of users, of whom each may have at `most` this many samples."""
+    """Read a file's hash and its list of users, none of whom may have more than `most` samples."""
     if not path.stat().st_size:
         raise DataFileInvalid(f"{path} is empty: expected {LAYOUT}")
     with path.open("rb") as opened:
@@ -128,7 +139,7 @@ def _scan_file(path: Path, folder: Path, held_out: bool, most: int) -> LeafFile:
 
 
 def _name(user: Any) -> str | None:
-    """Return a writer's name, which may be a number: 7 and 7.0 become "7"."""
+    """Return a writer's name, or None if `user` is neither text nor a whole number. 7 and 7.0 become "7"."""
     if isinstance(user, str):
         return _shorten_name(user)
     number = whole_of(user)
@@ -167,12 +178,13 @@ def _list(path: Path, name: str) -> list[Any]:
 def _parts(task: Task, file: LeafFile) -> Iterator[ClientPart]:
     """Yield the writers of one file: exactly those in `users`, with as many samples as `num_samples` says.
 
-    For test text LEAF also counts samples that it leaves out:
-    the first ones, which have characters from the training half.
+    The exception is text in the test half. LEAF removes a writer's first samples there, because they share characters
+    with the training half, but still counts them in `num_samples`.
     """
     seen: set[str] = set()
     for name, data in read_members(file.path, "user_data"):
-        number = whole_of(name)  # `users` may have another spelling of it
+        # A JSON key is always text, so the user 7 of `users` may be "7.0" here.
+        number = whole_of(name)
         user = _shorten_name(name) if name in file.users or number is None else str(number)
         where = f"{file.path}, writer {name}"
         if user not in file.users:
@@ -180,10 +192,12 @@ def _parts(task: Task, file: LeafFile) -> Iterator[ClientPart]:
         if user in seen:
             raise DataFileInvalid(f"{where} is in user_data twice: expected each writer only once")
         seen.add(user)
+        # These are the user's lists `x` and `y`, which `read_samples` turns into two arrays.
         samples = read_user_lists(where, data)
         samples_found = len(samples[0])
         counted = file.users[user]
-        # Texts slide by one character, so one fewer than their length overlap with the training half.
+        # Each text has `task.x.size` characters, and begins one character after the previous text. So the first
+        # `task.x.size - 1` test texts overlap with the last training text.
         is_shortened_text = file.held_out and task.characters and samples_found == counted - task.x.size + 1
         if samples_found != counted and not is_shortened_text:
             raise DataFileInvalid(

@@ -35,6 +35,7 @@ def start_on_port(
     """
     record = data_dir / LAST_PORT
     place = str(data_dir.resolve())
+    # Group 1 is the last port, and group 2 the directory's path at that time. A damaged record counts as missing.
     known = re.fullmatch(r"([0-9]{1,5})\n(.*)", record.read_text(), re.DOTALL) if record.exists() else None
     last = None if known is None else int(known[1])
     running = None

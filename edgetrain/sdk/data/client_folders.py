@@ -2,6 +2,11 @@
 
 The data stay where they are. In their place, the data set has the calls of `read` and the numbers of the items that are
 held out (docs/own_trainer.md#read-your-own-files).
+
+A *trainer* is a task's own training code, and its `read` turns a folder into an object of any kind. An `OwnData` refers
+to such an object: it has the arguments of `read`, the object's length, and the positions of the items that are meant.
+Its JSON, from `encoded`, is stored where other data sets have a client's examples. `Remarks` collects notes for the
+user, each with the names that it concerns.
 """
 
 import os
@@ -36,10 +41,16 @@ TESTER: Final = "test"
 
 @dataclass(frozen=True)
 class ClientFolders:
-    """Each client's folder by its id, and the folder of a common `test` set.
-    `test_share` is None unless the user has chosen it.
+    """The folders of a simulation's data.
+
+    Attributes:
+        clients: Each client's folder, by its id.
+        test: The folder of a common test set, if there is one.
+        test_share: The share of each client's examples to hold out, or None unless the user has chosen it.
+        notes: Sentences for the user, for example on entries that were left out.
     """
 
+    #: The name of this kind of source in the data set's index.
     kind: ClassVar[str] = "the clients' own"
 
     clients: Mapping[str, Path]
@@ -49,9 +60,9 @@ class ClientFolders:
 
     @property
     def hold_out(self) -> StableHoldOut:
-        """Return the choice of test examples, which is that of a site or a device.
+        """Return the rule that chooses each client's test examples. It is the one that a site or a device uses.
 
-        With a common test set, there are none by default.
+        With a common test set, clients hold out nothing by default.
         """
         usual = SiteData().test_share if self.test is None else 0
         return StableHoldOut(usual if self.test_share is None else self.test_share)
@@ -59,6 +70,9 @@ class ClientFolders:
 
 def client_folders(data: Any, test: Any, test_share: float | None) -> ClientFolders:
     """Return the folders that the arguments of `simulate` name. Nothing in them is read.
+
+    `data` is a folder with a subfolder for each client, or a mapping from clients' names to folders. `test` is a folder
+    or None.
 
     Raises:
         UsageError: one is not a folder, or there are no clients.
@@ -102,6 +116,7 @@ def _subfolders(root: Path, test: Path | None, remarks: Remarks) -> dict[str, Pa
         raise DataFileInvalid(f"{error.filename or root} cannot be read: {error.strerror or error}") from error
     if not folders:
         raise UsageError(f"{root} has no subfolders of clients: expected {RIGHT_FOLDERS}")
+    # Subfolders such as `train` and `test` show that `root` is one data set, and not a folder of clients.
     splits = {SPLIT_NAMES.get(name.lower()) for name in folders}
     if Split.TRAINING in splits and len(splits - {None}) > 1:
         names = " and ".join(name for name in folders if name.lower() in SPLIT_NAMES)
@@ -117,7 +132,7 @@ def store_folders(
 ) -> DataIndex:
     """Call the trainer's `read` for each folder to count its examples, and store the index.
 
-    `progress` gets the clients done and all.
+    `data` is the store for data sets. `progress` gets the number of clients that were read, and the number of all.
 
     Raises:
         TaskInvalid: the trainer cannot be imported from what clients get.
@@ -131,6 +146,7 @@ def store_folders(
     common_test = None if folders.test is None else _read_test(program, folders.test, examples, remarks).encoded()
     training = _not_empty({client: one.x for client, one in examples.items()})
     testing = _not_empty({client: one.test_x for client, one in examples.items()})
+    # The id covers the settings in `source` and the stored references, but not the content of the clients' files.
     source: dict[str, Any] = {"kind": folders.kind}
     if folders.test_share is not None:
         source["hold_out"] = {"share": folders.test_share}
@@ -157,6 +173,7 @@ def store_folders(
         dataset_id=dataset_id,
         clients=clients,
         client_tests=tests,
+        # Without a common test set, this required field gets an empty placeholder.
         test=DataIndex.without_data(task).test
         if common_test is None
         else store_test(data, task, dataset_id, common_test),
@@ -178,6 +195,7 @@ def _load_trainer_program(built: BuiltProgram) -> SelfTrainingProgram:
     try:
         return TrainerProgram(built.files[keys.TRAINER_FILE], built.spec, built.spec.trainer, built.delivery)
     except ProgramInvalid as error:
+        # The program was built from the user's own task, so the fault is in that task's file.
         raise TaskInvalid(str(error)) from error
 
 
@@ -187,6 +205,7 @@ def _read_clients(
     """Return the examples of the clients that have any to train on."""
     by_client = {}
     total = len(folders.clients)
+    # If the user has chosen a share, `read_own` raises an error when it cannot apply it.
     has_share = folders.test_share is not None
     for number, (client, folder) in enumerate(folders.clients.items()):
         reader = Reader(client, number, total)
@@ -212,6 +231,7 @@ def _read_test(
     program: SelfTrainingProgram, folder: Path, examples: Mapping[str, ClientExamples], remarks: Remarks
 ) -> OwnData:
     """Return the common test set, and name the clients that may train on it."""
+    # `program.read` takes a folder for each split, and returns an `OwnData` for each.
     (test,) = program.read({"test": folder}, Reader(TESTER))
     if not len(test):
         raise DataFileInvalid(

@@ -1,4 +1,12 @@
-"""Answer a program's input on a device, with the counts, the health and the fallback of `device run`."""
+"""Answer the input that a user's Python program gives to a device, with the same bookkeeping as `device run`.
+
+`Running` is an installed version with its loaded model, and its `release` names its folder. That model is the *shared*
+one; the device may also have adapted it to its own examples, as a *personal* model. The device reports two things to
+the operator: its *counts*, which are histograms of input and answers, and its *health*, which says how much input was
+answered or refused. To *fall back* is to return to the previous version.
+
+`rows` is anything that `edgetrain.predict` takes, such as a file, a DataFrame or a list of dicts.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -31,6 +39,7 @@ def answer_rows(running: Running, rows: Any, device: Device | None = None) -> Pr
         seen = None if device is None else device.predict(batch, running)
         return running.predictor.answer_examples(batch) if seen is None else seen.answers
 
+    # The encoder turns the rows into batches of the model's input, and `answer` is called for each.
     batches = answer_in_batches(running.predictor.encoder, rows, answer)
     return replace(join_predictions(batches), version=running.version, model="shared")
 
@@ -49,11 +58,12 @@ def answer_or_fall_back(device: Device, running: Running, rows: Any, say: Callab
     """Do the same as `answer_rows`, and record the outcome in the device's health.
 
     If the running version refuses an input that the previous version can answer, the device may fall back to that one,
-    which then answers.
+    which then answers. `say` gets the message about that.
     """
     try:
         predictions = answer_rows(running, rows, device)
     except (InputInvalid, PictureInvalid, ModelDiverged) as error:
+        # The refusal has a cause from a fixed list, and the model's columns that the input lacks.
         refusal = classify_unanswered(str(error), error, running.predictor.interface, _find_header(rows))
         # Only refused input is tried with the previous version. If the model itself fails repeatedly, `device.predict`
         # falls back, and an invalid image is not the version's fault.
@@ -73,6 +83,7 @@ def answer_or_fall_back(device: Device, running: Running, rows: Any, say: Callab
 
 
 def _can_answer(rows: Any, running: Running) -> bool:
+    """Return whether a version answers these rows. The trial is not recorded."""
     try:
         answer_rows(running, rows)
     except (UsageError, PictureInvalid, ModelDiverged):
@@ -81,7 +92,7 @@ def _can_answer(rows: Any, running: Running) -> bool:
 
 
 def _find_header(rows: Any) -> list[str] | None:
-    """Return the names of the columns of rows that are in memory."""
+    """Return the column names of a DataFrame, a dict, or the first dict of a list; None for other input."""
     if isinstance(rows, list | tuple) and rows and isinstance(rows[0], Mapping):
         rows = rows[0]
     return list_column_names(rows) if is_named(rows) else None

@@ -2,6 +2,10 @@
 
 The state StartRun checks each run in the cloud. The functions here make the same checks (`server/validation/`) on the
 caller's machine, so that notes and refusals come before the start. The estimate is `server/reports/planning.py`.
+
+A `Federation` has the stores of one deployment, and a `StoredContext` lets the checks read them. A run whose id exists
+already is resumed, so it gets none of the notes on new runs. A *learner* is a model that is computed from sums over the
+examples, such as boosted trees.
 """
 
 from collections.abc import Callable, Mapping
@@ -40,9 +44,12 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
         architecture=outputs.architecture,
         memory=outputs.memory,
         is_local=federation.is_local,
+        # The estimate may measure on the real test set, and not only on generated examples.
         reads_examples=True,
         concurrency_quota=federation.concurrency_quota,
     )
+    # `describe` shows which runs have ended, and so no longer reserve privacy budget. `draws_weights` says that this
+    # caller draws the weights for a new `initial_seed` itself before a run starts.
     context = StoredContext(federation, outputs.memory, describe=federation.executions.describe, draws_weights=True)
     planned = check_as_caller(check_plan, context, run_input)
     if planned.run.input.is_evaluation:
@@ -56,9 +63,10 @@ def check_as_caller(
     """Return the result of a `check` of a run's input, made with the caller's permissions.
 
     Some callers, such as the notebook instance, may not invoke the mask keeper. The check is then repeated without
-    asking it, and its terms are left to StartRun.
+    asking it, and StartRun later checks the run against the keeper's terms: its key and its smallest cohort.
     """
-    with quiet() if run_input.get("base_version") else nullcontext():  # LiteRT prints a greeting
+    # The check of a base version may load LiteRT, which prints a greeting.
+    with quiet() if run_input.get("base_version") else nullcontext():
         try:
             return check(context, dict(run_input))
         except ClientError as error:
@@ -79,17 +87,20 @@ def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tupl
     # about a promotion after a run on devices, or about the task's defaults.
     may_ask_owners = wanted.promote and wanted.devices
     live = find_live_manifest(federation.models, federation.devices, wanted.task)
+    # A version's lineage has `TASK_THRESHOLDS` only if an operator has chosen its decision thresholds.
     has_predecessor = wanted.base_version is not None or (live is not None and TASK_THRESHOLDS in live.lineage)
     if not has_predecessor and not may_ask_owners and not may_have_notes(federation.models, wanted):
         return ()
     context = StoredContext(federation, federation.outputs.memory, asks_keeper=False)
     checked = check_as_caller(check_run, context, run_input)
+    # `carried` are sentences on how the base version's weights are adapted to a task that has changed since.
     return (*checked.notes, *checked.carried)
 
 
 def describe_resumption(federation: Federation, run_id: str | None) -> tuple[str, ...]:
     """Return a warning if this run exists, and its rounds show single examples' values to its clients."""
     run = None if run_id is None else find_record(federation.runs, keys.run_record(run_id), RunRecord)
+    # That is so only for trees that an earlier release began to grow without a minimum of examples for each threshold.
     if run is None or not run.exposes_values:
         return ()
     return (
@@ -113,6 +124,7 @@ def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str
         return []
     # A site declares to the operator which masks it requires, and what its privacy budget is.
     declared = [row.declared for row in site_store(federation).named(wanted.sites) if row.declared is not None]
+    # `lacks_masks` means that the site requires masks, and the input does not mention `secure_aggregation`.
     if not any(one.budget or lacks_masks(wanted, one) for one in declared):
         return []
     needs = check_as_caller(check_run, StoredContext(federation, federation.outputs.memory), run_input).site_needs
@@ -122,8 +134,8 @@ def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str
 def settle_masks(federation: Federation, run_input: dict[str, Any], say: Callable[[str], None]) -> dict[str, Any]:
     """Tell the user whether a learner's new run masks its sums, and return the run's input.
 
-    The returned input declines masks if only they would need more devices. That is decided here because StartRun, which
-    decides all else, does not know the fleet. Raises as `check_run` does.
+    Masks need a minimum of clients. If there are enough devices only for a run without masks, the returned input turns
+    them off. That is decided here because StartRun does not know the fleet. Raises as `check_run` does.
     """
     if _exists(federation, parse_input(run_input).run_id):
         return run_input

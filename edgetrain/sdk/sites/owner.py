@@ -4,6 +4,14 @@ The owner writes a *policy*, a file that says which data the site has and what m
 it runs and keeps its state: a folder on the owner's server (`Server`), or a stack in the owner's AWS account
 (`InAccount`). A stack applies the policy with which it was deployed, so the file may differ from the *policy in force*.
 The site's *courier* has its keys and talks to the operator, so joining and leaving are requests to the courier.
+
+A *program* is what a run trains with, and is named by its hash. It runs only if the policy names it or the owner has
+approved it. A task's *shares* are words in the policy, such as `sums`, that each allow a kind of result to leave. The
+site's *declaration* tells the operator which masks, peers and privacy budget a run must have. The home's `store` is the
+site's bucket or folder, with its audit log, its approvals and its pause.
+
+`policy_in_force` is a SHA-256. It is None if the site's stack is not deployed, and there is then no `store` either.
+Imports inside methods load the code that reads data or runs models, which the other methods do not need.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -64,6 +72,7 @@ class Site:
         self.file: Path = file
         self.policy: SitePolicy = read_policy(file)
         self._note = reporter.note
+        # The policy's folder, at which its relative paths begin.
         self._beside = file.absolute().parent
         self._reporter = reporter
         self._data_dir = data_dir
@@ -93,12 +102,14 @@ class Site:
         programs, specs = self._programs()
         invitation = self._invitation()
         files = [from_home(file) for file in ([code] if isinstance(code, str | Path) else code)]
+        # `codes` has the owner's copies of trainers, by task.
         codes = read_allowed_code(self.policy, specs, files)
         with self._home.data() as open_data, libraries_limited_to(self.policy.cores):
             checked = tuple(
                 check_task(self.policy, task, specs.get(task), open_data, invitation, codes.get(task))
                 for task in self.policy.tasks
             )
+        # The data were read with the owner's rights. This lets the deployed site try it with its own role and network.
         if isinstance(self._home, InAccount) and self._home.policy_in_force == self.policy.sha256:
             self._home.try_reading(self._note)
         self._note_changes()
@@ -209,6 +220,7 @@ class Site:
 
     def resume(self) -> None:
         """End a pause."""
+        # The record comes first, so the pause cannot end without one. The store deletes by versions of a key.
         self._record("resumed")
         self._home.store.delete(list(self._home.store.versions(layout.PAUSED)))
 
@@ -239,6 +251,8 @@ class Site:
             raise SiteInvalid(f"the task is {task!r}: expected one of {', '.join(tasks)} (--task)")
         # The phases are: find the program, show and add what the policy lacks for it, and store the approval.
         if program is None:
+            # `work` is the audit log's description of the last work that came with a program, and `spec` its
+            # `task.json`.
             work, spec = newest_programs(self._home.store).get(chosen, (None, None))
             if work is None or work.program is None:
                 raise SiteInvalid(
@@ -246,17 +260,20 @@ class Site:
                     "give its hash (`edgetrain sites program` shows it to the operator)"
                 )
             program = work.program
+            # This refuses a program that may not be the one that the owner has looked at.
             check_seen(self._home.store, self.policy, chosen, program, self._shown.find(chosen))
             self._note(
                 f"Run {work.run_id} has offered this "
                 f"program{'' if spec is None else f', with {spec.parameters:,} parameters'}."
             )
+            # `tunable` are a trainer's own settings, whose values a run can choose.
             if spec is not None and spec.trainer is not None and spec.trainer.tunable:
                 self._note(f"{describe_tunable(spec.trainer.tunable)}.")
         program = parse_program_hash(program)
         self._add_shares(chosen, [share] if isinstance(share, str) else share)
         for need in self._find_needs(chosen, program):
             self._note(f"{need.sentence}.")
+            # Such a need cannot be met by adding a share, so it is only shown.
             if need.share is None:
                 continue
             if confirm is not None and confirm(need.share):
@@ -266,6 +283,7 @@ class Site:
                     f"To agree to that, run `edgetrain site approve {program} --task {chosen} --share {need.share}`."
                 )
         self._record("approved", f"program {program} for task {chosen}")
+        # The program is approved while this object exists.
         self._home.store.put(layout.approval(chosen, program), b"")
         return program
 
@@ -299,7 +317,8 @@ class Site:
             )
         for approval in (approval for approval in approvals if approval.by == "approve"):
             store.delete(list(store.versions(layout.approval(approval.task, program))))
-            # Not an event of its own: a site that runs an earlier version could no longer read its log.
+            # This is recorded as `refused`, and not as a new kind of event. A deployed site may still run an earlier
+            # release, which could not read a log with an unknown event.
             self._record(
                 "refused", f"the owner has withdrawn the approval of program {program} for task {approval.task}"
             )
@@ -339,6 +358,7 @@ class Site:
         Raises:
             SiteInvalid: The key is invalid, is the site's own, or is another peer's. Nothing was changed.
         """
+        # A site whose stack is not deployed has no key with which to compare.
         if self._home.policy_in_force is not None and key.strip() == self.key():
             raise SiteInvalid(f"that is this site's own key: expected that of {name}, from its owner")
         self._set_peer(name, key.strip())
@@ -447,18 +467,21 @@ class Site:
             return
         add_shares(self.file, task, added)
         self.policy = read_policy(self.file)
+        # A home is made for one policy, so the changed policy needs a new one.
         self._home = self._find_home()
         self._note(f"Added {', '.join(added)} to tasks.{task}.shares in {self.file}.")
+        # These two notes warn of what sums can reveal, and of shares that the privacy budget does not cover.
         if "sums" in added:
             self._note(f"{SUMS}.")
         if (uncovered := describe_uncovered(self.policy, added)) is not None:
             self._note(f"{uncovered}.")
-        # Only a device's policy names no API.
+        # A device can have a policy too, which is edited through this class. Only such a policy names no API.
         if self.policy.api is None:
             self._note("A device follows that after its next start.")
         self._note_changes()
 
     def _set_peer(self, name: str, key: str | None) -> None:
+        """Write a peer's key into the policy's file, or remove the peer if `key` is None, and tell the operator."""
         set_peer(self.file, name, key)
         self.policy = read_policy(self.file)
         self._home = self._find_home()
@@ -472,12 +495,13 @@ class Site:
             self._note(f"The operator does not know of this change yet ({error}). `edgetrain site join` tells it.")
 
     def _record(self, event: Literal["paused", "resumed", "approved", "refused"], reason: str | None = None) -> None:
+        """Add an action of the owner to the audit log."""
         AuditLog(self._home.store).append(
             AuditRecord(event=event, policy=self._home.policy_in_force or self.policy.sha256, reason=reason)
         )
 
     def _declare(self) -> None:
-        """Let a site that has joined, and that applies this policy, tell the operator what a run must bring."""
+        """Send the site's declaration to the operator, if the site has joined and this policy is in force."""
         if self._home.policy_in_force == self.policy.sha256 and membership.has_joined(self._home.store):
             # Without a code, `join` only repeats the site's declaration.
             self._home.tell_courier(SiteStep(step="join", policy=self.policy))
@@ -490,7 +514,8 @@ class Site:
     def _programs(self) -> tuple[dict[str, str | None], dict[str, TaskSpec | None]]:
         """Return two dicts by task: the hash of its newest program, and that program's `task.json`.
 
-        A program that a run has offered replaces the one in the invitation.
+        A program that a run has offered replaces the one in the invitation, as long as the site has its `task.json`.
+        Both values are None for a task that was not yet built when the site was invited.
         """
         invitation = self._invitation()
         found = {} if invitation is None else {name: (one.program, one.spec) for name, one in invitation.tasks.items()}

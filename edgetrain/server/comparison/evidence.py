@@ -1,7 +1,12 @@
 """Read what is known about versions for their track record: their published results, and their training data.
 
-A `Yardstick` holds these for one version: its metrics, what it has found of each class, and how many clients and
-examples it has learned from. The gate holds a new version to the yardsticks of earlier ones (`trust.py`).
+A `Yardstick` holds these for one version: its metrics, its *finds* (how many test examples of each class it has got
+right), and how many clients and examples it has learned from. The *gate*, which decides whether a new version may go
+live, compares it with the yardsticks of earlier ones (`trust.py`).
+
+A manifest's *lineage* is a dictionary that says how the version was made. A `ReportedRound` has the results that sites
+or devices have reported for a round, or those of an evaluation, which is a run without rounds. A `deviation` is the
+standard deviation of the privacy noise in metrics.
 """
 
 from math import ceil
@@ -41,20 +46,21 @@ class EvidenceStores(Protocol):
 
 def read_live_terms(stores: EvidenceStores, live: Manifest) -> ReleaseTerms:
     """Return what the successor of a live version has to reach."""
-    if "source" in live.lineage:  # a pretrained version's figures are not of this task's data
+    if "source" in live.lineage:  # only a pretrained version has it, and its figures are not of this task's data
         return ReleaseTerms(live_version=live.version)
     # `shorten` keeps a bounded number of classes.
     return ReleaseTerms(live_version=live.version, live=shorten(read_yardstick(stores, live)))
 
 
 def read_yardstick(stores: EvidenceStores, manifest: Manifest, measured: ReportedRound | None = None) -> Yardstick:
-    """Return what a version was published with.
+    """Return the results that a version was published with, and the size of its training data.
 
-    A later measurement, or else the clients' last report, fills the gaps.
+    Missing results are taken from `measured`, a later evaluation, or else from the clients' report on its round.
     """
     run = None
     if "run_id" in manifest.lineage:
         run = find_record(stores.runs, keys.run_record(manifest.lineage["run_id"]), RunRecord)
+    # This is the round whose model was published. A central training has none.
     rounds = manifest.lineage.get("round", 0)
     own = make_yardstick(manifest.metrics, read_quality_of(manifest), _count_training(stores, manifest, run, rounds))
     own = own.model_copy(update={"deviation": manifest.lineage.get(METRICS_DEVIATION) or 0})
@@ -67,12 +73,14 @@ def read_yardstick(stores: EvidenceStores, manifest: Manifest, measured: Reporte
     if not own.metrics:
         own = make_yardstick(measured.metrics, None, own.training)
         own = own.model_copy(update={"deviation": measured.deviation or 0})
+    # For a class that both have, the published counts win.
     classes = count_reported_finds(measured) | own.classes
     return own.model_copy(update={"test_examples": own.test_examples or measured.examples, "classes": classes})
 
 
 def count_reported_finds(reported: ReportedRound) -> dict[str, FoundExamples]:
     """Return what a measurement has found of each class, as far as it has counted that."""
+    # A detector has `findings`, and any other model an `assessment`.
     counts = reported.assessment or reported.findings
     return {} if counts is None else count_finds(counts.classes)
 
@@ -82,7 +90,8 @@ def read_client_results(
 ) -> ClientResults | None:
     """Return the live version's results by client; none with secure aggregation or privacy.
 
-    `cloud_run_id` names the evaluation, if it has used an imported test set.
+    `run` is that of the new version, and `reported` is the evaluation of the `live` one. If that has used an imported
+    test set, `cloud_run_id` is its id, and the results by client are in a separate record.
     """
     if run.is_protected or run.input.secure_aggregation or reported.deviation or is_private(live):
         return None
@@ -94,6 +103,7 @@ def read_client_results(
 
 def _count_training(stores: EvidenceStores, manifest: Manifest, run: RunRecord | None, rounds: int) -> TrainingData:
     """Return what a version has learned from, without the numbers that its privacy protects."""
+    # `devices` also counts sites. Their data were never imported, so only the records of rounds show their size.
     if run is not None and run.input.devices:
         counted = _count_rounds(stores, run, rounds)
     elif "dataset_id" in manifest.lineage:
@@ -101,6 +111,7 @@ def _count_training(stores: EvidenceStores, manifest: Manifest, run: RunRecord |
         counted = TrainingData() if index is None else count_imported(index)
     else:
         return TrainingData()
+    # A protected run has privacy for whole clients (`privacy`) or for single examples (`example_privacy`).
     if run is None or not run.is_protected:
         return counted
     if run.input.privacy is not None:  # it also hides whether a client has taken part
@@ -110,7 +121,10 @@ def _count_training(stores: EvidenceStores, manifest: Manifest, run: RunRecord |
 
 
 def _count_rounds(stores: EvidenceStores, run: RunRecord, rounds: int) -> TrainingData:
-    """Return the clients and examples of a usual round. Only a few rounds are read, because a run may have many."""
+    """Return the median number of clients in a round, and the fewest and the most examples of a round.
+
+    Only a few of the first `rounds` rounds are read, because a run may have many.
+    """
     numbers = {ceil(rounds * part / MAX_COUNTED_ROUNDS) for part in range(1, MAX_COUNTED_ROUNDS + 1)}
     records = (find_record(stores.runs, keys.evaluated_round(run.run_id, one), EvaluatedRound) for one in numbers)
     if not (closed := [one.closed for one in records if one is not None]):

@@ -2,6 +2,9 @@
 
 A model's weights can reveal the rows that it was trained on. So a version that sites or devices have trained without
 noise is not open to every user, unless an operator has opened it or rolled it out.
+
+A version's `Manifest` is its record in ModelsBucket. Its *lineage* is a dictionary that says how the version was made,
+for example by which run (`run_id`), with which `sites`, and from which `base_version`.
 """
 
 from collections.abc import Callable
@@ -15,7 +18,7 @@ from edgetrain.storage.base import Record, parse_record
 
 #: Returns the bytes of an object, or raises `ObjectNotFound`.
 Get = Callable[[str], bytes]
-#: A run with noise has written one of these entries of a lineage.
+#: A lineage has at least one of these entries if its run had differential privacy, for clients or for examples.
 OF_PRIVATE_RUNS: Final = ("epsilon", "privacy", "example_uses")
 
 
@@ -41,7 +44,8 @@ def is_open(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
 def reveals_owners_data(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
     """Return whether sites or devices have trained a version, or one that it descends from, without noise.
 
-    A run or a base version whose record is gone counts as such.
+    Noise in a later run does not protect what its base version has learned, so the whole chain is checked. If a needed
+    record of a run or of a base version is missing, the result is True, to be safe.
     """
     current: Manifest | None = manifest
     while current is not None:
@@ -59,6 +63,7 @@ def reveals_owners_data(manifest: Manifest, get_model: Get, get_run: Get) -> boo
         if not isinstance(base, int) or base >= current.version:
             return False
         current = _find(get_model, keys.model_file(current.task, base, keys.MANIFEST_FILE), Manifest)
+    # The manifest of a base version is missing.
     return True
 
 

@@ -1,4 +1,8 @@
-"""Let the file of a task from outside this package import the modules in its folder."""
+"""Let the file of a task from outside this package import the modules in its folder.
+
+The folder is not added to `sys.path`. Python asks a `TaskFinder` instead, and only for modules that its usual finders
+lack. That base class implements the import protocol, and calls `look_up`.
+"""
 
 import importlib
 import sys
@@ -17,9 +21,12 @@ def make_importable(folder: Path, modules: Collection[str]) -> None:
     Modules that were imported from a task's folder before are forgotten, so that the file gets their current state.
     """
     # This puts the finder into Python's list of finders: behind the usual ones, and before those of other tasks.
+    # It also forgets those of the `modules` that a task's finder has found before.
     _BESIDE.make_latest(modules)
     _BESIDE.folders = [str(folder), *(other for other in _BESIDE.folders if other != str(folder))]
+    # Python caches the listings of folders, and might miss a file that was written since.
     importlib.invalidate_caches()
+    # A module from one of these folders may also have been imported in the usual way, through `sys.path`.
     for name in modules:
         origin = getattr(sys.modules.get(name), "__file__", None)
         if origin is not None and any(file_of_module(Path(folder), name) == Path(origin) for folder in _BESIDE.folders):

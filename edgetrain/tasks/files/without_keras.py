@@ -3,6 +3,11 @@
 `stated_name` reads the name from the file's syntax tree. `own_examples` executes the file statement by statement, and
 skips those that need Keras. That could give other data than the whole file does, so the data are compared with a
 remembered checksum. The data themselves are not cached, because a cache would outlive their erasure (ADR 29).
+
+This saves the seconds that importing Keras takes. A *stand-in* is a task that was restored from remembered attributes
+without executing its file, and `real_task` executes the file for it. `remember` and `recall` keep a value between
+processes, by file and topic, until something changes that the file depends on. A file is *short*, and gives a
+`ShortTask`, if it defines `model` and perhaps `load` at its top level, and not a subclass of `Task`.
 """
 
 import ast
@@ -42,6 +47,7 @@ def own_examples(task: Task) -> Examples:
     A file's `load` gets seeded generators, whether or not a build has seeded them before.
     """
     file = known_file(task)
+    # Nothing is remembered for a task that does not come from `known_task`.
     if file is None:
         return load_examples(task)
     # This is a checksum, or None if nothing is remembered, or the empty `NEEDS_KERAS`.
@@ -53,6 +59,7 @@ def own_examples(task: Task) -> Examples:
             return examples
     task = real_task(task)
     with seeded(SEED):
+        # Keras has its own generator. It is seeded only if Keras is imported already.
         if (keras := sys.modules.get("keras")) is not None:
             keras.utils.set_random_seed(SEED)
         examples = load_examples(task)
@@ -80,6 +87,7 @@ def stated_name(path: Path) -> str | None:
                 defined == MODEL and not any(map(_may_name, _in_module(statement)))
             ):
                 is_short = True
+            # Any other statement that may set `name` or define a task's class leaves a doubt.
             case _ if any(map(_may_name, _in_module(statement))):
                 return None
     return name if is_short and is_id(name) else None
@@ -121,6 +129,8 @@ def _without_keras(task: Task, file: Path) -> Examples | None:
 
     The whole file then shows whether that is an error.
     """
+    # These are the sources of the modules that the file imports from its folder, by name. The file's own has the key
+    # "".
     sources = read_sources(file)
     name = type(task).__module__
     make_importable(file.parent, sources.keys() - {""})
@@ -131,6 +141,7 @@ def _without_keras(task: Task, file: Path) -> Examples | None:
     with _keras_refused():
         with seeded(SEED):
             for statement in statements:
+                # A statement that needs Keras is skipped, and so is one that fails because an earlier one was skipped.
                 with suppress(*FAILURES):
                     code = compile(ast.Module([*futures, statement], []), str(file), "exec", dont_inherit=True)
                     exec(code, variables)  # noqa: S102 (the user's own file)
@@ -139,6 +150,8 @@ def _without_keras(task: Task, file: Path) -> Examples | None:
             # defined.
             if isinstance(task, ShortTask):
                 return load_examples(task.changed(load=ShortTask.load, _load=staticmethod(variables["load"])))
+            # Otherwise the file defines the task's class. A new instance gets the attributes that were changed on the
+            # stand-in, such as the classes of its data.
             return load_examples(variables[type(task).__name__]().changed(**changes_of(task)))
     return None
 
@@ -151,7 +164,7 @@ def _parts_of(statement: ast.stmt) -> list[ast.stmt]:
 
 
 class _KerasNeeded(BaseException):
-    """Ends a statement that imports Keras. The user's code does not catch it."""
+    """Ends a statement that imports Keras. The user's `except Exception` does not catch a `BaseException`."""
 
 
 #: How a part of a file may end without Keras. Some files exit if they cannot import it.
@@ -174,6 +187,8 @@ def _keras_refused() -> Iterator[None]:
         yield
     finally:
         sys.meta_path.remove(finder)
+        # Such a module may be incomplete without Keras, so the whole file has to import it again. Modules of Python, of
+        # installed packages and of Edgetrain stay.
         for name in sys.modules.keys() - before:
             if (file := getattr(sys.modules[name], "__file__", None)) and not is_installed(file):
                 del sys.modules[name]

@@ -2,6 +2,10 @@
 
 A *plan* is the list of a model's operators in `task.json`, which the engine in C executes. It arrives in a file, and
 the C code checks nothing itself. So every shape and index is checked here, before C sees it.
+
+Each *step* applies one operator to its *sources*, which are numbers of results: 0 is the model's input, and n is the
+result of step n. Every result has the shape of an `Image` (height, width, channels) for one example, even a vector. A
+batch has `spec.program_batch` examples, and brings `spec.noise` random numbers for operators such as dropout.
 """
 
 from collections.abc import Sequence
@@ -15,7 +19,7 @@ from edgetrain.models.detection.centres import BOX_NUMBERS, OBJECT_NUMBERS
 from edgetrain.models.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.models.runtime.native.shapes import KINDS, Image, Misfit, Shapes, image_of
 
-#: In the order of their numbers in C.
+#: The losses that C computes, in the order of their numbers there. `OF_DETECTORS` are those of object detectors.
 LOSSES: Final = (
     *("softmax_cross_entropy", "binary_crossentropy", "mean_squared_error", "mean_absolute_error", "huber"),
     *("hinge", "squared_hinge", *OF_DETECTORS),
@@ -31,7 +35,15 @@ OF_EVERY_STEP: Final = ("operator", "sources", "weights", "penalties", "gradient
 
 @dataclass(frozen=True)
 class LaidStep:
-    """A step that C computes. `sources` count only such steps, and `noise` is the index of its first random number."""
+    """A step that C computes, which is any step but one of `VIEWS`.
+
+    Attributes:
+        step: The step as the plan has it.
+        sources: The numbers of its sources, counting only the steps that C computes. 0 is the input.
+        images: The shape of each source, after any reshaping.
+        shapes: The shape of its result, and the other sizes that its operator needs.
+        noise: The index of its first random number among those of a batch.
+    """
 
     step: PlanStep
     sources: tuple[int, ...]
@@ -47,6 +59,7 @@ def laid_out(spec: TaskSpec) -> list[LaidStep]:
         ProgramInvalid: the plan does not match the task's weights, its input, its random numbers or its loss.
     """
     _check_sizes(spec)
+    # `spec.seen` is what the trained layers get: the output of the frozen layers, or else the example itself.
     results = [image_of(spec.seen.shape)]
     # For each result of the plan, the number of the computed step that holds it. 0 is the input, and a step that only
     # reshapes shares its source's number.
@@ -66,6 +79,7 @@ def laid_out(spec: TaskSpec) -> list[LaidStep]:
             noise += shapes.noise * spec.program_batch
         numbers_in_c.append(numbers_in_c[step.sources[0]] if step.operator in VIEWS else len(steps))
     _check_weights(spec)
+    # Every computed step but the last must be a source of another, and the last must hold the plan's final result.
     unused = set(range(1, len(steps))) - {source for laid in steps for source in laid.sources}
     if not steps or numbers_in_c[-1] != len(steps) or unused:
         raise ProgramInvalid("the plan in task.json has no last step, or a step whose result is not used")
@@ -76,6 +90,7 @@ def laid_out(spec: TaskSpec) -> list[LaidStep]:
 
 
 def _check_sizes(spec: TaskSpec) -> None:
+    """Check the plan's length, and that each weight and a batch of inputs or labels has 1 to `MAX_ELEMENTS` numbers."""
     if len(spec.plan) > MAX_STEPS:
         raise ProgramInvalid(f"the plan in task.json has {len(spec.plan)} steps: expected at most {MAX_STEPS}")
     for tensors, count in ((spec.weights, 1), ((spec.seen, *spec.y), spec.program_batch)):
@@ -91,6 +106,8 @@ def _shapes(step: PlanStep, results: Sequence[Image], spec: TaskSpec) -> Shapes:
     kind = KINDS[step.operator]
     if max(step.sources, default=0) >= len(results):
         raise Misfit("it needs the result of a later step")
+    # `kind.sources` and `kind.weights` are the least and the greatest number. A penalty is one weight's L1 and L2
+    # factors.
     if not kind.sources[0] <= len(step.sources) <= kind.sources[1]:
         raise Misfit(f"it has {len(step.sources)} sources: expected {_between(*kind.sources)}")
     if not kind.weights[0] <= len(step.weights) <= kind.weights[1] or len(step.penalties) > len(step.weights):
@@ -124,7 +141,8 @@ def _check_weights(spec: TaskSpec) -> None:
         raise ProgramInvalid(
             f"the plan in task.json uses the weights {used[:20]}: expected each of {len(spec.weights)} once"
         )
-    # The last two weights of a batch normalisation are its moving mean and variance.
+    # The last two weights of a batch normalisation are its moving mean and variance. They must be exactly the weights
+    # that `spec.statistics` names.
     moving = [weight for step in spec.plan if step.operator == "batch_normalization" for weight in step.weights[-2:]]
     if sorted(moving) != [i for i, tensor in enumerate(spec.weights) if tensor.name in spec.statistics]:
         raise ProgramInvalid(f"the plan in task.json has the statistics {moving[:20]}: task.json names others")
@@ -139,11 +157,15 @@ def _check_loss(spec: TaskSpec, answer: Image, computed: Image) -> None:
         raise ProgramInvalid(f"the plan in task.json has no last step for the loss {spec.loss} of {len(spec.y)} labels")
     labels = spec.y[0].size
     if spec.loss in OF_DETECTORS:
-        # A detector's answer has class logits and a box in each cell, and its labels are whole rows of objects.
+        # A detector's answer has class logits and a box in each cell, and must not be reshaped. Its labels are whole
+        # rows of objects. `spec.steps` is unrelated to the plan's steps: it is the shape of an example's time steps or
+        # pixels if each has its own label, and otherwise empty.
         fits = answer == computed and answer.channels > BOX_NUMBERS and not (labels % OBJECT_NUMBERS or spec.steps)
     else:
         # With a softmax, each label is a class number and has a logit for each class. Otherwise it has one number.
         fits = answer.size == labels * (answer.channels if spec.loss == "softmax_cross_entropy" else 1)
+    # With `weighted`, C gets one sample weight for each time step or pixel, or else one for the example. A softmax must
+    # have the same number of labels.
     if spec.weighted and spec.loss == "softmax_cross_entropy" and prod(spec.steps) != labels:
         raise ProgramInvalid(f"task.json has the kind {spec.kind}, and weights for {labels} classes of an example")
     if not fits:

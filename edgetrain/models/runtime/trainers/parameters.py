@@ -3,6 +3,9 @@
 `train` gets only the arguments that it names, so a run can refuse settings that would have no effect. Two of them are
 objects from this module: `batches` yields the rows of each step, and `correct` applies a strategy's change to the
 gradients. Both count their uses, so that the caller notices if `train` ignores them.
+
+`PARAMETERS` has the names that `train` may ask for. `PLAIN_SETTINGS` are those among them that simply get the value of
+a client setting, such as `epochs` or `learning_rate`. `Misused` is the error for a mistake in the user's code.
 """
 
 import inspect
@@ -19,7 +22,7 @@ from edgetrain.models.runtime.trainers.calls import Misused
 
 #: The arguments that `train` and `evaluate` get by position.
 FIRST: Final = ("weights", "x", "y")
-#: The same in a file that has `read`.
+#: The same in a file that has its own `read`, whose result takes the place of `x` and `y`.
 WITH_READ: Final = ("weights", "data")
 Parameter = inspect.Parameter
 
@@ -29,10 +32,10 @@ def parameters_of(
 ) -> dict[str, Parameter]:
     """Return those of a function's parameters after the `first` that are `offered`.
 
-    Others need a default, which they keep.
+    Others need a default, which they keep. `what` is the function's name in messages.
 
     Raises:
-        Misused: it cannot be called with these.
+        Misused: it cannot be called with these, or it has `**kwargs`, which would hide the settings that it reads.
     """
     signature = inspect.signature(function)
     try:
@@ -70,7 +73,7 @@ def plain_values(settings: ClientSettings) -> dict[str, Any]:
 class Batches:
     """The parameter `batches`: iterating over it gives the row numbers of each batch of the whole round.
 
-    It ends early, and sets `stopped`, as soon as `is_late` returns True.
+    It ends early, and sets `stopped`, as soon as `is_late` returns True. `taken` counts the batches that it has given.
     """
 
     def __init__(
@@ -98,7 +101,13 @@ class Correct:
     """The parameter `correct`: adds `constant + mu (w - anchor)` to the gradients of a step.
 
     Strategies such as FedProx and SCAFFOLD change each gradient, and Edgetrain cannot see a trainer's steps. So `train`
-    calls this before each step.
+    calls this before each step. `calls` counts these calls.
+
+    Args:
+        base: the weights from which the training starts, by name. They are the default anchor.
+        mu: the strength of the pull of the current weights `w` towards the anchor, as in FedProx. 0 turns it off.
+        correction: a strategy's constants, as in SCAFFOLD, and other anchors, each by the weight's name.
+        frozen: the names of weights that are not trained, and get no correction.
     """
 
     def __init__(
@@ -108,7 +117,7 @@ class Correct:
         self._constant = (correction.constant if correction else None) or {}
         self._anchor = {**base, **((correction.anchor if correction else None) or {})}
         self._mu = mu
-        #: The constant and the anchor of a parameter, on its device.
+        #: The constant and the anchor of each PyTorch parameter, as tensors on its device, such as a GPU.
         self._moved: dict[str, tuple[Any, Any]] = {}
         self.calls = 0
 
@@ -147,6 +156,7 @@ class Correct:
             anchor = parameter.new_tensor(self._anchor[name]) if self._mu else None
             self._moved[name] = constant, anchor
         constant, anchor = self._moved[name]
+        # A parameter that this step's loss has not used has no gradient, but still gets the correction.
         if parameter.grad is None:
             parameter.grad = parameter.new_zeros(parameter.shape)
         parameter.grad += constant
