@@ -28,7 +28,10 @@ def groups_of(controller: str, membership: Path = MEMBERSHIP, groups: Path = GRO
 
 
 def numbers_in(*files: Path) -> list[int]:
-    """Return the numbers in a group's files, or none if a file sets no limit: it is missing, or has `max` or -1."""
+    """Return all numbers in the files that together describe one limit, such as a quota and its period.
+
+    The list is empty if any of the files sets no limit: it is missing, or has `max` or -1.
+    """
     texts = [_text(file).split() for file in files]
     words = [word for text in texts for word in text]
     return [int(word) for word in words] if all(texts) and all(map(str.isdecimal, words)) else []

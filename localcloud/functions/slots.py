@@ -30,6 +30,8 @@ class Slots:
         self._number = number
         self._processor_seconds = processor_seconds
         self._lock = threading.Lock()
+        # Each waiting invocation has an event, its turn. The thread that sets it also counts the invocation as running,
+        # except in `close`.
         self._waiting: deque[threading.Event] = deque()
         self._running = 0
         self._closed = False
@@ -82,6 +84,7 @@ class Slots:
             return bool(self._waiting) and self._waiting[0] is turn
 
     def _let_ahead(self, turn: threading.Event) -> None:
+        """Let the first in the queue start without a free slot, unless `BEYOND` extra invocations run already."""
         with self._lock:
             if self._waiting and self._waiting[0] is turn and self._running < self._number + BEYOND:
                 self._waiting.popleft()

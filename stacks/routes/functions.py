@@ -31,7 +31,8 @@ from stacks.federated import FederatedStack
 from stacks.inference import Inference
 from stacks.references import look_up
 
-#: The order of the template, which keeps its snapshot comparable. A new function needs no entry: it comes last.
+#: The order in which the functions are created, so that the template stays comparable with its snapshot in the tests.
+#: A new function needs no entry: it comes last.
 ORDER: Final = (
     *("DetectObjects", "SendFeedback", "ListFeedback", "GetFeedback", "ReviewFeedback"),
     *("ListRuns", "GetRun", "GetRunDetails", "LaunchRun", "StopRun"),
@@ -42,15 +43,29 @@ ORDER: Final = (
     *("ListFleet", "ChangeFleet", "InviteToFleet"),
 )
 _ROUTES: Final = routes_by_function()
-#: The routes of each function.
-# `ORDER` determines the position of the names in it. Repeating a key in `_ROUTES` does not move it.
+#: The routes of each function, by their names.
+# A dict keeps a repeated key at its first position, so the names in `ORDER` come first, and then the others.
 FUNCTIONS: Final = {name: _ROUTES[name] for name in (*ORDER, *_ROUTES)}
 
 
 @dataclass(frozen=True, kw_only=True)
 class RouteFunctions:
     """Creates the routes' functions in `stack`, with the resources that they refer to.
-    `urls` are added to their possible variables.
+
+    Attributes:
+        stack: The stack that gets the functions.
+        target: Whether they are built for AWS or for the embedded cloud.
+        layers: The Lambda layers, of which each function gets those that it needs.
+        lambdas: The folder with the functions' code.
+        storage: The buckets and the state table.
+        publisher: The KMS key that signs versions for devices.
+        inference: The SageMaker endpoints.
+        federated: The stack with the state machine of runs, and with the mask keeper.
+        promotion: The state machine that promotes versions.
+        urls: Further variables that a function may declare, such as `API_URL`, with their values.
+        keeps_images: Whether images that are sent for detection are stored.
+        signs_rollouts: Whether the API may sign roll-outs.
+        idle_poll_seconds: The pause between an idle device's requests for work. With None, the fleet's size decides.
     """
 
     stack: Stack
@@ -78,7 +93,8 @@ class RouteFunctions:
         if any(route.is_recorded for route in FUNCTIONS[name].values()):
             access = replace(spec.access, state_table=(*spec.access.state_table, RECORDS_CHANGES))
             spec = replace(spec, access=access, variables=(*spec.variables, CHANGES_TABLE))
-        # The function gets only the variables that it declares, and none whose value is None.
+        # The function gets only the variables that it declares, and none whose value is None. `MACHINE` is the ARN of
+        # `spec.machine`, which is FederatedTraining unless the declaration names another.
         values = {**self._variables, MACHINE: self.machines[spec.machine][0]}
         function = LeastPrivilegeFunction(
             self.stack,
@@ -103,7 +119,9 @@ class RouteFunctions:
 
     def _build_access(self, spec: Function) -> Access:
         """Return the function's own grants, with those on endpoints and on executions."""
-        if spec.endpoints == "invokes":  # it cannot read the images that it has stored
+        # A function that invokes endpoints gets no grant on executions. In DataBucket it may at most write the images
+        # that callers send, and cannot read them again.
+        if spec.endpoints == "invokes":
             stores = self.keeps_images and "PICTURES_BUCKET" in spec.variables
             return replace(
                 spec.access, data=Objects(writes=(INCOMING,) if stores else ()), endpoints=self.inference.arns
@@ -141,7 +159,8 @@ class RouteFunctions:
                 *look_up(self.stack, self.federated, (runs.state_machine_arn, runs.state_machine_name)).values()
             ],
             "Promotion": [promotion.state_machine_arn, promotion.state_machine_name],
-            # A reference would make the API depend on that stack. The generated name contains the construct's id.
+            # A reference would make the API depend on the stack of central training, so the ARN stays empty. Routes
+            # only describe its executions, and a pattern finds those: the generated name contains the construct's id.
             "CentralTraining": ["", f"*{CENTRAL_MACHINE}*"],
         }
         executions = partial(
@@ -151,8 +170,9 @@ class RouteFunctions:
 
     @cached_property
     def _variables(self) -> dict[str, str | None]:
-        """Return the variables that `edgetrain.deployment.handlers` reads for routes;
-        None for one that this deployment does not set.
+        """Return the variables that `edgetrain.deployment.handlers` reads for routes.
+
+        The value is None for one that this deployment does not set.
         """
         storage = self.storage
         endpoints = self.inference.endpoints

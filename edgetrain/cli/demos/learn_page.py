@@ -8,7 +8,7 @@ from edgetrain.cli.demos.see_page import open_tab
 if TYPE_CHECKING:
     from playwright.sync_api import Locator, Page
 
-#: Digits as lines between points, in fractions of the pad's size.
+#: The digits that can be drawn, as strokes through points (x, y), in fractions of the pad's size from its top left.
 SHAPES: Final[dict[str, list[list[tuple[float, float]]]]] = {
     "0": [[(0.5, 0.15), (0.32, 0.3), (0.3, 0.7), (0.5, 0.85), (0.7, 0.7), (0.68, 0.3), (0.5, 0.15)]],
     "1": [[(0.4, 0.28), (0.52, 0.15), (0.52, 0.85)]],
@@ -32,10 +32,12 @@ class LearnPage:
 
     @property
     def join(self) -> "Locator":
+        """Return the button with which the browser takes part in federated rounds."""
         return self.page.get_by_role("button", name="Learn with others")
 
     @property
     def drawings(self) -> "Locator":
+        """Return the saved drawings."""
         return self.page.get_by_role("list", name="Your drawings").get_by_role("listitem")
 
     @property
@@ -44,7 +46,10 @@ class LearnPage:
         return self.page.locator("#guess-words")
 
     def sketch(self, digit: str, slant: float = 0.0) -> None:
-        """Draw a digit on the pad. `slant` moves its top to the right, by a fraction of the pad's width."""
+        """Draw a digit on the pad, without saving it.
+
+        `slant` leans it to the right: the pad's top edge is shifted against its bottom by this fraction of its width.
+        """
         pad = self.page.get_by_role("application", name="Pad")
         pad.scroll_into_view_if_needed()
         box = pad.evaluate("pad => pad.getBoundingClientRect().toJSON()")
@@ -59,6 +64,7 @@ class LearnPage:
         self.sketch(digit, slant)
         self.page.get_by_label("This is a").select_option(digit)
         self.page.get_by_role("button", name="Save drawing").click()
+        # `nth` counts from 0, so this waits until the list has one more drawing.
         self.drawings.nth(before).wait_for()
 
     def _line(self, places: list[tuple[float, float]]) -> None:
@@ -69,6 +75,7 @@ class LearnPage:
         mouse.move(*places[0])
         mouse.down()
         for place in places[1:]:
+            # `steps` sends intermediate movements, as a real mouse does.
             mouse.move(*place, steps=4)
         mouse.up()
 
@@ -98,6 +105,7 @@ class LearnPage:
 
 def drag_finger(page: "Page", places: Iterable[tuple[float, float]]) -> None:
     """Drag a finger over the given points of the window."""
+    # Playwright's own touchscreen can only tap, so the events are sent through Chromium's DevTools protocol.
     devtools = page.context.new_cdp_session(page)
     kind = "touchStart"
     for x, y in places:

@@ -7,8 +7,9 @@ from edgetrain.common.application.files import bundled_file
 from edgetrain.common.installation import install_command
 from edgetrain.errors import ExtraMissing
 
-#: Photograph -> label of the object that the pretrained detector finds in it.
+#: The name of a function in `skimage.data` -> the label of the object that the pretrained detector finds in its image.
 PHOTOGRAPHS: Final = {"astronaut": "Person", "chelsea": "Cat", "coffee": "Coffee cup"}
+#: The JPEG quality with which these are saved.
 QUALITY: Final = 92
 
 
@@ -18,6 +19,7 @@ def photograph(name: str) -> bytes:
     Raises:
         ExtraMissing: scikit-image is not installed.
     """
+    # The libraries are imported here, so that the module can be imported without them.
     from PIL import Image
 
     try:
@@ -32,5 +34,5 @@ def photograph(name: str) -> bytes:
 
 
 def read_sample(name: str) -> bytes:
-    """Return one of the web app's sample photographs as a JPEG file."""
+    """Return one of the web app's sample photographs, such as `espresso`, as a JPEG file."""
     return bundled_file(f"web/src/samples/sample-{name}.jpg").read_bytes()

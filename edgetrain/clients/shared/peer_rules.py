@@ -2,6 +2,9 @@
 
 Peers are sites that have agreed to mask their results against each other, so that the operator learns only their sum.
 These rules refuse work from which one site's part of that sum could be recovered.
+
+*Work* is what the operator asks of sites: to `train`, to `evaluate`, to name their `columns`, or to send a `tally`. The
+`code` of a `WorkRefused` is all that the operator learns of the reason.
 """
 
 from edgetrain import limits
@@ -12,7 +15,8 @@ from edgetrain.errors import WorkRefused
 def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | None) -> None:
     """Check that the work is for exactly the policy's peers, and is masked against them.
 
-    If the policy has no peers, the work must not ask for such masks.
+    If the policy has no peers, the work must not ask for such masks. `terms` describe the work, and have the masks for
+    a tally. `training` are the terms of a round, which have the masks for an update, and count only for `train`.
 
     Raises:
         WorkRefused: the work does not fit the peers.
@@ -28,6 +32,7 @@ def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | Non
         if any(isinstance(mask, PeerMasks) for mask in masks):
             raise WorkRefused("the work is masked against peers, and the policy has none", code="masks")
         return
+    # The group is this site and its peers. Only a device's policy may lack a name.
     group = sorted([policy.name or "", *policy.peers])
     if sorted(terms.sites) != group:
         raise WorkRefused(
@@ -43,9 +48,10 @@ def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | Non
 
 
 def _check_weights(terms: RoundTerms) -> None:
-    """Refuse terms that change one site's share of the sum alone.
+    """Refuse terms with which the operator could change the weight of only one site in the sum.
 
-    Two sums with different shares can be solved for its update.
+    Two sums with different weights can be solved for that site's update. So each site must be weighted by all of its
+    examples: equal weights are refused, and so is a limit on the examples that is lower than the default.
     """
     # A run with `privacy` gives all clients the same weight.
     if terms.privacy is not None or (terms.masks is not None and terms.masks.weighting != "examples"):

@@ -1,4 +1,8 @@
-"""Read text in LEAF's files: strings of equal length, and the character that follows each."""
+"""Read text in the files of LEAF, a federated benchmark: strings of equal length, and the character that follows each.
+
+`task.characters` is the task's alphabet, and a character's *number* is its position there. `where` names the file and
+the client at the beginning of a message.
+"""
 
 import reprlib
 from typing import Any, Final
@@ -10,7 +14,8 @@ from edgetrain.common.text.characters import UNKNOWN, Alphabet
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
 
-#: A role's examples are in memory together: some 250 bytes each. The longest role of Shakespeare has some 60,000.
+#: The most examples of one client. They are in memory together, with some 250 bytes each. In LEAF's Shakespeare a
+#: client is a role in a play, and the largest has some 60,000.
 MAX_EXAMPLES: Final = 200_000
 
 
@@ -37,7 +42,7 @@ def read_texts(task: Task, where: str, texts: list[Any]) -> npt.NDArray[np.uint8
 
 
 def read_next(task: Task, where: str, characters: list[Any]) -> npt.NDArray[np.int64]:
-    """Return the number of the character that follows each example.
+    """Return the number of the character that follows each example, [texts].
 
     Raises:
         DataFileInvalid: it is not a single one, or the task does not have it.
@@ -51,6 +56,7 @@ def read_next(task: Task, where: str, characters: list[Any]) -> npt.NDArray[np.i
 
 
 def _numbers(task: Task, where: str, texts: list[str]) -> npt.NDArray[np.uint8]:
+    """Return the numbers of texts of equal length, [texts, length], and refuse a character outside the alphabet."""
     numbers = Alphabet(task.characters).numbers_of(texts)
     unknown = np.argwhere(numbers == UNKNOWN)
     if len(unknown):

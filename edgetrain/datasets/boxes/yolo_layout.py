@@ -3,6 +3,11 @@
 A label file has its image's name, with the ending `.txt`. Darknet keeps it next to the image, and Ultralytics in a
 folder `labels` that mirrors `images`. `yolo_config.py` reads the description, such as `data.yaml`, that may name the
 splits.
+
+A *split* is the training, validation or test part. A *list* is a text file with one image's path in each line.
+`TextFiles` reads such files, knows the data set's `folder`, and collects the `remarks` that the user gets about skipped
+files. `Places` finds a path that may have been written on another machine. `plain` gives the normalised form of a name,
+without letter case or extra spaces.
 """
 
 import re
@@ -46,7 +51,10 @@ class LabelFiles:
         return file
 
     def for_folder(self, folder: Path) -> dict[str, Path]:
-        """Return the label files for a folder of images, by their names as they are and in normalised form."""
+        """Return the label files for a folder of images, by their names without `.txt`, as they are and normalised.
+
+        The result is empty if the folder's images have no label files.
+        """
         if folder not in self._by_folder:
             files = [file for place in (folder, *_label_folders(folder)) for file in files_in(place, {".txt"})]
             images = {plain(name) for one in files_in(folder, IMAGE_SUFFIXES) for name in (one.stem, one.name)}
@@ -83,6 +91,7 @@ def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, t
     if Split.TRAINING not in splits:
         listed = {image for of_split in splits.values() for image in of_split}
         for split, of_split in _by_folders([one for one in images if one not in listed], labels, texts).items():
+            # A split that has a list keeps exactly its listed images.
             splits.setdefault(split, of_split)
     used = {image for of_split in splits.values() for image in of_split}
     if not images:  # the data set's folder was not listed, so look for unused images only next to the used ones
@@ -94,6 +103,7 @@ def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, t
 
 
 def _read_configured_splits(config: YoloConfig, texts: TextFiles) -> Splits:
+    """Return the images of the folders and lists that the description names. Only training images must exist."""
     here = config.file.parent
     # `config.base` is the description's `path`. It may be from another machine, so the description's own folder and the
     # one above are tried too.
@@ -119,6 +129,8 @@ def _read_configured_splits(config: YoloConfig, texts: TextFiles) -> Splits:
 def _locate_split(name: str, folders: Sequence[Path]) -> Path | None:
     """Return a split's folder or list. Another folder `images` is not taken for a missing `test/images`."""
     found = Places(folders).find(name)
+    # `Places` also tries a path without its first parts. So if its last two parts name a split, those of the result
+    # must have that name too.
     needed = {plain(part) for part in normalise_path(name).split("/")[-2:] if recognise_split(part) is not None}
     if found is None or (needed and needed.isdisjoint(map(plain, found.parts[-2:]))):
         return None

@@ -3,6 +3,18 @@
 `survey_tables` reads every table once, and keeps a `ColumnSurvey` for each column. The first table decides which
 columns there are, and which is the label. At the end each column proposes an encoding, or a reason to leave it out.
 `propose.py` turns the resulting `TableSurvey` into the source of a task, and into explanations for the user.
+
+A *place* is a column's position in a table. A cell is a number, a *gap* (a missing value), or else a *word*. `plain`
+gives the form in which names and texts are compared, without letter case or extra spaces. A *log* is a table whose rows
+are consecutive readings of sensors. *Far values* are a few extreme cells that make up most of a column's deviation.
+
+Of a `ColumnSurvey`, this module uses:
+
+- `values`: the number of cells that are not gaps, and `numbers`: the statistics of those that are numbers.
+- `texts`: the different values by their plain form, which stop growing beyond `REMEMBERED`. `words` lists them,
+  including those that are numbers.
+- `word`: the beginning of a message about the first word, which is empty if there is none.
+- `is_kept` and `is_text`: whether the user has named the column with `--keep-column` or `--text-column`.
 """
 
 import shlex
@@ -44,13 +56,13 @@ from edgetrain.notes import Note, has_code
 Learned = Literal["classes", "numbers"]
 #: Whole numbers are classes if there are at most this many different ones.
 MAX_WHOLE: Final = 20
-#: The longest codes, such as those of countries, among which `NA` is one.
+#: If all labels are capitals of at most this length, such as codes of countries, then `NA` is a class and not a gap.
 CODE: Final = 3
 #: In fewer rows, a column may equal the label by chance.
 MIN_COPIED_ROWS: Final = 30
 #: In a log, a label stays for at least this many rows on average.
 MIN_LOGGED_ROWS: Final = 50
-#: The rows that show whether a table is a log.
+#: Only this many of a table's first rows are examined to decide whether it is a log.
 MAX_LOGGED_ROWS: Final = 200_000
 
 
@@ -134,10 +146,12 @@ def survey_tables(
     unlike_label = set[str]()
     is_logged = False
     ends = defaultdict[str, ColumnEnds](ColumnEnds)
+    # `names` help the reader to find the header. `USUAL` are common names of a label, such as `target`.
     reading = replace(options.reading, names=() if options.label_column else USUAL)
     # For each table: add its clients, its labels, and each input column. `unlike_label` collects the columns that are
     # not copies of the label, and `ends` the extreme cells of each.
     for client, table in tables.read(reading, Remarks()):
+        # These are the places of the columns that the options name as the client's, as ignored, and as kept.
         client_place, ignored, kept = tables.places(table)
         if not client_names:  # the first table
             places = [
@@ -182,6 +196,8 @@ def survey_tables(
         # `NA` usually marks a gap, but may be a class. `infer_classes` decides that when all labels are known.
         gap_cells = table.columns[label_place][table.numbers(label_place).gaps]
         gap_texts.update(map(read_cell_text, distinct(gap_cells)[0]))
+        # `distinct` returns the different cells, and each row's position among them. So this is a number for each row's
+        # client.
         clients = None if client_place is None else distinct(table.columns[client_place])[1]
         for survey in track(f"Examining {table.name}", surveys, len(surveys)):
             position = table.place(survey.name, "the columns of the first table, or --ignore-column")
@@ -193,12 +209,14 @@ def survey_tables(
     if not labels.values:
         raise DataFileInvalid(f"no row has a value in {labels.name or 'a column of labels'}: expected at least one")
     # All tables are read. Now each column proposes its encoding, and the labels become classes or numbers.
+    # The words of free text are hashed into this many inputs. Each column of text has one cell for each row.
     buckets = choose_buckets(labels.values * len(options.texts))
     max_categories = choose_max_categories(surveys, labels.values, has_trees=has_trees)
     described = _apply_declared(surveys, declared or {})
     proposals = {one.name: described.get(one.name) or _propose_column(one, buckets, max_categories) for one in surveys}
     if labels.values >= MIN_COPIED_ROWS:
         proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
+    # A column of dates can be an input without its year, which is dropped if it only rises.
     left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
     if is_forecast:
         # `doubt` and `word` begin a message about a number with two readings, and about the first cell that is no
@@ -227,6 +245,7 @@ def survey_tables(
         left_out,
         labels.values,
         options.clients or len(client_names),
+        # The next two are `counts` and `unused`.
         count_classes(classes, label_counts),
         (
             *(one.name for one in surveys if one.values and one.name in left_out),
@@ -254,6 +273,7 @@ def _apply_declared(surveys: Sequence[ColumnSurvey], declared: Mapping[str, Colu
     for survey in surveys:
         column = declared.get(plain(survey.name))
         if isinstance(column, Number):
+            # Words are allowed only if they are numbers with the declared unit, such as `5 kg`.
             if survey.word and column.unit not in survey.units:
                 raise DataFileInvalid(f"{survey.word}, but it has --bounds: expected a number{for_gaps()}")
             decimal, thousands = survey.marks.common
@@ -267,7 +287,7 @@ def _apply_declared(surveys: Sequence[ColumnSurvey], declared: Mapping[str, Colu
 
 
 def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> Column | str:
-    """Return a column's `proposal`.
+    """Return a column's encoding, or the reason why it is left out.
 
     Raises:
         DataFileInvalid: a number is too large, or the user wants to keep a column with too many categories.
@@ -285,6 +305,7 @@ def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> 
 
 def _resembles_log(table: Table, inputs: Sequence[int], label: int) -> bool:
     """Return whether neighbouring rows have similar numbers, or a clock runs while the labels stay for many rows."""
+    # A column counts as numeric if more than half of its cells are numbers. A clock is recognised by its name.
     numeric = [place for place in inputs if np.isfinite(table.numbers(place).values).mean() > 1 / 2]
     clocks = [place for place in inputs if NAME.fullmatch(plain(table.names[place]))]
     if not (channels := [table.numbers(place).values for place in numeric if place not in clocks]):
@@ -306,6 +327,7 @@ def _find_label(table: Table, name: str, places: list[int], texts: Collection[in
     """
     if name:
         return table.place(name, label_remedy()), ""
+    # A column of free text is a candidate only if it has a usual name of a label.
     others = [
         place for place in places if table.names[place] and (place not in texts or plain(table.names[place]) in USUAL)
     ]

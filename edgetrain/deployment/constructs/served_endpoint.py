@@ -1,7 +1,8 @@
 """A SageMaker endpoint for one task, or for all: its role, Model, EndpointConfig and Endpoint.
 
 The template does not name the version that is served. The container reads each task's pointer to its live version from
-ModelsBucket, so a promotion needs no deployment (docs/adr/0008).
+ModelsBucket, so a promotion needs no deployment (docs/adr/0008). The *shared* endpoint serves all tasks that have no
+endpoint of their own.
 """
 
 from dataclasses import dataclass
@@ -23,16 +24,18 @@ from edgetrain.deployment.constructs.storage import Storage
 
 #: The prefix of the log group for the containers' output. The endpoint's name, which is generated later, follows it.
 LOG_GROUPS: Final = "/aws/sagemaker/Endpoints/*"
+#: The only CloudWatch namespace in which the container's role may publish metrics.
 NAMESPACE: Final = "/aws/sagemaker/Endpoints"
+#: The name of the endpoint's only production variant.
 VARIANT: Final = "AllTraffic"
-#: The target in the Dockerfile.
+#: The stage of the Dockerfile from which callers build the serving image.
 TARGET: Final = "serve"
 #: Processor time is proportional to the memory. A detection needs some 150 MB.
 DEFAULT_MEMORY_MB: Final = 3072
 #: The loaded versions get a third of the memory.
 #: The rest is for the program, for requests, and for versions that are being loaded.
 LOADED_MEMORY_DIVISOR: Final = 3
-#: The files of a version that a container may read. Its weights are not among them.
+#: The files of a version that the shared container may read. It runs the model file, and needs no `keys.WEIGHTS_FILE`.
 READABLE_FILES: Final = (
     *(keys.MANIFEST_FILE, keys.MODEL_FILE, keys.SPEC_FILE, keys.DETECTOR_FILE),
     *(keys.SELF_TEST_FILE, keys.GOLDEN_FILE, keys.ONNX_FILE, keys.ONNX_SPEC_FILE, keys.REFERENCE_FILE),
@@ -41,7 +44,11 @@ READABLE_FILES: Final = (
 
 @dataclass(frozen=True, kw_only=True)
 class Capacity:
-    """The resources of an endpoint: an instance, or if `instance_type` is None, serverless containers."""
+    """The resources of an endpoint: an instance, or if `instance_type` is None, serverless containers.
+
+    `max_concurrency` applies only to serverless containers, and `memory_mb` is the memory of each. On an instance,
+    `memory_mb` only sets how much the shared endpoint may use for loaded versions.
+    """
 
     max_concurrency: int
     memory_mb: int = DEFAULT_MEMORY_MB
@@ -86,6 +93,7 @@ class ServedEndpoint(Construct):
         """
         super().__init__(scope, construct_id)
         asset = None if first_model is None else assets.Asset(self, "FirstModel", path=str(first_model))
+        # This grant lets the container write only the partition of counts that WatchFleet has not added yet.
         rows = (Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_COUNTS,)),) if is_watched else ()
         role = self._create_role(task, storage, asset, image.repository_arn, rows)
         # The shared container loads the versions of many tasks, and so gets a limit for their memory. Any other
@@ -113,6 +121,7 @@ class ServedEndpoint(Construct):
         endpoint = sagemaker.CfnEndpoint(
             self, f"{capacity.kind}Endpoint", endpoint_config_name=config.attr_endpoint_config_name
         )
+        # Callers use `resource` to order the creation of endpoints. CloudFormation's `Ref` of an endpoint is its ARN.
         self.resource = endpoint
         self.name = endpoint.attr_endpoint_name
         self.arn = endpoint.ref
@@ -131,6 +140,7 @@ class ServedEndpoint(Construct):
         Both may also read the first model in `asset`, and get the grants `rows` on the state table.
         """
         first_model_arns = [] if asset is None else [asset.bucket.arn_for_objects(asset.s3_object_key)]
+        # `SERVED` matches each task's pointer to its live version.
         served_files = (key_patterns.SERVED, *(f"{key_patterns.MODELS}/{name}" for name in READABLE_FILES))
         return SageMakerRole(
             self,

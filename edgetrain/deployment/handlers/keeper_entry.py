@@ -1,7 +1,10 @@
 """The mask keeper of secure aggregation (`edgetrain.federated.masking.keeper`) as a Lambda function.
 
-The functions of a run invoke it with one of three questions: for its public key and terms, for the clients' seeds that
-it cannot decrypt, or for the sum of a cohort's masks. Its answers are never logged.
+Each client derives its mask from a random *seed*, which it encrypts for the keeper. The keeper never sees an update,
+and reveals only the sum of several clients' masks.
+
+The functions of a run invoke it with one of three questions: for its *terms* (its public key and the fewest clients of
+a sum), for the clients whose seeds it cannot decrypt, or for the sum of a cohort's masks. Its answers are never logged.
 """
 
 import base64
@@ -29,6 +32,8 @@ def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[],
 
     The environment is read at once, so that a missing variable fails the cold start.
     """
+    # The keeper's table has its private key, encrypted with the KMS key `key_id`. `PATIENT` are the options of AWS
+    # clients for functions whose work may take minutes.
     table, key_id = named(environment, "KEEPER_TABLE", "KEEPER_KEY")
     rows = TableRows(client("dynamodb", PATIENT), table)
     kms = client("kms", PATIENT)
@@ -38,6 +43,7 @@ def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[],
     def keeper() -> Keeper:
         # The new key is used only if the table has none yet. Otherwise KMS decrypts the stored one.
         key = read_private(read_private_key(rows, kms, key_id, private_pem(new_key())))
+        # `KeptAnswers` records the answered rounds. Two sums over different clients of one round could be subtracted.
         return Keeper(key, KeptAnswers(rows), min_clients)
 
     return keeper
@@ -45,6 +51,7 @@ def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[],
 
 def serve_keeper(keeper: Callable[[], MaskKeeper]) -> Handler:
     """Return the Lambda handler of a keeper, which is created at the first question."""
+    # The keeper adds no metrics of its own to these `Measures`.
     telemetry = Telemetry(Measures())
 
     def answer(event: dict[str, Any]) -> dict[str, Any]:

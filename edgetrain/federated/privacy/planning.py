@@ -1,4 +1,10 @@
-"""Calculate the privacy loss and the noise of a run before it starts."""
+"""Calculate the privacy loss and the noise of a run before it starts.
+
+A run protects either whole clients (`privacy`) or single examples (`example_privacy`, by DP-SGD). Its *charge* to a
+budget is a `RunShare` in the first case, with its rounds, noise and sampling probability. `Uses` and `ExampleUses` are
+collections of charges, whose epsilon is that of all together. A charge names its run, and "planned" stands for the id
+that the run does not have yet.
+"""
 
 from edgetrain.contracts import ClientSettings, ExampleUses, PrivacySettings, RunInput, RunShare, Uses
 from edgetrain.contracts.estimates import ExamplePrivacyPlan, PrivacyPlan
@@ -37,7 +43,9 @@ def plan_privacy(wanted: RunInput, clients: int) -> PrivacyPlan:
     try:
         share = plan_share("planned", wanted, clients)
     except ValueError as error:
+        # No noise multiplier reaches the epsilon that the user has asked for.
         raise UsageError(f"{error}; expected a larger one, or fewer rounds") from error
+    # The plan is for no particular task, so there are no earlier charges.
     return make_privacy_plan(wanted, share, clients, Uses())
 
 
@@ -49,7 +57,8 @@ def make_privacy_plan(wanted: RunInput, share: RunShare, clients: int, earlier: 
         share: what the run charges to the budget.
         clients: the number of clients in the data.
         earlier: the charges that the run inherits, which its loss includes.
-        measured: the number of clients in the mean of a metric with noise.
+        measured: the number of clients in the mean of a metric with noise. It must be positive if `share` has a
+            `metric_noise`, which is the noise on the sum over these clients.
     """
     assert wanted.privacy is not None, "the run is private"  # noqa: S101
     return PrivacyPlan(
@@ -66,10 +75,12 @@ def plan_example_privacy(client: ClientSettings, rounds: int, earlier: ExampleUs
     """Return the privacy loss per example and the noise of this many rounds, on top of the `earlier` charges."""
     use = make_example_use("planned", client, rounds)
     return ExamplePrivacyPlan(
+        # The charge counts the steps of all rounds, and the plan shows those of one.
         steps=use.steps // rounds,
         sampling_rate=use.privacy.sampling_rate,
         noise_multiplier=use.privacy.noise_multiplier,
         epsilon=compute_example_epsilon(earlier.including(use), delta),
         delta=delta,
+        # If an earlier use of the examples leaves the model without an epsilon, this says why.
         unprotected=earlier.unprotected,
     )

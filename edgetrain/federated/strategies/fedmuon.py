@@ -2,7 +2,9 @@
 
 It follows the scheme of Reddi et al.: "Adaptive Federated Optimization" (ICLR 2021), algorithm 1.
 
-With m_t as in FedAdam, and O from `edgetrain.federated.orthogonal`, a weight matrix or kernel becomes
+In round t, g_t is the global model, D_t the mean of the clients' updates, and eta the server's learning rate. The
+momentum is m_t = beta_1 m_(t-1) + (1 - beta_1) D_t, as in FedAdam. O, from `edgetrain.federated.orthogonal`, makes the
+singular values of a matrix nearly equal, with a fixed scale. A weight matrix or kernel becomes
 
     g_(t+1) = g_t + eta O(beta_1 m_t + (1 - beta_1) D_t)
 
@@ -25,11 +27,17 @@ from edgetrain.federated.strategies.fedadam import FedAdam
 class FedMuon(FedAdam):
     """Steps that move a matrix equally far in all directions of its momentum."""
 
+    #: O needs a whole matrix, so the caller must not pass a tensor in chunks, as it does for other strategies.
     takes_whole_tensors: ClassVar[bool] = True
 
     def apply(self, params: npt.NDArray[np.float32], state: State, sums: Sums) -> tuple[npt.NDArray[np.float32], State]:
-        """Return the next values of one tensor, computed in float64 and rounded once."""
+        """Return the next values of one tensor, computed in float64 and rounded once, and its next moments.
+
+        `params`, the moments in `state` and `sums.mean()` are flat. `sums.shape` is the tensor's real shape.
+        """
+        # FedAdam updates the moments of every tensor. For a matrix, its new values are not used.
         adam_params, next_state = super().apply(params, state, sums)
+        # `sides` are the rows and columns of the tensor as a matrix. Biases and matrices with a short side have none.
         if (sides := get_matrix_shape(sums.shape)) is None:
             return adam_params, next_state
         # FedAdam keeps no `m` if `beta_1` is 0.

@@ -18,7 +18,9 @@ def explain_score(score: str, metrics: Iterable[str]) -> str | None:
     """Return why models are compared by `score`, if the first of a task's `metrics` is unfit for that."""
     # The task's first own metric. The loss and the baselines, such as that of a constant box, are stored among them.
     first = next((name for name in metrics if name != "loss" and name not in BASELINES), score)
-    if first == score or is_score(first, value=1):  # with this value, a top-k accuracy is no score either
+    # A top-k accuracy is always perfect on at most k classes. Their number is unknown here, and `value=1` makes
+    # `is_score` assume that case, so that a top-k accuracy that was passed over gets the explanation too.
+    if first == score or is_score(first, value=1):
         return None
     return f"Models are compared by their {name_metric(score)}, because {explain_one_sided(first)}."
 
@@ -29,9 +31,14 @@ def explain_one_sided(metric: str) -> str:
 
 
 def describe_stop(choice: RoundChoice) -> str | None:
-    """Return why a run has ended before its last round, if its patience has run out."""
+    """Return why a run has ended before its last round, or None if it has not.
+
+    `choice` describes the best round of a run. It has `patience`, the number of rounds without an improvement after
+    which a run stops, only if that has stopped the run.
+    """
     if choice.patience is None:
         return None
+    # Versions of earlier releases have not recorded the metric.
     score = name_metric(choice.metric or "score")
     return f"its {score} on the validation examples had not improved for {counted(choice.patience, 'round')}"
 

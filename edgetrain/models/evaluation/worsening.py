@@ -2,7 +2,10 @@
 
 A published version can be measured again on fresh examples (`server/rounds/evaluate_version.py`). The result is
 alarming if it is worse than expected by a fixed margin plus what chance and privacy noise may explain, or if the
-version no longer beats the constant answer.
+version no longer beats the constant answer: always the commonest class, or always the same number.
+
+A margin has two meanings in `is_worse`. For an error in the unit of what is predicted, such as the RMSE, it is a
+fraction of the expected value. For any other metric it is a plain difference.
 """
 
 import math
@@ -13,7 +16,7 @@ from edgetrain.contracts import metric_of
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.models.evaluation.comparison import is_worse
 
-#: What a score may lose, and by what fraction an error may grow, on very many examples.
+#: The margins on very many examples: the difference for most metrics, and the fraction for an error with a unit.
 SCORE_MARGIN: Final = 0.05
 ERROR_MARGIN: Final = 0.15
 PLACES: Final = {"sites": "at sites", "devices": "on devices"}
@@ -28,6 +31,7 @@ def estimate_chance(examples: int, deviation: float = 0) -> float:
 def compute_margin(metric: str, examples: int, deviation: float = 0) -> float:
     """Return the margin for `is_worse` beyond which a result is clearly worse."""
     facts = metric_of(metric)
+    # `is_error` means that lower values are better, and `is_share` that they are from 0 to 1.
     margin = ERROR_MARGIN if facts.is_error and not facts.is_share else SCORE_MARGIN
     return margin + estimate_chance(examples, deviation)
 
@@ -58,6 +62,7 @@ def judge_worsening(
     if (
         constant is not None
         and constant != perfect
+        # The evaluation's own verdict must agree that the model is poor. It may have judged by another metric.
         and evaluation.verdict.is_poor
         # The constant answer is at least as good as the model.
         and facts.is_reached(constant, value)

@@ -1,7 +1,7 @@
 """A federated run from its start to its published model: the state machine `FederatedTraining` as a loop.
 
 The steps are the deployed ones, so this is the quickest way to read how a run works.
-`edgetrain.sdk.simulation` uses it.
+`edgetrain.sdk.simulation` uses it. The states that invite devices or sites and wait for them are left out.
 """
 
 from collections.abc import Callable, Mapping
@@ -62,6 +62,8 @@ def execute_run(
     position = start_run(
         stores, StartRunRequest(execution_arn=run_id, execution_name=run_id, input={**run_input, "run_id": run_id})
     )
+    # The position says which round is next, if any. `start_run` returns the first, and each round's evaluation the
+    # next.
     while position.more_rounds:
         number = position.next_round
         request = RoundRequest(run_id=run_id, round=number)

@@ -35,7 +35,7 @@ from edgetrain.storage.base import read_record, write_record
 #: Time that an invocation needs after the deadline to report that it stopped.
 GRACE_SECONDS = 15
 
-#: Reads and writes a round's `batches.json`.
+#: Reads and writes a round's `batches.json`. `defer_build` postpones pydantic's work from the import to the first use.
 BATCHES = TypeAdapter(tuple[ClientBatch, ...], config=ConfigDict(defer_build=True))
 
 
@@ -47,6 +47,7 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
     """
     run = read_run_record(stores.runs, request.run_id)
     run_input = run.input
+    # This is checked in each round, because the data may have got a privacy budget after the run started.
     require_privacy(stores, run_input)
     index = read_run_index(stores, run)
     privacy = None
@@ -56,10 +57,13 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
         privacy = reserved.privacy
         chosen = sampling.select_by_name(index.clients, reserved.clients)
     elif run_input.cohorts is None:
+        # The user has not listed each round's clients in `cohorts`. `functions` is the number of clients to draw.
         chosen = sampling.select_uniform_sample(index.clients, run_input.functions, run_input.seed, request.round)
     else:
         chosen = sampling.select_by_name(index.clients, run_input.cohorts[request.round - 1])
     now = clock()
+    # A client that keeps state between rounds continues from its last counted update. Without such state, this is
+    # empty.
     latest_updates = last_updates(stores.runs, run, request.round - 1)
     cohort = Cohort(
         run_id=run.run_id,
@@ -97,9 +101,12 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
         deadline=now + run_input.round_timeout_seconds,
         deadline_at=f"{datetime.fromtimestamp(now + run_input.round_timeout_seconds, UTC):%Y-%m-%dT%H:%M:%SZ}",
         pause_seconds=_compute_max_pause(min(len(batches), run_input.max_concurrency), run_input.round_timeout_seconds),
+        # The round waits for this many updates of devices or sites. The two waits are the longest in all, and the
+        # longest without any sign of a device.
         devices=run_input.devices,
         device_wait_seconds=run_input.device_wait_seconds + waking_seconds,
         device_silence_seconds=get_awaited_participants(run).silence_seconds + waking_seconds,
+        # The state machine then skips the map of TrainClient.
         no_batches=not batches,
     )
 
@@ -107,11 +114,12 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
 def _compute_max_pause(batches: int, round_seconds: int) -> int:
     """Return the longest pause, in seconds, before a throttled batch is retried.
 
-    `batches` is the number that run concurrently.
+    `batches` is the number that run concurrently. The state machine draws each pause between 1 and the result, which is
+    therefore at least 2. On average a pause is half the result.
 
-    Each attempt costs state transitions, so many batches pause longer.
-    The last pause may delay the round's end, so none is longer than a fifth of the round.
-    A round of hours has longer pauses, so that a batch's attempts fit into the execution's history.
+    - Each attempt costs state transitions. `batches // 4` keeps all batches together to about 8 attempts a second.
+    - `round_seconds // 400` keeps one batch to about 800 attempts, which fit into the execution's history.
+    - The last pause may delay the round's end, so it is limited to a fifth of the round.
     """
     return max(2, min(max(limits.THROTTLED_PAUSE_SECONDS, batches // 4, round_seconds // 400), round_seconds // 5))
 

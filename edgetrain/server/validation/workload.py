@@ -4,7 +4,11 @@ A pretrained backbone can take so long for one example that a function reaches L
 estimates that time, so this module only has to count *passes*: how often an example goes through the frozen layers.
 Their outputs, the *features*, are cached on disk as far as they fit, which saves repeated passes.
 
-Each invocation is assumed to start without cached features. Trained layers are not counted.
+Each invocation is assumed to start without cached features. Trained layers are not counted. A function may work for
+`limits.MAX_BATCH_SECONDS`, which is a little less than Lambda's limit.
+
+`run_input.functions` is the number of imported clients that Lambda functions train in a round. An *evaluation* is a run
+without rounds, which only measures a version. A *comparison* measures the new and the live version before a promotion.
 """
 
 from collections.abc import Callable
@@ -21,7 +25,8 @@ from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.server.validation.data_and_program import import_command
 
-#: The last round reads a test example for its answer, its loss, the reference and the verdict.
+#: After the last round, a test example passes once each for its answer, its loss, the version's `reference.json` (with
+#: which later input is compared), and the verdict on the version.
 UNCACHED_PASSES: Final = 4
 MANUAL: Final = "(docs/runs.md#large-models)"
 
@@ -29,7 +34,8 @@ MANUAL: Final = "(docs/runs.md#large-models)"
 def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
     """Return the most test examples that default functions have time to measure, in a run and in a comparison.
 
-    A detector's validation set may have as many again.
+    A detector's validation set may have as many again. However slow the model is, the result is at least
+    `limits.MIN_COUNTED_ANSWERS`.
     """
     passes = int(limits.MAX_BATCH_SECONDS / cost.seconds)
     # `parts` counts the sets of the returned size, and `left` the passes that remain for them. A detector has a
@@ -48,7 +54,8 @@ def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
 def count_largest_client(run_input: RunInput, index: DataIndex) -> int:
     """Return the number of examples of the largest client that a function trains.
 
-    A private run gets the mean instead, so that a message with this number reveals no single client.
+    If the input lists `cohorts`, only their clients count. A private run gets the mean instead, so that a message with
+    this number reveals no single client.
     """
     named = {client for cohort in run_input.cohorts or () for client in cohort}
     sizes = [entry.num_examples for entry in index.clients if not named or entry.client in named]
@@ -82,6 +89,7 @@ def check_run_time(
         return _estimate_seconds(cost, _count_measured(run_input, spec, index, megabytes), megabytes)
 
     if (seconds := estimate(memory.server_mb)) > limits.MAX_BATCH_SECONDS:
+        # `evaluation_clients` is the number of clients on whose own test sets the model is also measured.
         fewer = "evaluation_clients" if run_input.evaluation_clients else "test examples"
         larger = _suggest_memory("server_memory_size", estimate, limits.MAX_BATCH_SECONDS)
         raise InvalidRunInput(
@@ -94,6 +102,8 @@ def check_comparison_time(
     index: DataIndex, cost: FrozenCost, *, further: int = 0, memory_mb: int = limits.LAMBDA_VCPU_MB
 ) -> None:
     """Check that one thread can run two versions on the test set, and one of them on `further` examples.
+
+    A central training passes the size of its validation set as `further`.
 
     Raises:
         InvalidRunInput: it cannot; the message names what changes this.
@@ -118,6 +128,7 @@ def _check_clients(
     # `largest`, `usual` and `busiest` are numbers of passes: of the largest client, of the mean one, and of the
     # function with the most work.
     largest = _count_encoded(count_largest_client(run_input, index), spec, client)
+    # The mean is over all clients, so it may exceed the largest of those in the run's `cohorts`.
     usual = min(largest, fmean(_count_encoded(entry.num_examples, spec, client) for entry in index.clients))
     # With more clients than `max_concurrency`, a function trains several, one after the other.
     busiest = max(largest, usual * ceil(run_input.functions / run_input.max_concurrency))
@@ -125,11 +136,13 @@ def _check_clients(
     deadline = run_input.round_timeout_seconds
     seconds = _estimate_seconds(cost, busiest, megabytes)
     remedy = "train on fewer examples (--steps, --batch-size)"
+    # A learner reads every example once for its sums, so steps and batches have no effect on it.
     if spec.learner is not None:
         remedy = "spread the examples over more clients"
     if client_seconds > limits.MAX_BATCH_SECONDS:
         fault = f"one client needs about {client_seconds:,.0f} s, and a function has {limits.MAX_BATCH_SECONDS}"
         work = largest
+        # The suggested memory must let this client finish within both limits.
         deadline = min(deadline, limits.MAX_BATCH_SECONDS)
     elif seconds > deadline:
         fault = f"a round needs about {seconds:,.0f} s, and round_timeout_seconds is {deadline:,}"
@@ -150,12 +163,14 @@ def _count_encoded(examples: int, spec: TaskSpec, client: ClientSettings) -> flo
     trained: float = client.epochs * examples
     if client.steps is not None:
         private = client.example_privacy
+        # DP-SGD draws each example for a step with the probability `sampling_rate`.
         batch = min(client.batch_size, examples) if private is None else private.sampling_rate * examples
         trained = client.steps * batch
-    if client.views:  # each view of an image is new, so the cache does not help
+    if client.views:  # each epoch has a new random view of each image, so the cache does not help
         return trained
     # A mirrored image has other features than its original, and is cached separately.
     distinct = 2 * examples if client.mirror else examples
+    # A client's function is assumed to have Lambda's default disk.
     cached = min(distinct, _count_cached(spec, limits.LAMBDA_MIN_DISK_MB))
     # A cached example passes once. Any other passes each time that it is trained on.
     return min(trained, cached + trained * (1 - cached / distinct))
@@ -210,6 +225,7 @@ def _suggest_memory(setting: str, estimate: Callable[[int], float], seconds: int
 
 
 def _describe(index: DataIndex, cost: FrozenCost) -> str:
+    """Return the words with which each refusal begins."""
     return (
         f"the frozen layers of task {index.task!r} take about {cost.seconds:.2g} s for an example on one vCPU of Lambda"
     )

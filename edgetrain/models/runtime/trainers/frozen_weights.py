@@ -3,6 +3,9 @@
 These never change, as with the base model of a LoRA adapter. So they are delivered once, as a file next to the code,
 and are not part of a round's model or of an update. The trainer's functions still get all weights: `joined` adds the
 frozen ones before a call, and `removed` takes them out of its result.
+
+A *trainer* is a task's own training code, with the functions `initial_weights` and `train`. A `Delivery` provides the
+files that belong to it by their SHA-256, wherever they are stored. `Misused` is the error for a mistake in that code.
 """
 
 import hashlib
@@ -26,17 +29,22 @@ from edgetrain.models.runtime.trainers.calls import Misused
 def frozen_names(returned: Mapping[str, Any], patterns: Collection[str]) -> set[str]:
     """Return the names of the weights that match a pattern, or are PyTorch parameters without `requires_grad`.
 
+    `returned` is the result of `initial_weights`. `patterns` are the entries of the trainer's `frozen`, in which `*`
+    matches any text.
+
     Raises:
         Misused: a pattern matches none.
     """
     names = {
         name
         for name, value in returned.items()
-        # The tensors of a `state_dict` never require gradients, so they say nothing.
+        # Only a `Parameter` counts, because the plain tensors of a `state_dict` never require gradients. The class is
+        # recognised by its name, so that PyTorch need not be imported.
         if any(kind.__name__ == "Parameter" for kind in type(value).__mro__)
         and getattr(value, "requires_grad", None) is False
     }
     for pattern in patterns:
+        # A name with brackets would not match itself as a pattern.
         matched = {name for name in returned if name == pattern or fnmatchcase(name, pattern)}
         if not matched:
             first = next((name for name in returned if name.startswith(pattern)), next(iter(returned)))
@@ -59,11 +67,12 @@ class FrozenWeights:
     def among(cls, weights: Mapping[str, Array], names: Collection[str]) -> Self:
         """Return the weights with these names."""
         positions = {name: position for position, name in enumerate(weights) if name in names}
+        # safetensors needs arrays that are contiguous in this order.
         return cls({name: np.asarray(weights[name], order="C") for name in positions}, positions)
 
     @classmethod
     def delivered(cls, trainer: TrainerSpec, delivery: Delivery) -> Self:
-        """Read those of a trainer.
+        """Read a trainer's frozen weights from their file. The result is empty if it has none.
 
         Raises:
             ProgramInvalid: the file is not the one that `task.json` describes.
@@ -91,8 +100,12 @@ class FrozenWeights:
         return FrozenPart(file=file, positions=dict(self.positions)), delivery.including(file.sha256, body)
 
     def joined(self, others: Mapping[str, Array]) -> dict[str, Array]:
-        """Return the other weights with copies of these, in the order of `initial_weights`."""
+        """Return the other weights with copies of these, in the order of `initial_weights`.
+
+        The trainer may change the copies in place, and `removed` needs the originals to notice that.
+        """
         weights = list(others.items())
+        # Inserting from the lowest position upwards leaves each weight at its final position.
         for name in sorted(self.positions, key=self.positions.__getitem__):
             weights.insert(self.positions[name], (name, self.arrays[name].copy()))
         return dict(weights)
@@ -105,6 +118,7 @@ class FrozenWeights:
         Raises:
             Misused: it has changed one.
         """
+        # `by_name` turns a PyTorch module into a mapping. A result in any other form is passed on unchanged.
         if not self.arrays or not isinstance(weights := by_name(returned), Mapping):
             return returned
         for name, array in self.arrays.items():
