@@ -3,6 +3,13 @@
 `RunRecord` is `run.json`. StartRun writes it once, with everything that the later steps must agree on: the input with
 its defaults, and the ids of the data and the program. `RunRow` is the run's row in the state table, which changes as
 the run proceeds. The records of single rounds are in `rounds.py`.
+
+`optional` and `exclude_if` leave a field out of the JSON while it has its default. Earlier releases refuse unknown
+fields, and so can still read the record of a run that uses no newer feature. In the remarks on fields, "earlier
+versions" are such releases of Edgetrain, and not versions of a model.
+
+A *trainer* is a task's own training code. A *learner*, such as boosted trees, is computed from sums over the examples.
+An *evaluation* is a run without rounds, which only measures a version.
 """
 
 from collections.abc import Iterable
@@ -68,12 +75,16 @@ class RunRow(Contract):
 
     run_id: Identifier
     task: Identifier
+    # The status of the run, and the Step Functions execution that owns it. Resuming a run starts a new execution.
     status: Literal["RUNNING", "SUCCEEDED", "FAILED"]
     execution_arn: str
     created_at: str
+    # The number of rounds that the run is to have, and the number that it has finished.
     rounds: int
     rounds_done: int = 0
+    # The version that the run has published.
     model_version: int | None = None
+    # After a failure: the error's name, and its message.
     error: str | None = None
     cause: str | None = None
     #: The executions that owned the run before `execution_arn`.
@@ -94,6 +105,7 @@ class MeasuredAs(Contract):
     # What is measured: the version's own model file (`export`), its weights in the task's current program (`carried`),
     # or its weights in the program that it was trained with (`own_program`).
     model: Literal["export", "carried", "own_program"]
+    # Sentences on why the results may mislead, and the codes by which programs recognise them.
     caveats: Caveats = ()
     caveat_codes: NoteCodes = Field(default_factory=dict)
 
@@ -108,13 +120,17 @@ class RunRecord(Contract):
     run_id: Identifier
     task: Identifier
     input: RunInput
+    # How the clients train: the task's settings, with the changes that the run makes.
     client: ClientSettings
+    # The imported data set, or `AT_SITES` if there is none, and the key of its index in DataBucket.
     dataset_id: Identifier
     index_key: str
     program_id: Identifier
+    # The SHA-256 of the global model with which round 1 starts.
     initial_sha256: Sha256
     execution_arn: str
     created_at: str
+    # The release of Edgetrain that has started the run.
     code_version: str
     #: The number of clients in the data. Earlier versions did not write it.
     clients: int | None = None
@@ -140,6 +156,7 @@ class RunRecord(Contract):
     program_features: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
     #: With `example_privacy`: how the task and the base version have already used the examples.
     example_uses: ExampleUses | None = optional()
+    # What the run has got because its sites require it, such as masks, and what it takes of their budgets.
     site_needs: SiteNeeds | None = optional()
     masks_note: str | None = optional(
         "With a learner: that its sums are masked by default, or why they are not masked."
@@ -152,11 +169,15 @@ class RunRecord(Contract):
     base_result: PublishedResult | None = optional(
         "Without rounds: the result with which the measured version was published."
     )
+    # Set in an evaluation of a version that does not fit the task's current program.
     measured_as: MeasuredAs | None = optional()
+    # These decide a classifier's answer, one for each class. None means that those of the program apply. Equal
+    # thresholds let the most likely class win, and so override a program that has some.
     thresholds: Thresholds | None = optional(
         "The thresholds of the version that is measured or trained, if the program has others. "
         "Equal ones mean that it has none."
     )
+    #: Sentences on which weights of the base version are carried over to a task that has changed since.
     #: Empty if the run begins with the bytes of its base version, or has none.
     carried: Carried = ()
     #: True if half of the test set chooses the best round, and the other half gives the metrics.
@@ -183,6 +204,7 @@ class RunRecord(Contract):
         # Without imported data, an input that names no clients gets the number of devices that this run has.
         if self.dataset_id == AT_SITES and self.input.devices and not (self.input.sites or given.names_clients):
             given = given.with_devices(self.input.devices)
+        # This fills in the defaults that depend on the task and on the number of its clients.
         filled = given.fitted_to(self.clients, self.defaults)
         # A run's start raises the default of `max_examples` if an imported client has more examples.
         if "max_examples" not in given.model_fields_set and self.input.max_examples > given.max_examples:
@@ -208,6 +230,7 @@ class RunRecord(Contract):
     @property
     def has_dp_sgd(self) -> bool:
         """Return whether the run has its task's defaults for runs that protect single examples."""
+        # `dp_sgd` is a second set of defaults, which replaces the usual ones in a run with `example_privacy`.
         return self.defaults is not None and self.defaults.dp_sgd is not None
 
     @property
@@ -227,4 +250,6 @@ class RunRecord(Contract):
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
         """Return how many updates a round needs: `RunInput.quorum_of`, or more if secure aggregation requires it."""
+        # `drawn` is the number of imported clients in the round, and `refusals` are the names of the errors with which
+        # updates were refused. Both matter only in a private run. `fewest` is the smallest sum that may be unmasked.
         return max(self.input.quorum_of(drawn, refusals), 0 if self.masks is None else self.masks.fewest)

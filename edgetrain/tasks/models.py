@@ -31,8 +31,10 @@ KINDS_WITH_SEVERAL_OUTPUTS: Final = ("multilabel", "regression")
 #: Operators that only pass on or rearrange values.
 RESHAPING_OPERATORS: Final = {"Identity", "Reshape", "Squeeze", "ExpandDims", "Transpose"}
 #: Operators that concatenate or stack tensors, each with the slice of its inputs that holds these tensors.
+#: The last input of `ConcatV2` is the axis.
 JOINING_OPERATORS: Final = {"ConcatV2": slice(-1), "Pack": slice(None)}
-#: Last layers that are traced without the rest of their model: they take one tensor, and no mask.
+#: If a model ends in one of these layers, `find_last_operators` can trace only that layer into TensorFlow's operators,
+#: and not the whole model. That works because they take one tensor, and no mask.
 LAYERS_TRACED_SEPARATELY: Final = (layers.Dense, layers.Activation, layers.Conv1D, layers.Conv2D)
 #: Attribute of a layer with the activation that `remove_final_activation` removed.
 REMOVED_ACTIVATION: Final = "removed_activation"
@@ -49,11 +51,14 @@ def adapt_to_examples(model: Any, x: TensorSpec, kind: Kind = "regression") -> A
             or it has several outputs and learns classes.
     """
     check_layers(model)
+    # The same layers may have been adapted before, and then still lack their final activation.
     restore_activations(model)
     # This is a `Sequential` without an `Input`.
     if not getattr(model, "inputs", None) and hasattr(model, "add"):
         model.build((None, *x.shape))
     inputs: Sequence[Any] = getattr(model, "inputs", None) or ()
+    # A new input is put in front if the model has none (a subclass of `Model`) or several, if an axis of its input has
+    # no fixed size, or if it takes a dict.
     if len(inputs) != 1 or None in inputs[0].shape[1:] or isinstance(declared_inputs(model), dict):
         example = Input(x.shape, dtype=x.dtype)
         outputs = tree.flatten(model(split_into_inputs(model, example)))
@@ -84,6 +89,7 @@ def remove_final_activation(model: Any, kind: Kind) -> Any:
         return model
     last, _ = source_of(model.outputs[0])
     if isinstance(last, layers.Softmax | layers.Activation):
+        # The activation is a separate layer, so the new model simply ends before it.
         return Model(model.inputs[0], last.input, name=model.name)
     # The activation may be inside a nested layer. So try each one from the end, and keep it removed only if fewer
     # outputs then end in probabilities.
@@ -95,6 +101,7 @@ def remove_final_activation(model: Any, kind: Kind) -> Any:
             if len(after) == len(before):  # not a final activation
                 layer.activation = activation
             else:
+                # `vars` stores it without Keras's tracking of attributes.
                 vars(layer)[REMOVED_ACTIVATION] = activation
             if not after:
                 return model
@@ -174,16 +181,21 @@ def find_activation_to_remove(model: Any, kind: Kind) -> str | None:
 
 
 def _find_probability_operators(model: Any) -> list[str]:
-    """Return `Softmax` or `Sigmoid` for each output of the model that ends in one."""
+    """Return `Softmax` or `Sigmoid` for each output of the model, or joined part of one, that ends in it."""
     return [last for last in find_last_operators(model) if last in PROBABILITY_OPERATORS]
 
 
 def find_last_operators(model: Any) -> list[str]:
-    """Return TensorFlow's names of the last operators that change numbers: one, or one for each output."""
+    """Return TensorFlow's names of the last operators that change numbers, such as `Softmax`.
+
+    There is one for each output. An output that concatenates or stacks tensors has one for each of them.
+    """
+    # `last` is the layer that computes the first output, and `call` is Keras's record of that call, with its inputs.
     last, call = source_of(model.outputs[0])
     if type(last) is layers.TimeDistributed and type(last.layer) is layers.Dense:
         last = last.layer  # Keras would trace each step
-    # The trace of a whole model also makes the weights of layers that only a call builds, such as those in some cells.
+    # Some layers, such as those in some recurrent cells, get their weights only when they are called. Tracing the whole
+    # model does that, so it is skipped only if all layers are built.
     if (
         len(model.outputs) == 1
         and type(last) in LAYERS_TRACED_SEPARATELY
@@ -204,6 +216,7 @@ def find_last_operators(model: Any) -> list[str]:
 
 def _trace_last_operators(function: Callable[..., Any], arguments: Sequence[Any]) -> list[str]:
     """Return the last operator that changes values in each output of a function of tensors like `arguments`."""
+    # The trace uses a batch of one example, and the size 1 for each axis without a fixed size.
     inputs = [
         TensorSpec(name=f"x{at}", shape=(1, *(extent or 1 for extent in tensor.shape[1:])))
         for at, tensor in enumerate(arguments)
@@ -243,6 +256,7 @@ def split_into_inputs(model: Any, example: Any) -> Any:
     shapes = [tuple(tensor.shape[1:]) for tensor in inputs]
     if len(inputs) == 1:
         return tree.pack_sequence_as(model.input, [example])
+    # These are the bounds of the inputs on the last axis: 0, and the end of each.
     ends = [sum(shape[-1] for shape in shapes[:number]) for number in range(len(shapes) + 1)]
     if any((*shape[:-1], ends[-1]) != tuple(example.shape[1:]) for shape in shapes):
         listed = ", ".join(str(list(shape)) for shape in shapes)
@@ -251,9 +265,11 @@ def split_into_inputs(model: Any, example: Any) -> Any:
             f"which has the shape {list(example.shape[1:])}"
         )
     parts = {id(tensor): example[..., begin:end] for tensor, (begin, end) in zip(inputs, pairwise(ends), strict=True)}
+    # Keras may order the inputs differently in `model.input`, so each part is found by its tensor's identity.
     return tree.map_structure(lambda tensor: parts[id(tensor)], model.input)
 
 
 def _is_nested(model: Any) -> bool:
     """Return whether a model takes a list or a dict of inputs."""
+    # Keras's function has no type annotations. `is True` makes its result a `bool` for the type checker.
     return tree.is_nested(declared_inputs(model)) is True

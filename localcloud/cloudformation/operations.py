@@ -3,6 +3,9 @@
 This module moves a stack through CloudFormation's statuses. The work on the resources is a `Rollout`: one pass that
 brings them to the state of a template. A failed update is rolled back by another pass with the previous template.
 Replaced resources are deleted only after a pass has succeeded, so a rollback can return to them.
+
+`Wanted` is the requested state of a stack: its template, parameters and tags. A *provider* creates, updates and deletes
+the resources of one type. `Stack.enter` sets a status and adds an event for it. Many messages copy those of AWS.
 """
 
 import uuid
@@ -51,6 +54,7 @@ class Stacks:
         """
         self.exports = Exports()
         self.change_sets: dict[str, ChangeSet] = {}
+        # The stacks by their ids, the oldest first. A deleted stack stays here, and its name may be used again.
         self._stacks: dict[str, Stack] = {}
         self._providers = providers
         self._incarnations = incarnations
@@ -170,6 +174,7 @@ class Stacks:
 
     def _update(self, stack: Stack, wanted: Wanted, rollout: Rollout, *, disables_rollback: bool) -> None:
         before = stack.wanted
+        # The pass changes `stack.resources`, so a rollback needs this copy.
         resources = dict(stack.resources)
         stack.enter("UPDATE_IN_PROGRESS", "User Initiated")
         if reason := self._explain_imports(stack, rollout.list_dropped_exports()):  # before any resource changes
@@ -194,6 +199,8 @@ class Stacks:
 
     def _roll_back(self, stack: Stack, before: Wanted, resources: Mapping[str, Resource]) -> None:
         """Return the stack to `before`, its last successful state. `resources` are those from before the update."""
+        # These are the replacements that the failed update has created. They are deleted once the rollback has
+        # succeeded.
         abandoned = []
         for logical_id, old in reversed(list(resources.items())):
             new = stack.resources.get(logical_id)
@@ -217,6 +224,8 @@ class Stacks:
 
     def delete(self, name: str, *, retained: Iterable[str] = ()) -> None:
         """Delete a stack, except for the resources that its policies retain. A missing stack is ignored.
+
+        `retained` are the logical ids of further resources to keep.
 
         Raises:
             StackError: the stack has termination protection.
@@ -261,6 +270,7 @@ class Stacks:
                 failed_ids.append(error.logical_id)
             else:
                 # The last event is the one that `delete_resource` has just added: DELETE_COMPLETE or DELETE_SKIPPED.
+                # `former` keeps the resource in the stack's listings, with that status.
                 stack.former[resource.logical_id] = replace(resource, status=stack.events[-1].status)
                 del stack.resources[resource.logical_id]
         return f"The following resource(s) failed to delete: [{', '.join(failed_ids)}]." if failed_ids else None
@@ -276,14 +286,15 @@ class Stacks:
     # --- stacks of an earlier process
 
     def take_in(self, stack: Stack) -> None:
-        """Register a stack and its exports before any of its resources exist."""
+        """Register a stack that was saved before a restart, and its exports. `bring_back` restores its resources."""
         self._stacks[stack.stack_id] = stack
         self.exports.replace(stack, stack.outputs)
 
     def bring_back(self, stack: Stack, generations: Mapping[str, int]) -> None:
-        """Create the resources of a stack's template that are missing.
+        """Create the resources of a stack's template that are missing after a restart.
 
-        `generations` are the generations of its resources.
+        `generations` says by logical id how often each resource had been replaced. That number is part of a generated
+        name, so the resource gets its earlier name again.
 
         Raises:
             ResourceFailed, StackError: a resource cannot be created.
@@ -360,7 +371,9 @@ class Stacks:
         return change_set
 
     def execute(self, change_set: ChangeSet, *, on_failure: str = "ROLLBACK") -> None:
-        """Execute a change set.
+        """Execute a change set. Failures of its resources are in the stack's status and events.
+
+        `on_failure` is that of `create`. For an update, `DO_NOTHING` turns the rollback off.
 
         Raises:
             StackError: the change set can no longer be executed.

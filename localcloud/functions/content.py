@@ -22,7 +22,9 @@ from localcloud import limits
 from localcloud.functions.interface import InvocationError, LayerContent, hex_digest
 
 CHUNK: Final = 1024 * 1024
+#: The most bytes that are read of a symbolic link's target, which a zip file stores as the entry's content.
 LINK_TARGET_BYTES: Final = 4096
+#: A finished folder is removed if it has not been used for this long.
 KEPT_SECONDS: Final = 30 * 86_400
 #: A temporary folder that is older than this is left from an interrupted unpacking, and is removed.
 HALF_DONE_SECONDS: Final = 3_600
@@ -45,7 +47,7 @@ class ContentStore:
                 with suppress(FileNotFoundError):  # another process has finished or removed it
                     self._sweep(path)
         with suppress(FileNotFoundError):
-            self._sweep(root / "bytecode")  # of earlier versions
+            self._sweep(root / "bytecode")  # only earlier releases wrote this folder
         self._locks: dict[Path, threading.Lock] = {}
         self._guard = threading.Lock()
 
@@ -74,6 +76,7 @@ class ContentStore:
         return self._once(self._opt / key, merge)
 
     def _sweep(self, folder: Path) -> None:
+        """Remove a folder that is too old. The name of an unfinished one begins with a dot (`appearing_whole`)."""
         kept = HALF_DONE_SECONDS if folder.name.startswith(".") else KEPT_SECONDS
         if folder.stat().st_mtime < time.time() - kept:
             shutil.rmtree(folder, ignore_errors=True)
@@ -98,6 +101,7 @@ def appearing_whole(destination: Path) -> Iterator[Path]:
     """
     scratch = Path(tempfile.mkdtemp(dir=destination.parent, prefix=f".{destination.name[:16]}."))
     try:
+        # `mkdtemp` makes a folder that only its owner may read.
         scratch.chmod(0o755)
         yield scratch
         try:
@@ -169,7 +173,7 @@ def _extract(archive: zipfile.ZipFile, folder: Path) -> None:
 
 
 def _write(content: IO[bytes], path: Path, allowed: int) -> int:
-    """Copy an entry, and return its real size, regardless of its header."""
+    """Copy an entry of at most `allowed` bytes, and return its real size, regardless of its header."""
     written = 0
     path.unlink(missing_ok=True)
     with path.open("wb") as file:
@@ -202,6 +206,7 @@ def _link(path: Path, target: str, folder: Path) -> None:
 
 
 def _digest(sha256: str) -> str:
+    """Return a SHA-256 in hexadecimal digits, from those or from the base64 form of Lambda's API."""
     try:
         return hex_digest(sha256)
     except ValueError as error:

@@ -2,6 +2,10 @@
 
 Two separate limits apply. `Concurrency` is AWS's quota: an invocation beyond it is throttled, as on AWS. `Slots`
 protects this machine: an invocation beyond the number of processor cores only waits.
+
+A process handles one invocation at a time. Afterwards it waits in the `Pool` as a *warm* process, until it is needed
+again or has been idle for too long. New processes can be forks of a *fork server*, which has already imported the
+common modules.
 """
 
 import logging
@@ -37,6 +41,7 @@ from localcloud.runtimes import why_not_here
 from localcloud.settings import PRELOADED
 
 LOGGER: Final = logging.getLogger(__name__)
+#: The interval at which idle and old processes are ended.
 REAP_EVERY_SECONDS: Final = 15.0
 #: A process asks for its next event immediately after a response. If it takes longer than this, it is stuck.
 WARM_SECONDS: Final = 5.0
@@ -87,6 +92,7 @@ class Executor:
         self._temporary.mkdir(parents=True)
         self._logs = LogWriter(services.put_log_events)
         self._starter = starter(preloaded)
+        # A function keeps at most as many warm processes as there are slots.
         self._pool: Pool[FunctionProcess] = Pool(idle_per_function=running_at_once)
         # `Slots` uses the processor time of the busy processes to notice invocations that only wait.
         self._slots = Slots(running_at_once, self._processor_seconds)
@@ -163,6 +169,8 @@ class Executor:
     def close(self) -> None:
         """Kill all function processes and end all threads. Pending invocations fail with ServiceException."""
         self._closing.set()
+        # Waiting invocations are rejected and running ones killed first, so that the threads that are joined below can
+        # end.
         self._slots.close()
         self._pool.close()
         self._events.close()
@@ -180,6 +188,7 @@ class Executor:
         try:
             with self._slots.one():
                 process, init = self._acquire_process(configuration)
+                # The function's code has failed to initialise, so the next invocation has to start a new process.
                 if init is not None and init.failed is not None:
                     self._pool.discard(process)
                 else:
@@ -200,6 +209,7 @@ class Executor:
                 lives = False
                 began = time.monotonic()
                 try:
+                    # With `init`, this is a cold start, whose duration or failure `perform` reports.
                     result, lives = perform(
                         process, request_id=request_id, payload=payload, client_context=client_context, init=init
                     )
@@ -246,6 +256,7 @@ class Executor:
         return make_runtime(self._packages / "runtime")
 
     def _place(self, configuration: FunctionConfiguration) -> Place:
+        """Return what a new process needs. `task` has its code and `opt` its layers, as /var/task and /opt on AWS."""
         return Place(
             runtime=self._runtime,
             task=self._content.unpacked(configuration.code_sha256, configuration.read_code),

@@ -18,7 +18,7 @@ from edgetrain.common.text.names import plain
 LOCAL_FILES: Final = "/data/local-files/?d="
 #: What precedes and follows the path in a URL.
 AROUND_PATH: Final = re.compile(r"^.*?://[^/?#]*|[?#].*")
-#: Number of images that are searched in other folders.
+#: How many of the images `ImageFolder.elsewhere` looks for.
 TRIED: Final = 100
 
 
@@ -62,9 +62,10 @@ class ImageFolder:
         self._below = next(filter(None, below), "")
 
     def find(self, path: str) -> tuple[str, int] | None:
-        """Return the path of an image below the folder, and its size.
+        """Return the real path of an image below the folder and its size in bytes, or None if it does not exist.
 
-        Letter case and the form of accents may differ, and a space may be `%20`.
+        `path` is normalised, and must begin with `shared`. Letter case and the form of accents may differ, and a space
+        may be `%20`.
         """
         path = posixpath.join(self._below, path[len(self._shared) :].lstrip("/"))
         size = self._look(path)
@@ -79,12 +80,15 @@ class ImageFolder:
         return None if found is None else self._folder / found[0]
 
     def find_first_folder(self, path: str) -> str:
-        """Return a path's first folder below those that all images share, or an empty string if it has none."""
+        """Return a path's first folder below those that all images share, or an empty string if it has none.
+
+        `path` is one that `find` has returned. The folder may name the image's client.
+        """
         first, *more = path[len(self._below) :].lstrip("/").split("/")
         return first if more else ""
 
     def elsewhere(self, paths: Sequence[str]) -> Path | None:
-        """Return a subfolder that contains some of the images."""
+        """Return a direct subfolder with a file of the name of one of the images, as a hint if `find` has failed."""
         names = [posixpath.basename(path) for path in paths[:TRIED] if path]
         folders = sorted(path for path in self._folder.iterdir() if path.is_dir())
         return next((folder for folder in folders if any((folder / name).is_file() for name in names)), None)
@@ -109,6 +113,7 @@ class ImageFolder:
         return corrected
 
     def _list(self, folder: str) -> dict[str, str]:
+        """Return a folder's real names by their `plain` form, which ignores letter case and the form of accents."""
         names: dict[str, str] = {}
         path = self._folder / folder
         for entry in path.iterdir() if path.is_dir() else ():

@@ -1,4 +1,10 @@
-"""Make a forecast's examples from logs without labels, and choose the latest ones for the test."""
+"""Make a forecast's examples from logs without labels, and choose the latest ones for the test.
+
+A *log* has the readings of one or more *channels* over time, and channel 0 is the one that is forecast. An example is a
+*window* of past readings, and its label is a later reading of that channel. `Windows` has the settings: a *step* is
+`1 / rate` seconds, the label is `ahead` steps after the window's end, and a window is made every `hop` steps. With
+`is_total`, channel 0 is a running total, such as a meter's.
+"""
 
 import math
 from collections import Counter
@@ -34,7 +40,7 @@ def join_series(parts: Sequence[Series]) -> Series | None:
     latest = first
     for part in others:
         # Only rows after the end of the logs so far are added. The others are compared, in the channel that is
-        # forecast, with the row at or after their time.
+        # forecast, with the row at or after their time. A missing reading is NaN, and so never counts as a conflict.
         is_later = part.seconds > latest.seconds[-1]
         places = np.minimum(np.searchsorted(latest.seconds, part.seconds[~is_later]), len(latest.seconds) - 1)
         if (np.abs(latest.values[places, 0] - part.values[~is_later, 0]) > 0).sum() > MAX_CONFLICTS:
@@ -48,7 +54,8 @@ def join_series(parts: Sequence[Series]) -> Series | None:
 def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Iterator[tuple[Array, Array, Array]]:
     """Yield batches of windows, each with their labels [n, 1] and the seconds at which they end.
 
-    No window or label reaches across a restart of the clock. Irregular rows are counted in `counts`, by remark.
+    The windows are [n, length, channels]. No window or label reaches across a restart of the clock. `counts` gets the
+    number of irregular rows for each remark that the user will see, such as `RESTARTS`.
     """
     restarts = np.flatnonzero(mark_restarts(settings, series.seconds))
     counts[RESTARTS] += len(restarts)
@@ -61,6 +68,8 @@ def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Ite
         ends = seconds[rows]
         is_wanted = np.zeros(len(seconds), np.bool_)
         is_wanted[rows] = True
+        # The cutter keeps the earlier rows between calls of `feed`, and returns the windows that end at wanted rows. It
+        # may return fewer, so each window's label is looked up by its end.
         cutter = ForecastCutter(settings)
         for first in range(0, len(seconds), size):
             piece = slice(first, first + size)
@@ -72,19 +81,22 @@ def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Ite
 def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Array, Array]:
     """Return the rows at which windows end, and each one's label: the reading `settings.ahead` steps later.
 
-    Each hop gets its first row for which that reading exists. A label is never interpolated to fill a gap.
+    Time is divided into periods of `settings.hop` steps, and each period gets its first row for which that reading
+    exists. A label is never interpolated to fill a gap.
     """
     step = 1 / settings.rate
     if settings.is_total:
-        # A dip is a glitch of the meter, and must not become a label.
+        # A dip is a low reading that is not a reset, as when a meter writes a zero. It must not become a label.
         readings = np.where(DipFinder().mark(readings), np.nan, readings)
     rows = np.flatnonzero(mark_new_readings(seconds, readings))
     times = seconds[rows]
     wanted = times + settings.ahead * step
-    # For each reading, the position among `times` of the one that is its label, or -1 if there is none.
+    # For each reading, the position among `times` of the one that is its label, or -1 if there is none. With
+    # `or_later`, a forecast for a working day without a row, such as a holiday, applies to the next row.
     later = find_rows(times, wanted, step, or_later=skips_holidays(settings.calendar, settings.ahead))
     labelled = np.flatnonzero(later >= 0)
     # The number of the hop in which each row lies. `NEAR`, nearly half a step, counts a slightly early row as on time.
+    # `times[:1]` is the first time, in a form that also works if there are no rows.
     hops = ((times[labelled] - times[:1]) / step + NEAR) // settings.hop
     chosen = labelled[np.diff(hops, prepend=-1) > 0]
     return rows[chosen], readings[rows[later[chosen]]]
@@ -93,8 +105,8 @@ def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Ar
 def split_by_time(settings: Windows, ends: Array, share: float) -> tuple[Array, Array]:
     """Return the masks of the training and of the test windows. The test set is the latest `share` by their `ends`.
 
-    Windows whose label lies after the end of the first test window are in neither, so that training sees nothing that
-    the test asks the model to forecast.
+    Earlier windows whose label lies after the end of the first test window are in neither, so that training sees
+    nothing that the test asks the model to forecast.
     """
     # Rounding to 6 digits keeps a float's error from adding a window. At least one window is not tested.
     count = min(math.ceil(round(share * len(ends), 6)), len(ends) - 1)

@@ -5,6 +5,11 @@ has a *subject*, such as a column or the answer, and either bins of numbers or c
 about the share of values that have moved, less an allowance for chance. `drift.py` and `stage_answers.py` judge by
 these distances.
 
+A *source* is a device or an endpoint, and `Counts` has its histograms for a number of `answers`. A histogram's `centre`
+and `scale` are its *grid*, which defines the bins; without a scale, 1 is used. Small groups could reveal single
+examples, so small bins are merged, and small categories are counted together as `RARE`. `steps` counts how a number has
+changed from each example to the next (`steps.py`).
+
 This module does not import NumPy.
 """
 
@@ -23,7 +28,8 @@ from edgetrain.federated.small_groups import merge_bins, merge_categories
 #: A number's bin is `round(RESOLUTION * asinh((value - centre) / scale))`:
 #: even near the centre, and logarithmic far from it.
 RESOLUTION: Final = 4
-#: A distance is reduced by this many times `sqrt(1/n + 1/m)`. It allows for answers that come in runs of similar ones.
+#: A distance between n and m numbers is reduced by this many times `sqrt(1/n + 1/m)`. It allows for answers that come
+#: in runs of similar ones. For categories, half of it is used, together with a term for each category (`CHANCE`).
 ALLOWANCE: Final = 3
 #: Half the mean absolute value of a standard normal variable: what chance adds to a total variation for each category.
 CHANCE: Final = 0.4
@@ -55,7 +61,7 @@ def list_grids(counts: Counts) -> dict[tuple[str, str], tuple[bool, float, float
 
 
 def add_counts(first: Counts | None, second: Counts) -> Counts:
-    """Return the sum of two counts of the same version."""
+    """Return the sum of two counts of the same version. Their grids (`list_grids`) must agree, which is not checked."""
     if first is None:
         return second
     sums = {(histogram.subject, histogram.name): histogram for histogram in first.histograms}
@@ -93,7 +99,7 @@ def trim_counts(counts: Counts) -> Counts:
 def hide_small_groups(counts: Counts, min_group: int) -> Counts:
     """Return counts in which no number is below `min_group`.
 
-    Small bins join their neighbours, and small categories become `RARE`.
+    Small bins join their neighbours, and small categories become `RARE`. A histogram with too few values is left out.
     """
     merged = (
         one.model_copy(
@@ -140,6 +146,7 @@ def _estimate_error(pairs: Sequence[Pair]) -> float:
 
     A histogram's `blur`, the number of values that merging small groups may have moved, adds to it.
     """
+    # Each histogram adds the variance of sampling, and half the square of the share that its blur may have moved.
     variance = sum(1 / side.total + (side.blur / side.total) ** 2 / 2 for pair in pairs for side in pair)
     return math.sqrt(variance) / len(pairs)
 
@@ -147,7 +154,7 @@ def _estimate_error(pairs: Sequence[Pair]) -> float:
 def _average_bins(histograms: Sequence[Histogram], grid: Histogram) -> dict[int, float]:
     """Return the mean share of each of the grid's bins.
 
-    A bin of another version is divided among those that it overlaps.
+    A histogram of another version may have another grid. Each of its bins is then divided among those that it overlaps.
     """
     shares: dict[int, float] = defaultdict(float)
     for histogram in histograms:
@@ -167,11 +174,13 @@ def _average_bins(histograms: Sequence[Histogram], grid: Histogram) -> dict[int,
 def locate_value(grid: Histogram, value: float) -> float:
     """Return a number's bin, with its place in that bin as the fraction."""
     place = RESOLUTION * math.asinh((value - grid.centre) / (grid.scale or 1))
+    # Bin i reaches from i - 0.5 to i + 0.5, so adding 0.5 makes i the whole part.
     return min(max(place, -limits.MAX_BIN), limits.MAX_BIN) + 0.5
 
 
 def _compare_bins(pairs: Sequence[Pair]) -> HistogramDifference:
     """Return Kuiper's distance, which is the largest change of any range's share."""
+    # All histograms are compared on the grid of the first source's usual one.
     grid = pairs[0][1]
     now, usual = (_average_bins(side, grid) for side in zip(*pairs, strict=True))
     indices = sorted({*now, *usual})
@@ -179,6 +188,7 @@ def _compare_bins(pairs: Sequence[Pair]) -> HistogramDifference:
     # is the one whose share has changed most.
     gains = [0.0, *accumulate(now[index] - usual[index] for index in indices)]
     first, last = sorted((gains.index(min(gains)), gains.index(max(gains))))
+    # If nothing has changed, the range is empty, and the whole span is reported.
     moved = indices[first:last] or indices
     return HistogramDifference(
         subject=grid.subject,
@@ -215,6 +225,7 @@ def _compare_categories(pairs: Sequence[Pair], max_hidden: float, wildcards: fro
     # Chance moves each category by an amount in proportion to its standard deviation.
     means = ((now[name] + usual[name]) / 2 for name in names)
     chance = CHANCE * sum(math.sqrt(max(mean * (1 - mean), 0)) for mean in means)
+    # The result names the category whose share has changed most.
     name = max(names, key=lambda name: abs(now[name] - usual[name]), default=RARE)
     return HistogramDifference(
         subject=pairs[0][0].subject,

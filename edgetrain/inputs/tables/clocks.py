@@ -2,6 +2,9 @@
 
 A clock is a column of numbers that says when a row was recorded. The survey for a new task leaves it out of the inputs,
 unless the user keeps it with `--keep-column`.
+
+A *step* is the difference between a row's number and that of the same client's previous row. Arrays of values and of
+`clients` have one entry for each row.
 """
 
 import re
@@ -14,7 +17,8 @@ from edgetrain.common.text.names import plain
 from edgetrain.inputs.tables.cells import FIRST_ROWS, clip_to_float32
 
 IS_CLOCK: Final = "it is a clock, and later rows will have other times"
-#: Names of clocks, perhaps with a unit. Durations such as `reaction_time` are measurements.
+#: Names of clocks: an optional prefix, a word for time, and an optional unit. Only the listed prefixes are allowed,
+#: because durations such as `reaction_time` are measurements.
 NAME: Final = re.compile(
     r"((unix|epoch|utc|gps|sys(tem)?|device|sensor|sample|log|event|arrival|creation|boot|rel(ative)?|elapsed|seconds)"
     r"[ ._-]*)?"
@@ -44,7 +48,8 @@ def is_clock(name: str, values: Array, clients: Array | None = None, *, is_stric
         name: the column's name.
         values: its numbers, with NaN for other cells.
         clients: a number for each row's client, if the table has the rows of several.
-        is_strict: unless it is set, numbers that rise at an even pace are a clock without any other sign.
+        is_strict: unless it is set, numbers that rise at an even pace are a clock without any other sign. Callers set
+            it if they must be sure, for example because they would refuse the data.
     """
     # `signs` counts two of the three: the name and the size.
     signs = bool(NAME.fullmatch(plain(name))) + are_unix_times(values)
@@ -84,11 +89,11 @@ def is_in_order(times: Array, clients: Array | None = None) -> bool:
 
 
 def measure_duration(times: Array, clients: Array | None = None) -> float:
-    """Return the mean time that a client's log covers, without its longest pauses."""
+    """Return the mean time that a client's log covers, in the unit of `times`, with its longest pauses shortened."""
     steps = np.abs(_compute_steps(times, clients))
     if not len(steps := steps[steps > 0]):
         return 0.0
-    # A pause counts only as much as a step at this quantile.
+    # The longest steps, a share of `RESTARTS`, are taken for pauses. They are cut to the length at that quantile.
     covered = np.minimum(steps, np.quantile(steps, 1 - RESTARTS)).sum()
     return float(covered) / (1 if clients is None else len(np.unique(clients)))
 
@@ -96,6 +101,7 @@ def measure_duration(times: Array, clients: Array | None = None) -> float:
 def _compute_steps(values: Array, clients: Array | None) -> Array:
     """Return the differences between each client's consecutive numbers."""
     rows = np.flatnonzero(np.isfinite(values))
+    # This only limits huge numbers, so that their differences cannot overflow. It does not round.
     values = clip_to_float32(values)
     if clients is None:
         return np.diff(values[rows])

@@ -1,7 +1,7 @@
-"""Write a program's rows as CSV, and recognise such a "typed" file when it is read.
+"""Write the rows of a user's Python program as CSV, and recognise such a *typed* file when it is read.
 
 A device stores the rows that a program gives it as CSV, so that its owner can open and correct them. None of these rows
-may be taken for a title, a unit or a total, as it might be in a spreadsheet (ADR 54).
+may be taken for a title, a unit or a total, as the reader of ordinary tables might do (ADR 54).
 
 A typed file is ordinary CSV in UTF-8 with a byte order mark. Its name has a tag, which is the hash of its header and a
 dash. A spreadsheet that saves it with another header, separator or encoding makes it an ordinary table.
@@ -21,10 +21,11 @@ import numpy as np
 from edgetrain.common.text.numbers import Mark
 from edgetrain.inputs.tables.cells import THOUSANDS
 
+#: The decimal mark of a file's numbers -> the separator of its cells.
 SEPARATOR_BY_MARK: Final[dict[Mark, str]] = {".": ",", ",": ";"}
 HASH_DIGITS: Final = 16
 TAG: Final = re.compile(rf"[0-9a-f]{{{HASH_DIGITS}}}-")
-#: Both separators are always quoted, so that the first row shows which one a file has.
+#: A cell with either separator is quoted, so that the first row shows which one a file uses.
 NEEDS_QUOTES: Final = re.compile(r'[,;"\r\n]')
 QUOTED: Final = re.compile(rb'"[^"]*"')
 #: A row up to the first line end outside quotes.
@@ -53,6 +54,7 @@ class TypedCsv:
 
 def recognise_typed_csv(path: Path) -> TypedCsv | None:
     """Return a file's beginning if its name has the tag of its header, and otherwise None."""
+    # A name may have several parts that look like a tag. One of them has to match.
     tags = TAG.findall(path.name)
     if not tags:
         return None
@@ -83,7 +85,7 @@ def hash_for_name(content: bytes) -> str:
 def format_header(names: Sequence[str] | None, mark: Mark = ".") -> bytes:
     """Return what precedes the rows of a typed file with this decimal mark.
 
-    Without `names`, its columns are called 1, 2 and so on.
+    Without `names`, that is only the byte order mark, and the reader calls the columns 1, 2 and so on.
     """
     return BOM_UTF8 if names is None else BOM_UTF8 + format_rows([names], mark)
 
@@ -102,7 +104,8 @@ def _format_cell(cell: Any, mark: Mark) -> str:
         return ""
     text = str(cell).removesuffix(".0")
     if THOUSANDS.fullmatch(text):
-        text += "0"  # a task whose tables had points between thousands would read 1.125 as 1125
+        # A task whose tables had points between thousands would read 1.125 as 1125, but 1.1250 can only be a fraction.
+        text += "0"
     return text.replace(".", mark)
 
 

@@ -5,6 +5,18 @@ does not beat that. A model of numbers must also beat its *naive answers*, such 
 
 The figures come from an `Assessment` (`models/runtime/metrics/assessing.py`). This module only turns them into a
 summary, a warning and advice.
+
+`found` is always such a set of results, and these are its main fields:
+
+- `metric` is the task's *score*, by which its models are compared. `scores` has the model's values of the usual
+  metrics, `baseline` those of the constant answer, and `intervals` their confidence intervals.
+- `constant` is the constant answer if that is a class. `classes` counts each class's test `examples`, the model's
+  `answers` with that class, and the `right` ones. A model of numbers has errors for each output in `numbers` instead.
+- `never_given` are classes that the model never answers, and `untrained` those without training examples.
+- `clients` is set if whole clients were tested. The intervals are then computed over these.
+
+`metrics` are the task's own metrics, with which the version is published. `remedy` names settings that may train the
+model better, in words that follow "Try". A class is *rare* with less than `RARE` times the commonest one's examples.
 """
 
 from collections.abc import Mapping
@@ -28,7 +40,7 @@ from edgetrain.models.evaluation.probabilities import write_thresholds_line
 STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
 #: Differences below this are rounding.
 ROUNDING: Final = 1e-9
-#: With so many test examples, a model of numbers is poor if its confidence interval includes the constant
+#: With at least this many test examples, a model of numbers is poor if its confidence interval includes the constant
 #: answer's error.
 MANY_EXAMPLES: Final = 500
 FORECAST: Final = (
@@ -41,7 +53,10 @@ PRIVATE: Final = (
 
 
 def judge_metrics(metrics: Mapping[str, float], deviation: float | None, remedy: str, *, is_private: bool) -> Verdict:
-    """Return the verdict on a model of which nothing but its metrics is known."""
+    """Return the verdict on a model of which nothing but its metrics is known.
+
+    `deviation` is the standard deviation of the privacy noise in them, if they have any.
+    """
     metric = main_metric(metrics)
     result = f"Its {name_metric(metric)} is {format_metric(metric, metrics[metric])}{noise_words(deviation)}."
     unknown = PRIVATE if is_private else "It has no results by class; `edgetrain evaluate` measures them."
@@ -74,6 +89,7 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
     """Return the verdict on an assessed model. `remedy` names the settings that may train it better."""
     if metrics and not is_score(found.metric):  # an earlier release has stored the task's first metric
         found = found.model_copy(update={"metric": main_metric(metrics)})
+    # Each of a model's several outputs is a head, and has its own results.
     if found.heads:
         return _judge_heads(metrics, found, remedy).model_copy(update={"assessment": found})
     on_known_clients = _judge_results(metrics, found, remedy, is_private=is_private).model_copy(
@@ -129,6 +145,7 @@ def name_main_score(found: AnswerResults) -> str:
 
 def name_first_metric(found: AnswerResults) -> str:
     """Return the name that the task's score would have among the `scores`."""
+    # `SHORT_METRICS` expands short names such as `r2`. Keras's several names for accuracy are stored as one.
     name = SHORT_METRICS.get(found.metric, found.metric)
     return "accuracy" if name in ACCURACIES else name
 
@@ -179,6 +196,7 @@ def _judge_results(
         faults.append(f"is no better than {answer} {figures}")
     elif is_in_doubt and has_many_numbers:
         faults.append(f"is not clearly better than {answer} {figures}")
+    # `is_lost` means that the model does not beat a naive answer.
     if naive is not None and naive.is_lost:
         faults.append(naive.describe_loss())
     is_poor = bool(faults)
@@ -271,6 +289,7 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
         return (
             "All test examples have the same class, so no model can beat the constant answer: choose another test set."
         )
+    # The model predicts numbers from rows that have dates.
     if found.has_dates:
         return f"{FORECAST} Otherwise try {remedy}."
     if naive is not None and naive.is_lost:
@@ -288,6 +307,7 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
             f"Its balanced accuracy is {format_metric(STANDARD[0], scores[STANDARD[0]])}. "
             "If the rare classes matter most, make `balanced_accuracy` the first of the task's `metrics`."
         )
+    # These are the sizes of the classes that the model never answers. If all are rare, lower thresholds may help.
     missed = [found.classes[name].examples for name in found.never_given if name in found.classes]
     # The constant answer's accuracy is the share of its class.
     constant_class_size = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)

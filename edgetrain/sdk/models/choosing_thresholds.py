@@ -1,5 +1,7 @@
 """`Models.choose_thresholds`: publish a version's weights with other thresholds.
 
+A classifier's *thresholds*, one for each class, decide its answer: a lower one makes that class more frequent.
+
 Other thresholds change the metrics. So a run without rounds measures and publishes the new version, if there is a test
 set whose use costs no privacy, or the user names sites or devices. Otherwise it is published here, unmeasured.
 """
@@ -26,13 +28,16 @@ from edgetrain.storage.executions import fresh_run_id
 def publish_thresholds(session: Session, base: Manifest, given: Any, where: Mapping[str, Any]) -> Manifest:
     """Publish a version with the weights of `base` and the `given` thresholds.
 
-    `where` names the sites or devices that measure them.
+    `given` is a mapping by class, a text such as `fails=0.1`, several texts, or a number for the rarer of two classes.
+    `where` has the run's `sites` or `devices` if these are to measure the thresholds, and is otherwise empty.
 
     Raises:
         UsageError: they do not fit the version, or it has them already.
     """
     federation = session.federation
     spec = require_own_spec(federation.models, base)
+    # `named` has only the given thresholds, by class, as a run's input takes them. `thresholds` has those of all
+    # classes, in their order and adding up to 1. The version's own are brought into that form for the comparison.
     named = name_chosen_thresholds(spec, given, find_rare_class(base))
     thresholds = choose_thresholds(spec, named)
     if thresholds == normalize_thresholds(spec.thresholds, len(spec.labels)):
@@ -62,9 +67,11 @@ def _explain_unmeasured(session: Session, base: Manifest, spec: TaskSpec) -> str
     if is_private(base) and (index is None or not has_public_test(index)):
         return f"the epsilon of version {base.version} would not cover results on the clients' examples"
     try:
+        # The measuring run would have no privacy. This is the check with which it would be refused.
         refuse_without_privacy(federation.state_table.privacy_budget(base.task))
     except InvalidRunInput:
         return "the data have a privacy budget"
+    # The cloud does not run a task's own training code, its `trainer`, so only clients can measure such a task.
     if index is None or not index.test_examples or spec.trainer is not None:
         return "the cloud cannot test this task: the owners of its data measure them if you add --sites or --devices"
     return None

@@ -1,4 +1,14 @@
-"""The answers of `Predictions` as one array, and as a DataFrame."""
+"""The answers of `Predictions` as one array, and as a DataFrame.
+
+These fields of `Predictions` decide the form of an answer:
+
+- `values` is [rows, labels], with a probability, a predicted number or a detector's best score for each of `labels`. It
+  is [rows, *steps, labels] if each time step or pixel of an example has its own answer.
+- `classes` has the name of each row's class, or is None if a row has no single class. The name is empty for *silence*,
+  a window of sound that gets no class.
+- `objects` has a detector's objects in each image, and is None for other models.
+- `heads` has separate `Predictions` for each output of a model with several.
+"""
 
 import re
 from collections.abc import Sequence
@@ -44,7 +54,7 @@ def parse_labels(labels: Sequence[str]) -> Array:
 def make_array(predictions: "Predictions", *, as_text: bool = False) -> Array:
     """Return one answer for each row: a class, a row of classes or numbers, or a detector's objects.
 
-    `as_text`: the classes' names.
+    With `as_text`, classes keep their names. Otherwise `parse_labels` may turn them into numbers or booleans.
     """
     values = predictions.values
     labels = predictions.labels
@@ -56,6 +66,7 @@ def make_array(predictions: "Predictions", *, as_text: bool = False) -> Array:
         return np.fromiter(predictions.objects, object, len(values))
     if predictions.kind == "multilabel":
         return (values >= MULTILABEL_THRESHOLD).astype(np.int64)
+    # The answers are numbers. A single number for each row becomes a vector.
     if predictions.classes is None and predictions.kind != "classification":
         return values[:, 0] if values.shape[1:] == (1,) else values
     known = np.array(labels, object) if as_text else parse_labels(labels)
@@ -79,6 +90,8 @@ def make_frame(predictions: "Predictions") -> Any:
         pd = import_module("pandas")  # the user's own: no part of Edgetrain installs it
     except ModuleNotFoundError as error:
         raise ExtraMissing("a DataFrame needs pandas, which is not installed: pip install pandas") from error
+    # These columns say where an answer comes from: its file, its series in a long table, the limits of its window, and
+    # the time that a forecast is for.
     places = {
         "file": predictions.files,
         "series": predictions.series,
@@ -91,6 +104,8 @@ def make_frame(predictions: "Predictions") -> Any:
         columns |= {f"{name}_{title}": cells for title, cells in _make_answer_columns(head).items()}
     if not predictions.heads:
         columns |= _make_answer_columns(predictions)
+    # A DataFrame that was given keeps its index. Rows that are neither windows nor named by files get their line
+    # numbers.
     index = predictions.row_index
     if index is None and predictions.starts is None and predictions.files is None:
         index = pd.Index(predictions.lines, name="line")
@@ -103,8 +118,10 @@ def _make_answer_columns(predictions: "Predictions") -> dict[str, Array]:
     values = predictions.values
     labels = predictions.labels
     columns = {PREDICTION: _make_column(answers)}
+    # `kind` is None if it is unknown. Answers without classes or objects then count as numbers.
     is_numbers = predictions.classes is None and predictions.kind in (None, "regression")
     if is_numbers and predictions.objects is None:
+        # Several named numbers get a column each, in place of one column of arrays.
         if len(labels) > 1 and values.shape[-1] == len(labels):
             del columns[PREDICTION]
             columns |= {f"{PREDICTION}_{label}": _make_column(values[..., at]) for at, label in enumerate(labels)}

@@ -1,4 +1,9 @@
-"""Tell the user what a schedule's attempt is doing, while `--now` waits for it."""
+"""Tell the user what a schedule's attempt is doing, while `--now` waits for it.
+
+A *schedule* retrains or measures a task at intervals, and an *attempt* is its work for one due time. An attempt may
+train a version, and then start `evaluations`: runs without rounds that each measure one version. A `Federation` has the
+stores of the deployment.
+"""
 
 import time
 from collections.abc import Iterator
@@ -17,10 +22,15 @@ LONG_WAIT_SECONDS: Final = 30
 
 
 def describe_progress(federation: Federation, attempt: Attempt, *, only_measures: bool) -> Iterator[str]:
-    """Yield sentences about an attempt's current state. Each stays the same until there is news."""
+    """Yield sentences about an attempt's current state.
+
+    The caller polls this, and shows each different sentence once. So a sentence must stay the same until there is news.
+    `only_measures` is set for a schedule that evaluates and does not train.
+    """
     if attempt.phase == "ended":
         return
     yield f"Attempt {attempt.id} is {'measuring' if only_measures else attempt.phase.replace('_', ' ')}."
+    # A central training has no rounds and no devices to report on.
     if attempt.architecture == "central":
         return
     yield from _describe_last_round(federation, attempt.id)
@@ -29,6 +39,7 @@ def describe_progress(federation: Federation, attempt: Attempt, *, only_measures
     # The training run has the attempt's id, and the runs that measure follow it. Only the last can have an open round.
     opened = federation.tickets.opened(attempt.task, (attempt.id, *attempt.evaluations)[-1])
     now = time.time()
+    # `waits` means that the round is before its deadline, and has fewer updates from devices than its `goal`.
     if opened is not None and opened.waits(now) and now > opened.round.opened_at + LONG_WAIT_SECONDS:
         row = opened.round
         what = f"The measurement in run {row.run_id}" if row.is_evaluation else f"Round {row.round}"
@@ -37,6 +48,7 @@ def describe_progress(federation: Federation, attempt: Attempt, *, only_measures
 
 
 def _describe_last_round(federation: Federation, run_id: str) -> Iterator[str]:
+    """Yield a sentence on the run's last finished round. In a long run, `is_round_shown` selects only some rounds."""
     row = find_row(federation.state_table, run_id)
     if row is None or not row.rounds_done or not is_round_shown(row.rounds_done, row.rounds):
         return
@@ -45,6 +57,7 @@ def _describe_last_round(federation: Federation, run_id: str) -> Iterator[str]:
         return
     closed = finished.closed
     wanted = read_run_record(federation.runs, run_id).input
+    # Devices may fail to come, so the count is shown with the most updates that the round could have had.
     count = f"{len(closed.updates)} of {wanted.most_updates}" if wanted.devices else len(closed.updates)
     parts = [f"Round {closed.round}/{row.rounds}: {count} trained", describe_missing(closed.missing_devices)]
     yield "; ".join(filter(None, parts)) + "."

@@ -2,6 +2,10 @@
 
 A run trains the *program* that was built from the task and uploaded, and not the file itself. So before a run starts by
 the task's file, `update_program` builds it again if it has changed, and checks that the imported data still fit.
+
+A `Federation` has the stores of a deployment. A `DataIndex` describes a task's imported data, and its `encoding` has
+the labels and shapes for which they were stored. A `ProgramPointer` names the files of a stored program, and `TaskSpec`
+is its `task.json`. `name` is always the task's name or file as the user typed it, and is used in messages.
 """
 
 from collections.abc import Callable
@@ -29,24 +33,27 @@ def update_program(
 ) -> None:
     """Rebuild the task's program if its model has changed, so that a new run trains the current version.
 
-    `name` is the task's name or file, as the user typed it.
     Without TensorFlow, the program stays in use unless the file has changed, and the user gets a warning.
-    `for_job`: a central training follows, which needs the task's sources. Earlier versions did not upload them.
+    `for_job` is set if a central training follows. That needs an archive of the task's sources, which programs of
+    earlier releases lack.
 
     Raises:
         DataNotFound: the task has no imported data.
         TaskChanged: the imported data have other labels or shapes.
         ExtraMissing, LayerNotSupported, ProgramInvalid, UsageError: the changed task cannot be built.
     """
+    # Only this function needs the compiler, so users of the others do not import it.
     from edgetrain.tasks.compiler.building import load_or_build
 
     index = read_data(federation.data, task, name)
     task = task_of_data(index, task)
     current = _find_program(federation, index)
-    # This raises `TaskChanged` before the slow build if the data no longer fit the task.
+    # This raises `TaskChanged` before the slow build if the data no longer fit the task. Its message uses `name` for
+    # the task, and again in the command for a new import.
     check_belong(_with_encoding(index, current), task, name, name)
     program = None if current is None else current[0]
     try:
+        # Of a task's several models, the one that its current program has is built again.
         built = load_or_build(task, model_in_use(federation, task), progress=progress)
     except ExtraMissing as error:
         # Nothing can be built here. The stored program will do if it was built from the same sources, and if a central
@@ -61,8 +68,10 @@ def update_program(
             f"The run uses the existing program. It is unknown whether {name} builds the same model as then: {error}."
         )
         return
+    # This adds the column names by which clients read their tables. They are part of the program's id.
     built = with_names(federation.models, task, built, index)
     fresh, _ = store_build(federation, task, built, progress)
+    # `in_use` is recorded as the previous program, which data that do not fit the new one keep using.
     use_program(federation.models, fresh, in_use=program)
     if program is None or program.program_id != built.program_id:
         progress(f"{name} has changed since its program was built: new runs use program {built.program_id}.")
@@ -79,7 +88,7 @@ def is_outdated(models: ObjectStore, task: str, file: Path) -> bool:
         return not is_built_from(models, program, digest_of(read_sources(file)), file)
     try:
         return Code.of_file(file).sha256 != trainer.code
-    except TaskInvalid:  # it was valid then
+    except TaskInvalid:  # the file was valid when the program was built, so it has changed
         return True
 
 
@@ -109,6 +118,7 @@ def task_in_use(federation: Federation, task: Task) -> Task:
     if index is not None or not task.lacks_labels():
         return task_of_data(index, task)
     current = _find_program(federation, DataIndex.without_data(task.name))
+    # The labels of another kind of task, such as a regression in place of a classification, would not fit.
     if current is None or (spec := current[1]).kind != task.kind:
         return task
     return task.with_labels(spec.labels).with_shapes(spec.x, spec.y)
@@ -131,7 +141,7 @@ def task_of_data(index: DataIndex | None, task: Task) -> Task:
 
 
 def read_data(data: ObjectStore, task: Task, name: str) -> DataIndex:
-    """Return the index of a task's current data. `name` is the task's name or file, as the user typed it.
+    """Return the index of a task's current data.
 
     Raises:
         DataNotFound: the task has no imported data; the message contains the command for the import.
@@ -139,6 +149,7 @@ def read_data(data: ObjectStore, task: Task, name: str) -> DataIndex:
     try:
         return read_index(data, task.name)
     except DataNotFound as error:
+        # `read_index` knows only the task's name, but the suggested command may need its file.
         raise DataNotFound(
             f"task {task.name!r} has no imported data: import some first with `{import_command(name, {})}`"
         ) from error
@@ -153,7 +164,10 @@ def _find_program(federation: Federation, index: DataIndex) -> tuple[ProgramPoin
 
 
 def _with_encoding(index: DataIndex, program: tuple[ProgramPointer, TaskSpec] | None) -> DataIndex:
-    """Add the encoding to the index of an earlier version, from the program that was imported with the data."""
+    """Return the index with an `encoding`, which earlier releases did not store.
+
+    It is taken from the program that belongs to the data. Its `version` is that of the first readers of data.
+    """
     if index.encoding is not None or program is None:
         return index
     spec = program[1]

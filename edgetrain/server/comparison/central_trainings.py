@@ -1,4 +1,9 @@
-"""Ask the gate about the model of a central training, whether a person or a schedule has started it."""
+"""Ask the gate about the model of a central training, whether a person or a schedule has started it.
+
+The *gate* (`gate.py`) decides whether a model may go live. It compares the model's `Scores` with those of the live
+version on the same test set. A schedule's model is also judged by its `TrackRecord`: its results and the size of its
+training data must not fall far below those of earlier versions, which `ReleaseTerms` has.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -25,6 +30,7 @@ class MeasuredModel:
     spec: TaskSpec
     index: DataIndex
     metrics: Mapping[str, float]
+    #: Its detailed results, such as those by class and by client, if they were measured.
     quality: ModelResults | None
     #: How its inputs and answers differ from the live version's.
     change: InterfaceChange | None
@@ -42,17 +48,22 @@ def judge_training(
         live_result: That version's result on the same test set.
     """
     thresholds = name_thresholds(new.spec.labels, new.spec.thresholds)
-    # None stands for the new model's version number, which it does not have yet.
+    # These are remarks on how its decision thresholds differ from the live version's. None stands for the new model's
+    # version number, which it does not have yet.
     on_thresholds = list_promotion_remarks(thresholds, None, live, new.change)
     scores = Scores(
         new.spec.score,
         new.metrics,
         live_version=None if live is None else live.version,
         live_metrics=live_result.metrics,
+        # An obstacle is why the live version could not be measured. Caveats say why the comparison may be unfair, and
+        # decide nothing.
         obstacle=live_result.obstacle,
         caveats=(*live_result.caveats, *new.index.earlier_caveats, *on_thresholds),
         change=new.change,
     )
+    # With None, a change of inputs or answers is accepted unless the model would refuse input that the live version
+    # answers.
     is_change_accepted = given.accept_interface_change
     track_record = None
     if given.release_terms is not None:
@@ -68,6 +79,8 @@ def _make_track_record(new: MeasuredModel, terms: ReleaseTerms, *, is_change_acc
         terms,
         verdict=verdict_of(new.metrics, new.quality, is_federated=False),
         by_client=None if new.quality is None else new.quality.by_client,
+        # If the user has accepted changes, a class that was removed from the task does not count as lost.
         accepted_classes=new.spec.labels if is_change_accepted else None,
+        # A forecast's error varies with the season, so it is judged by its verdict and not by earlier results.
         is_forecast=is_forecast(new.spec),
     )

@@ -1,4 +1,8 @@
-"""The route with which operators read the record of changes."""
+"""Declare the route with which operators read the record of changes.
+
+That record is the API's audit log: who has asked for which change, and with what result. It is a partition of the state
+table. The declaration gives the route its OpenAPI description, and its Lambda function its grants and rate limit.
+"""
 
 from typing import Final
 
@@ -11,6 +15,8 @@ from edgetrain.server.api.fleet.routes import FOR_OPERATORS, OPERATORS
 from edgetrain.server.api.routes.base import STATE_TABLE, STORED, ApiRoute, Function, Reply
 
 ROUTES: Final[dict[str, ApiRoute]] = {
+    # The positional fields are the method and path, the OpenAPI tag, the summary, the replies, the codes of its errors
+    # (`STORED` has that of unavailable storage), the description, and the scopes of which a token needs one.
     "ListChanges": ApiRoute(
         "GET /changes",
         "changes",

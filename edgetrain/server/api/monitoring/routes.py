@@ -1,4 +1,11 @@
-"""Routes with which operators see how versions do in use, and change schedules."""
+"""Declare the routes with which operators see how versions do in use, and change schedules.
+
+*Drift* is a change in the input or the answers of a version in use. A *schedule* retrains or measures a task at
+intervals, and an *attempt* is its work for one due time. *Stages* roll a version out to a growing share of the devices.
+
+A route's declaration has its method and path, its summary, its reply and the codes of its errors. `function` is the
+Lambda function that serves it, with its grants. `records` names the fields of a request that the API's audit log keeps.
+"""
 
 from typing import Any, Final
 
@@ -20,7 +27,9 @@ from edgetrain.server.api.monitoring.messages import (
 from edgetrain.server.api.routes.base import MODELS, OF_TASK, STATE_TABLE, ApiRoute, Function, Records, Reply
 from edgetrain.server.api.runs.routes import PLAN_RUN, WATCHERS
 
-# It reads judgements, and no counts.
+# The function of both GET routes. It reads what WatchFleet has concluded, but not the histograms that devices and
+# endpoints have counted. `DYNAMO_ATTENTION` has what needs a person, and `DYNAMO_ATTEMPT_TOTALS` what attempts have
+# spent.
 GET_MONITORING: Final = Function(
     name="GetMonitoring",
     access=Access(
@@ -45,7 +54,11 @@ FOR_SCHEDULERS: Final = (
 def _declare_schedule_route(key: str, summary: str, reply: Reply, *errors: str, **fields: Any) -> ApiRoute:
     """Return the declaration of a route that changes a schedule.
 
-    A script needs both the scopes `runs` and `release`, but API Gateway can only require one of a list.
+    A script needs both the scopes `runs` and `release`, but API Gateway can only require one of a list. It requires
+    `runs` with `WATCHERS`, or `release` with `RELEASERS`.
+
+    These routes share the functions of others (ADR 86). `PLAN_RUN` has the libraries to check a schedule's run. Stages
+    allow roll-outs, so only `ROLL_OUT_MODEL`, which may sign these anyway, can set them.
     """
     errors = ("not_an_operator", "not_an_admin", *errors, *OF_TASK)
     scopes = WATCHERS if fields["function"] is PLAN_RUN else RELEASERS  # the function checks the other one
