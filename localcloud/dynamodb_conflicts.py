@@ -4,6 +4,8 @@ DynamoDB prepares every item of a TransactWriteItems, also one that is only chec
 Until then, other transactions with one of these items are cancelled, and PutItem, UpdateItem and DeleteItem fail.
 Reads outside transactions succeed.
 See https://docs.aws.amazon.com/amazondynamodb/latest/developerguide/transaction-apis.html#transaction-conflict-handling
+
+`localcloud.dynamodb` keeps the set of held items. This module finds the items of a request, and builds the error.
 """
 
 import json
@@ -27,8 +29,11 @@ def items_of(operation: str, body: bytes) -> list[Identity]:
     """Return the items of a request that can conflict, in order. A malformed request has none: moto refuses it."""
     try:
         if operation in SINGLE_WRITES:
+            # `TOUCHED` lists the items that an operation writes, each as its table's name and its attributes.
             return [identity_of(*named) for named in TOUCHED[operation](json.loads(body))]
         if operation in TRANSACTIONS:
+            # Each action has a single entry, such as `{"Put": {...}}`. A Put has an `Item`, and all others have a
+            # `Key`.
             actions = [about for action in json.loads(body)["TransactItems"] for about in action.values()]
             return [identity_of(about["TableName"], about.get("Item") or about["Key"]) for about in actions]
     except (LookupError, ValueError, TypeError, AttributeError, ArithmeticError):

@@ -48,7 +48,7 @@ KEYS: Final = frozenset(
 CDK_KEY_PREFIXES: Final = ("@", "aws:", "aws-cdk:", "cli-", "acknowledged-")
 #: The variable that the CDK's command line sets if it knows the target region.
 REGION_VARIABLE: Final = "CDK_DEFAULT_REGION"
-#: The hosts in the templates and in the web app's policy belong to this partition.
+#: The only supported partition, because the host names in the templates and in the web app's policy belong to it.
 PARTITION: Final = "aws"
 #: boto3's name of a service -> the part of the application that needs it.
 SERVICES: Final = {
@@ -139,6 +139,7 @@ def check_region(region: str | None) -> None:
         raise UsageError(f"region {region} is not an AWS region: expected one like eu-central-1") from error
     if partition != PARTITION:
         raise UsageError(f"region {region} is in partition {partition}: expected one of AWS's commercial regions")
+    # botocore answers from its bundled list of endpoints, without a request.
     missing = [f"{name} ({why})" for name, why in SERVICES.items() if region not in session.get_available_regions(name)]
     if missing:
         raise UsageError(f"region {region} has no {', '.join(missing)}: choose another region")

@@ -1,6 +1,10 @@
 """Write a job's output: the model in several formats, and a manifest that lists the files.
 
 SageMaker packs the folder `model/` into model.tar.gz, from which a version is published.
+
+`model.tflite` makes predictions, and its *self-test* is a made-up input with the expected answer. The *training
+program* is the compiled model with which clients can train further. The *reference* has the counts of the test
+examples, with which the inputs of a served version are compared to detect drift.
 """
 
 import hashlib
@@ -33,10 +37,13 @@ def save(
 ) -> TrainedModel:
     """Write the model's files, and then the manifest that lists them.
 
-    They become a version, so they have nothing about single examples. Only `folders.result` has the worst ones.
+    They become a version, so they have nothing about single examples. The file `folders.result` is the same manifest
+    with such details, for example a detector's worst images.
     The training program, the Keras file and the SavedModel are left out if a layer rules them out, and `log` says why.
     """
     with quiet():
+        # The imports inside this module's functions load TensorFlow. `quiet` suppresses what that writes to standard
+        # error.
         from edgetrain.tasks.compiler import variables
 
         folder = folders.model
@@ -44,6 +51,7 @@ def save(
         folder.mkdir(parents=True, exist_ok=True)
         (folder / keys.WEIGHTS_FILE).write_bytes(weights.encode(variables.program_weights(fitted.model)))
         (folder / keys.SPEC_FILE).write_bytes(_encode_json(spec))
+        # The manifest lists every file in the folder, so the reference of an earlier training must not remain there.
         if fitted.reference is None:
             (folder / keys.REFERENCE_FILE).unlink(missing_ok=True)
         else:
@@ -112,6 +120,7 @@ def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], No
         write_keras_file(folder / KERAS_FILE, whole, spec, published)
     except ProgramInvalid as error:
         log(f"no {KERAS_FILE}: {error}")
+    # The export is written to a temporary path, which `stage_file` renames only after success.
     shutil.rmtree(folder / SAVED_MODEL, ignore_errors=True)
     try:
         with (

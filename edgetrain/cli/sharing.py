@@ -8,12 +8,16 @@ from typing import Final
 from edgetrain.cli.steps import Say
 from edgetrain.deployment.failures import translated_errors
 
+#: The length of each sleep while waiting for Ctrl-C.
 LOOK_SECONDS: Final = 0.5
 
 
 @contextmanager
 def shared(endpoint: str, web: str, host: str | None, say: Say) -> Iterator[str]:
     """Share the web app of an embedded cloud on the network. Yields its URL, and prints instructions for phones.
+
+    `endpoint` and `web` are the local origins of the cloud's API and of the web app. `host` is this machine's address
+    on the network; by default it is looked up.
 
     Raises:
         NetworkMissing: `host` is not an address of this machine, or this machine has no network connection.
@@ -23,6 +27,8 @@ def shared(endpoint: str, web: str, host: str | None, say: Say) -> Iterator[str]
 
     if host is not None:
         check_own(host)
+    # `open_doors` starts HTTPS servers that forward to the two origins, with a new certificate. `translated_errors`
+    # turns the embedded cloud's errors into Edgetrain's.
     with translated_errors(), open_doors(endpoint, web, host or own_address()) as address:
         say(f"Open {address}/ on a phone in the same network.")
         say("The browser warns about the certificate, because this machine has just created it: continue.")

@@ -1,4 +1,8 @@
-"""The privacy budget of a new site: from `--epsilon`, or from a question in a terminal."""
+"""The privacy budget of a new site: from `--epsilon`, or from a question in a terminal.
+
+The budget is the epsilon of differential privacy that all runs together may spend on each example of the site. The
+*invitation* is the operator's file with which the site joins.
+"""
 
 import sys
 from collections.abc import Callable
@@ -51,5 +55,6 @@ def _parse_budget(typed: str) -> float | None:
     if typed.strip().lower() == "none":
         return None
     epsilon = number_of(typed)
+    # Text that is not a number is passed as it is, so that the check refuses it and quotes it.
     check_epsilon(typed if epsilon is None else epsilon)
     return epsilon

@@ -8,6 +8,11 @@ the task and its data. Both leave alone what the user has set, which pydantic re
 
 Stored runs are read with these classes, too. So a rule for new runs may apply here only in the context `NEW_INPUT`;
 most rules are in `edgetrain.server.validation`.
+
+A round's *cohort* is its clients, and its *quorum* is the fewest accepted updates with which it counts. With secure
+aggregation, clients add *masks* to their updates, and the *mask keeper* is the service that removes them from a sum. A
+*learner*, such as boosted trees, builds its model from sums over the examples. A field with `exclude_if` is left out of
+the JSON while it has its default. docs/reference/run-input.md describes every field.
 """
 
 from collections.abc import Iterable
@@ -69,6 +74,7 @@ class ClientOverrides(OptimizerSettings):
 
     @model_validator(mode="after")
     def _one_length(self, info: ValidationInfo) -> Self:
+        """Refuse a new input that gives the length of a client's training in more than one way."""
         if info.context != NEW_INPUT:
             return self
         if self.epochs is not None and self.steps is not None:
@@ -104,6 +110,7 @@ class Target(Contract):
     @field_validator("value")
     @classmethod
     def _can_be_reached(cls, value: float, info: ValidationInfo) -> float:
+        # `info.data` lacks the metric if that field has failed its own validation.
         metric = metric_of(info.data.get("metric", ""))
         if info.context != NEW_INPUT:
             return value
@@ -146,8 +153,11 @@ class RunInput(Contract):
         description="The sites that train in each round, in place of all other clients (docs/sites.md).",
     )
     min_devices: int | None = optional("The fewest updates of devices and browsers with which a round counts.", ge=1)
+    #: The number of devices' updates after which a round stops waiting. By default it is `cohort.device`.
     device_goal: int | None = Field(default=None, ge=1, le=limits.MAX_COHORT)
+    #: The tickets that are issued for each wanted update, because some devices drop out.
     over_select: float = Field(default=1.3, ge=1, le=10)
+    #: The longest time for which a round waits for devices or sites.
     device_wait_seconds: int = Field(default=300, ge=2, le=limits.MAX_DEVICE_WAIT_SECONDS)
     device_metrics: bool | None = optional(
         "Whether devices hold out test examples and report metrics. "
@@ -200,6 +210,7 @@ class RunInput(Contract):
         exclude_if=lambda privacy: privacy is None,
         description="Differential privacy of single examples (docs/privacy.md#privacy-for-single-examples).",
     )
+    #: The quorum. The property `quorum` has its default.
     min_clients: int | None = Field(default=None, ge=1, le=limits.MAX_COHORT)
     round_timeout_seconds: int = Field(
         default=limits.BATCH_SECONDS,
@@ -211,6 +222,7 @@ class RunInput(Contract):
         ),
     )
     target: Target | None = None
+    #: The run ends before a round that would raise its cost on AWS above this.
     budget_dollars: float | None = Field(default=None, gt=0, le=limits.MAX_BUDGET_DOLLARS)
     base_version: VersionOrLive | None = Field(
         default=None, description="Start from the weights of this published version, or of the `live` one."
@@ -255,14 +267,23 @@ class RunInput(Contract):
         exclude_if=lambda seed: seed is None,
         description="Start from the initial weights that `edgetrain federate --initial-seed` has drawn with this seed.",
     )
+    #: By default it is the execution's name. The id of an existing run resumes that run.
     run_id: Identifier | None = None
+    #: The functions that train at the same time. Each trains its share of the clients one after another.
     max_concurrency: int = Field(default=limits.DEFAULT_MAX_CONCURRENCY, ge=1, le=limits.MAX_CONCURRENCY)
+    #: The updates that one aggregating function sums. This does not affect the model.
     updates_per_tile: int = Field(default=64, ge=1, le=limits.MAX_COHORT)
+    #: An update is refused if one of its numbers has a larger magnitude.
     max_abs_delta: float = Field(default=limits.DEFAULT_MAX_ABS_DELTA, gt=0, le=limits.MAX_ABS_DELTA)
+    #: The most examples that any client may have.
     max_examples: int = Field(default=limits.DEFAULT_MAX_EXAMPLES, ge=1, le=limits.MAX_CLIENT_EXAMPLES)
+    #: An update with a larger Euclidean norm is refused.
     max_update_norm: float | None = Field(default=None, gt=0, le=1e9)
+    #: The cap on the number of examples by which a device's update is weighted, because devices report it themselves.
     max_device_examples: int = Field(default=limits.DEFAULT_DEVICE_EXAMPLES, ge=1, le=2**20)
+    #: The number of clients on whose own test sets each round's model is measured.
     evaluation_clients: int = Field(default=0, ge=0, le=limits.MAX_EVALUATION_CLIENTS)
+    #: After this many rounds, an execution of the state machine hands the run over to a new one.
     rounds_per_execution: int = Field(default=limits.ROUNDS_PER_EXECUTION, ge=1, le=limits.MAX_ROUNDS)
 
     @model_validator(mode="after")
@@ -318,7 +339,8 @@ class RunInput(Contract):
 
     @property
     def counts_clients_alike(self) -> bool:
-        """Return whether the run uses SCAFFOLD, which weights all clients equally if some sizes are unknown."""
+        """Return whether the run uses SCAFFOLD without knowing all clients' sizes, and so weights them equally."""
+        # `population` is given if devices take part. With a quorum below the number of sites, a site may miss a round.
         is_unknown = self.strategy.population is not None or self.quorum < len(self.sites)
         return self.strategy.name == "scaffold" and is_unknown
 
@@ -339,7 +361,8 @@ class RunInput(Contract):
             return self._fill_dp_sgd(clients, defaults.dp_sgd).model_copy(update=fitted)
         if defaults is not None and defaults.fedsgd is not None:
             return self._fill_fedsgd(clients, defaults.fedsgd).model_copy(update=fitted)
-        # Otherwise each default is filled in separately. Explicit `cohorts` keep the task's rounds and cohort size out.
+        # Otherwise each default is filled in separately. Explicit `cohorts` list the clients of every round, so the
+        # task's defaults for the rounds and the cohort's size do not apply then.
         if clients is not None and self.cohort is None and "clients_per_round" not in given:
             task_cohort = defaults.clients_per_round if defaults is not None and self.cohorts is None else None
             fitted["clients_per_round"] = min(task_cohort or self.clients_per_round, clients)
@@ -358,7 +381,11 @@ class RunInput(Contract):
         return self.model_copy(update=fitted)
 
     def _fill_fedsgd(self, clients: int | None, fedsgd: FedSgd) -> Self:
-        """Return the input with these defaults. What was given stays, so that another input does not resume the run."""
+        """Return the input with a task's defaults for FedSGD, in which each client takes one step on all its examples.
+
+        Settings that were given stay, even if they conflict with FedSGD. A run is resumed only by an input that equals
+        its own once the defaults are filled in, so replacing them would let a different input resume it.
+        """
         strategy = FEDSGD_STRATEGY | {"server_learning_rate": fedsgd.server_learning_rate}
         fitted: dict[str, Any] = {"client": fedsgd.make_client_settings() | self.client.model_dump(exclude_none=True)}
         if not self.strategy.list_fedsgd_conflicts():
@@ -420,12 +447,13 @@ class RunInput(Contract):
             return None
         per_round = self.fitted_to(len(index.clients), task_defaults).clients_per_round
         sizes = [client.num_examples for client in index.clients]
-        # In a private run all clients count the same, and their sizes must not show in its settings.
+        # `for_cohorts` limits the server's momentum by the clients' sizes, and `[1]` stands for equal sizes. In a
+        # private run all clients count the same, and their sizes must not show in its settings.
         defaults = task_defaults.for_cohorts(
             sizes if sizes and self.privacy is None and not self.sites else [1], per_round
         )
-        # Derived here, because earlier devices and sites could not read a task.json with this field.
-        # Such a batch size means one step on all examples, so DP-SGD draws all of them, too.
+        # A batch size of `WHOLE_BATCH` means one step on all examples, so DP-SGD draws all of them, too. The rate is
+        # derived here, because devices and sites of earlier releases could not read a task.json with `sampling_rate`.
         if defaults.sampling_rate is None and spec.client.batch_size >= limits.WHOLE_BATCH:
             return defaults.model_copy(update={"sampling_rate": 1.0})
         return defaults
@@ -470,7 +498,7 @@ class RunInput(Contract):
 
     @property
     def devices_wanted(self) -> int:
-        """Return the number of updates of devices and browsers for which a round waits."""
+        """Return the number of updates of devices and browsers for which a round waits. Sites do not count here."""
         return 0 if self.sites else self.device_goal or self.devices
 
     @property

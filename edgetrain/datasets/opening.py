@@ -2,6 +2,11 @@
 
 Readers are imported when their format is found, so arrays and images need only what a device has,
 and tables need no Pillow.
+
+A *format* is a layout of files, such as `csv`, `npz`, `images`, `coco`, or `leaf` for the JSON files of the benchmark
+LEAF. A *kind* of input, such as tables or sound, reads some formats and turns them into examples. The *baseline* kinds
+are arrays, tables and images. A task may *declare* its kind; for other tasks, `find_kind` guesses it. An *owner* is a
+site or a device, all of whose files belong to one client.
 """
 
 import re
@@ -136,8 +141,8 @@ class Folder:
         endings = {path.suffix.lower() for path in self.files}
         table_endings = endings.intersection(ENDINGS)
         declared = None if task is None else find_declared_kind(task)
-        # Kinds that the evidence below does not cover, such as sound, are recognised by their endings.
-        # The baseline kinds are arrays, tables and images.
+        # Kinds that the evidence below does not cover, such as sound, are recognised by their endings. Those that they
+        # share with tables (`ENDINGS`) do not count.
         other_kinds = [
             kind for kind in KINDS if not kind.is_baseline and endings.intersection(kind.endings) - table_endings
         ]
@@ -155,6 +160,7 @@ class Folder:
         likely = []
         if any(map(_may_have_examples, arrays)):
             likely.append("npz")
+        # A single file that is not a table may have the annotations of boxes, as COCO's JSON file does.
         may_be_annotations = self.path.is_file() and not table_endings
         if task is None and (images or may_be_annotations):
             likely += self._boxes
@@ -263,6 +269,7 @@ class Folder:
 
         An owner's labels are by default in the same column as those of the operator's data.
         """
+        # `self.tables` is cached for all tasks, so the options are changed only on a copy.
         tables = copy(self.tables)
         if self.options.owner is not None and tables.options.label_column is None:
             tables.options = replace(tables.options, label_column=task.preprocessing.get(LABEL_COLUMN))
@@ -317,6 +324,7 @@ class Folder:
     def find_client_files(self, endings: Sequence[str], listing: Listing | None = None) -> ClientFolder:
         """Return the files as `ClientFolder` does. Refuse those that are a test set if another one would be drawn."""
         files = ClientFolder(self.path, endings, self.options.owner, listing, trains=self.options.trains)
+        # `tests` are an owner's files that are named like a test set. `share` is the fraction to hold out.
         if files.tests and self.options.hold_out.share:
             raise DataFileInvalid(f"{self.path}: {files.tests[0]} {LIKE_A_TEST_SET}")
         return files
@@ -325,12 +333,14 @@ class Folder:
 
     @cached_property
     def _boxes(self) -> list[str]:
+        """Return the names of the formats in which the files have annotations of boxes."""
         found = find_formats(self.path)
         return [name for name, known in BOXES.items() if known in found]
 
     @cached_property
     def image_files(self) -> list[Path]:
         """Return the files that are named like images."""
+        # This spares a folder of only arrays and tables the import below, which needs Pillow.
         if all(path.suffix.lower() in (NPZ, *ENDINGS) for path in self.files):
             return []
         from edgetrain.inputs.images.decoding import own_formats
@@ -366,6 +376,8 @@ class Folder:
         finder = FileFinder(self.path, files)
         candidates = (path for path in self.files if path.suffix.lower() in ENDINGS and _may_list_files(path, finder))
         tables = read_file_tables(candidates, finder, self.options.labels)
+        # A cell that names a file with its ending leaves no doubt. Otherwise the tables have to name more than half of
+        # the files, and not by chance, as a number may match a plot called `1.png`.
         return any(one.has_endings for one in tables) or name_most_files(
             [one for one in tables if not one.names_by_chance], len(files)
         )
@@ -397,7 +409,7 @@ def load_source_module(kind: InputKind) -> SourceModule:
 def _may_list_files(table: Path, finder: FileFinder) -> bool:
     """Return whether a table is small, or names a file in its beginning.
 
-    A large one is not read for a plot beside it.
+    This avoids reading all of a large table of data only because an image, such as a plot, is in the same folder.
     """
     if table.stat().st_size <= MAX_SMALL_TABLE_BYTES:
         return True

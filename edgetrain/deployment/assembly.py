@@ -35,9 +35,11 @@ from localcloud.deployment import MANIFEST
 
 #: Packages that affect the templates.
 PACKAGES: Final = ("aws-cdk-lib", "constructs", "cdk-nag")
+#: The target `host` builds the functions for this machine's Python and processor. It overrides the caller's context.
 CONTEXT: Final = {"target": "host"}
 #: Number of cached assemblies, for switching between branches.
 KEPT: Final = 4
+#: The lines of app.py's output that the error of a failed synthesis quotes.
 LAST_LINES: Final = 5
 
 Progress = Callable[[str], None]
@@ -128,9 +130,11 @@ def _synthesise(project: Path, folder: Path, environment: dict[str, str], progre
     """
     # Skip the CDK's validation of templates, which takes longer than the synthesis and only matters for AWS.
     settings = {"CDK_OUTDIR": str(folder), "CDK_VALIDATION": "false"}
-    # The callers run the steps of the setup themselves: only those that they need, and without waiting for a download.
+    # This turns off the setup (`edgetrain setup`) as a part of the deployment. The callers run its steps themselves:
+    # only those that they need, and without waiting for a download.
     settings[SETUP_VARIABLE] = "no"
-    # With this, app.py marks its routine steps, and `read_step` below recognises them.
+    # With this, app.py marks its *routine* steps, which are not worth showing among many others. `read_step` below
+    # recognises the marks.
     settings[MARKS_VARIABLE] = "yes"
     lines: list[str] = []
     command = [sys.executable, "app.py"]

@@ -25,6 +25,9 @@ def unfreeze(model: Any) -> list[Any]:
 
 
 def round_to_half(variables: Collection[Any]) -> None:
-    """Round variables to float16, so that a LiteRT file can store them in that type (`compiler.half_precision`)."""
+    """Round variables to float16, so that a LiteRT file can store them in that type (`compiler.half_precision`).
+
+    The variables are changed in place, and keep the type float32.
+    """
     for variable in variables:
         variable.assign(variable.numpy().astype(np.float16).astype(np.float32))

@@ -1,6 +1,7 @@
 """EventBridge's API. moto stores the rules, and rules that this cloud could not execute are rejected.
 
-Events are handled here.
+PutEvents and TestEventPattern never reach moto. The former passes events to this cloud's own bus, `Events`, which
+matches them with the rules and starts their targets.
 """
 
 import json
@@ -22,7 +23,7 @@ from localcloud.wsgi import Application, Reply, Request, call
 TARGET: Final = "AWSEvents."
 STATES: Final = ("ENABLED", "DISABLED")
 INVALID: Final = "ValidationException"
-#: Words in the names of unsupported operations -> their subject.
+#: Words in the names of unsupported operations -> the missing feature, as the error message names it.
 NOT_HERE: Final = {
     "Archive": "archives of events",
     "Replay": "archives of events",
@@ -51,6 +52,7 @@ class EventsApi:
         }
 
     def answer(self, request: Request) -> Reply:
+        """Refuse a request, answer it here, or check it and pass it to moto."""
         operation = request.header("x-amz-target").removeprefix(TARGET)
         parameters = json_of(request)
         try:
@@ -70,6 +72,8 @@ class EventsApi:
     def _keep(self, operation: str, parameters: Mapping[str, Any], reply: Reply) -> None:
         """Save when a schedule was created, because its intervals begin then."""
         if operation == "PutRule":
+            # `call` has read the body into a list, so it can still be sent. An empty expression removes a saved
+            # schedule.
             arn = json.loads(b"".join(reply.body))["RuleArn"]
             self._schedules.keep(arn, parameters.get("ScheduleExpression") or "")
         elif operation == "DeleteRule":

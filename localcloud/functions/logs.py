@@ -1,4 +1,8 @@
-"""Send the output of functions to CloudWatch Logs."""
+"""Send the output of functions to CloudWatch Logs.
+
+The *platform's lines* are those that Lambda itself adds to a function's output, such as `START`, `END` and `REPORT`.
+The *tail* is the end of an invocation's log, which Lambda can return with the response.
+"""
 
 import logging
 import os
@@ -30,6 +34,7 @@ class ProcessLog:
         os.set_blocking(descriptor, False)
         self._descriptor = descriptor
         self._sink = sink
+        # The output after the last line end, which waits for the rest of its line.
         self._partial = b""
         self._tail = bytearray()
 
@@ -55,7 +60,7 @@ class ProcessLog:
     def write_first(self, line: str) -> None:
         """Write the line with which the platform starts a stream.
 
-        It precedes what a quick process has already printed.
+        Unlike `write`, this does not read the pipe first, so the line precedes what a quick process has printed.
         """
         self._emit([line.encode()])
 
@@ -82,7 +87,8 @@ class ProcessLog:
         now = time.time_ns() // 1_000_000
         events = []
         for line in lines:
-            # The runtime client writes an error as one line with carriage returns, so that it becomes a single event.
+            # The runtime client, which calls the handler in the function's process, writes an error as one line with
+            # carriage returns, so that it becomes a single event.
             text = line.rstrip(b"\r").replace(b"\r", b"\n")
             self._tail += text + b"\n"
             # `or 1` makes an empty line an event, too.

@@ -2,6 +2,10 @@
 
 These are deployments, updates of stages, and resetting the authorizers' cache. This module also refuses requests that
 moto would accept and AWS does not, and saves changes to authorizers that are made outside their stack.
+
+A *part* of an API is one of its routes, stages, integrations, authorizers or deployments; its *kind* is that word in
+the request's path. What moto does not store is added to its objects as attributes named `localcloud_...`, which
+`catalogue.py` reads to serve the API.
 """
 
 import json
@@ -20,6 +24,7 @@ from localcloud.json_api import JSON, Refused, json_reply
 from localcloud.loopback import KEY
 from localcloud.wsgi import Application, Reply, Request, call
 
+#: The kind of the store's rows that hold the saved requests.
 AUTHORIZER: Final = "authorizer"
 #: ResetAuthorizersCache.
 RESET: Final = re.compile(r"/v2/apis/(?P<api>[^/]+)/stages/(?P<stage>[^/]+)/cache/authorizers/?")
@@ -34,7 +39,7 @@ STAGE_SETTINGS: Final = {
     "routeSettings": "route_settings",
     "stageVariables": "stage_variables",
 }
-#: Settings of a route that moto cannot reset.
+#: Settings of a route that moto cannot reset to an empty value: name in requests -> attribute of moto's object.
 ROUTE_SETTINGS: Final = {"authorizationScopes": "authorization_scopes", "requestParameters": "request_parameters"}
 #: Kinds of parts -> the attribute of moto's API that has them, and their name in error messages.
 PARTS: Final = {
@@ -65,6 +70,8 @@ class HttpApiControl:
         }
 
     def answer(self, request: Request) -> Reply:
+        """Answer a request here, or check it, pass it to moto, and complete what moto has done."""
+        # The body stays readable for moto.
         body = request.body()
         if reset := RESET.fullmatch(request.path):
             return _reset_authorizers(reset["api"], reset["stage"])
@@ -99,9 +106,10 @@ class HttpApiControl:
         return reply
 
     def _keep_authorizer(self, request: Request, body: bytes, authorizer: str) -> None:
-        """Save an authorizer's audience, which grows by machine users that no template contains.
+        """Save the latest update of an authorizer from outside its stack, so that `restore` can repeat it.
 
-        Other settings are in the stack's template.
+        This preserves its audience, which grows by app clients that no template contains. Each saved request replaces
+        the one before. `authorizer` is the API's id and the authorizer's, with a slash between them.
         """
         # `KEY` is the cloud's own key, with which CloudFormation calls. A stack's update or a deletion therefore ends
         # the saved change.
@@ -109,6 +117,7 @@ class HttpApiControl:
             self._changes.keep(authorizer, "", request, body)
         else:
             self._changes.drop(authorizer)
+        # This waits until the change is on disk.
         self._store.settle()
 
     def restore(self) -> None:
@@ -155,6 +164,7 @@ def _create_deployment(api: Any, _: str, parameters: dict[str, Any]) -> Reply:
         return Refused("NotFoundException", f"Invalid stage identifier specified {name}", 404).reply(JSON)
     deployment = Deployment(
         deployment_id="".join(secrets.choice(ID_CHARACTERS) for _ in range(6)),
+        # A deployment is a snapshot of the API's routes, integrations and authorizers.
         definition=define(api),
         description=parameters.get("description", ""),
     )
@@ -192,6 +202,7 @@ def _reset_authorizers(api_id: str, name: str) -> Reply:
     if api is None or name not in api.stages:
         return Refused("NotFoundException", f"Invalid stage identifier specified {name}", 404).reply(JSON)
     stage = api.stages[name]
+    # The cache is not here. The code that serves the API reads this count to notice a reset.
     stage.localcloud_resets = getattr(stage, "localcloud_resets", 0) + 1
     return Reply(204)
 
@@ -214,6 +225,7 @@ def _unknown_deployment(api: Any, parameters: dict[str, Any]) -> Reply | None:
 
 
 def _complete_route(route: Any, parameters: dict[str, Any]) -> Reply:
+    """Apply the `ROUTE_SETTINGS` of an update that moto has handled, and return the route as it is then."""
     for setting, attribute in ROUTE_SETTINGS.items():
         if setting in parameters:
             setattr(route, attribute, parameters[setting])

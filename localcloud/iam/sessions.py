@@ -15,7 +15,7 @@ from localcloud.iam.principals import Principal
 TEMPORARY: Final = "ASIA"
 KEY_CHARACTERS: Final = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 TOKEN_BYTES: Final = 192
-#: Seconds for which expired credentials are remembered, to return the right error.
+#: Expired credentials are remembered for at least this long, so that they are refused as expired, and not as unknown.
 REMEMBERED_SECONDS: Final = 3600.0
 
 
@@ -24,7 +24,8 @@ class Session:
     """Temporary credentials and their owner. Times are in seconds since the epoch.
 
     `principal` has the tags of role and session, `tags` only the session's. `transitive` tags are passed on to the next
-    session in a chain. `policies` restrict the session. A user's session has no role.
+    session in a chain of assumed roles. `policies` are session policies, which only restrict what the principal may do.
+    A user's session has no role.
     """
 
     access_key: str

@@ -102,6 +102,7 @@ def _read_signature(request: Request) -> Signature:
 
 def _check_rules_of_s3(request: Request, signature: Signature) -> None:
     """Raise `Rejected` for unsigned `x-amz-` headers, a URL's wrong region or lifetime, or a wrong body hash."""
+    # The body's hash need not be among the signed headers, because the canonical request ends with it anyway.
     if request.headers("x-amz-").keys() - {*signature.headers, BODY_HASH}:
         raise Rejected(refusals.access_denied("There were headers present in the request which were not signed"))
     if signature.is_presigned:
@@ -148,9 +149,11 @@ def _normalise_path(path: str) -> str:
 def _verify_version_2(request: Request, secret: str) -> None:
     """Check a presigned URL of S3 in the older form. Raises `Rejected` if its signature differs."""
     query = request.query
+    # A presigned URL carries `x-amz-` headers, such as the session's token, in its query.
     headers = {name: value for name, value in query.items() if name.startswith("x-amz-")} | request.headers("x-amz-")
     signed = sorted(filter(SIGNED_IN_VERSION_2.fullmatch, query))
     selected = "&".join(f"{name}={query[name]}" if query[name] else name for name in signed)
+    # The signed path begins with the bucket, also if the URL has it in its host. `RAW_URI` is still percent-encoded.
     path = use_path_style(request).environ["RAW_URI"]
     text = "\n".join(
         (
@@ -164,4 +167,5 @@ def _verify_version_2(request: Request, secret: str) -> None:
     )
     expected = base64.b64encode(hmac.digest(secret.encode(), text.encode(), "sha1"))
     if not hmac.compare_digest(expected, query.get("Signature", "").encode()):
+        # The refusal quotes a canonical request and the signed text. Version 2 has only the latter.
         raise Rejected(refusals.wrong_signature(text, text))

@@ -44,6 +44,7 @@ def answer_digest(operation: str, parameters: Mapping[str, Any]) -> Reply:
     method = HASHES[algorithm]
     if len(digest) != method.digest_size:
         raise Refused("ValidationException", f"Digest is invalid length for algorithm {algorithm}.")
+    # The first attribute is moto's wrapper, and the second is the key of `cryptography` in it.
     private = key.private_key.private_key
     common_fields = {"KeyId": key.arn, "SigningAlgorithm": algorithm}
     if operation == "Sign":

@@ -1,6 +1,7 @@
-"""Object bodies: files named by their SHA-256. They are opened only for reading, and never kept in memory.
+"""Object bodies: files named by their SHA-256. A stored file never changes, and is read anew for each use.
 
-A body is deleted when no version, no part of an upload and no row of the store refers to it.
+A body is deleted when nothing refers to it: no version of an object, no part of an upload, and no *row*, which is a
+record that `localcloud.durable` has saved for the next start.
 
 `receive` writes a body to a temporary file. `own` or `own_lastingly` then moves it to its name and counts a reference;
 only the latter syncs it to disk, which parts of uploads do not need. `hold` counts a further reference to a stored
@@ -23,7 +24,7 @@ from localcloud.durable.bodies import locate_body
 from localcloud.wsgi import CHUNK
 
 INCOMING: Final = "incoming"
-#: A smaller piece is hashed sooner than another thread could take it over.
+#: The MD5 of a piece of at least this size is computed on a second thread. For a smaller one, that would take longer.
 THREAD_BYTES: Final = 1 << 17
 
 
@@ -197,7 +198,7 @@ class BlobStore:
                 self._files.unlink(blob.path)
 
     def discard(self, blob: Blob) -> None:
-        """Delete a received blob without references."""
+        """Delete a received blob's temporary file. This has no effect once `own` has moved or dropped it."""
         if blob.path.parent == self._incoming:
             blob.path.unlink(missing_ok=True)
 

@@ -1,5 +1,8 @@
-"""Multipart uploads: UploadPart and CompleteMultipartUpload, called under the key's lock.
-moto handles CreateMultipartUpload.
+"""Multipart uploads of S3: UploadPart and CompleteMultipartUpload.
+
+The caller holds the lock of the object's key for both. moto handles CreateMultipartUpload, after the check in
+`begin_upload`, and keeps the record of each upload. The bodies are files of the `BlobStore`. A *version* is one stored
+state of an object. Parts have the same class as versions, `StoredObject`.
 """
 
 import hashlib
@@ -25,6 +28,7 @@ def upload_part(request: Request, address: Address, received: Received, store: B
     """Add the received body to an upload as a part."""
     part = new_part(request, address, received, store)
     headers = objects.checksum_of(part)
+    # The type says how the checksum of a whole object was computed, which does not apply to a part.
     headers.pop("x-amz-checksum-type", None)
     return Reply(200, {"ETag": part.etag, **objects.encryption_of(part), **headers, "Content-Length": "0"})
 
@@ -38,6 +42,7 @@ def new_part(request: Request, address: Address, received: Received, store: Blob
     number = _part_number(request.query.get("partNumber", ""))
     part = objects.StoredObject(
         number,
+        # A part's body is not synced to disk. Only the completed object has to survive a restart (`own_lastingly`).
         store.own(received.blob),
         bucket=bucket,
         version_id=objects.NULL,
@@ -92,7 +97,10 @@ def begin_upload(request: Request, address: Address) -> None:
 
 
 def _encrypted(bucket: Any, upload: Any) -> encryption.Encryption:
-    """Return the encryption of an upload's object. moto does not record whether the bucket's key is used."""
+    """Return the encryption of an upload's object: the one that was requested, or else the bucket's default.
+
+    moto does not record whether the upload uses an S3 Bucket Key, so that setting is always taken from the bucket.
+    """
     default = encryption.of_bucket(bucket)
     if not upload.sse_encryption or (upload.sse_encryption == default.algorithm and not upload.kms_key_id):
         return default
@@ -140,6 +148,7 @@ def _joined(bucket: Any, upload: Any, parts: list[Any], store: BlobStore) -> obj
     kind = upload.metadata.get("x-amz-checksum-type") or (
         objects.WHOLE if algorithm in {None, checksums.ALWAYS_WHOLE} else objects.COMPOSITE
     )
+    # `whole` hashes the content, and `of_parts` the parts' checksums. `pieces` feeds only the one that `kind` needs.
     whole = checksums.ALGORITHMS[algorithm]() if algorithm else None
     of_parts = checksums.ALGORITHMS[algorithm]() if algorithm else None
 
@@ -183,6 +192,7 @@ def _joined(bucket: Any, upload: Any, parts: list[Any], store: BlobStore) -> obj
 
 def _check_whole(request: Request, version: objects.StoredObject) -> None:
     """Verify the checksum and size of the whole object, if the request has them."""
+    # `OTHER_HEADERS` have the prefix of checksums, but are settings such as `x-amz-checksum-type`.
     sent = {n: v for n, v in request.headers(checksums.PREFIX).items() if n not in checksums.OTHER_HEADERS}
     stored = objects.checksum_of(version)
     size = request.header("x-amz-mp-object-size")

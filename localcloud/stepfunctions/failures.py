@@ -1,4 +1,9 @@
-"""Errors in definitions, states, executions and requests."""
+"""Errors in definitions, states, executions and requests.
+
+The constants are the error names that the States Language predefines; `ALL` is the wildcard of Retry and Catch. A
+*definite* path consists of names and single indexes, and so selects one value. The *journal* is the database in which
+executions are saved.
+"""
 
 from typing import Final
 
@@ -23,6 +28,7 @@ class StateFailed(Exception):
     """A state failed with an error name and a cause. The state's Retry or Catch may handle it."""
 
     def __init__(self, error: str | None, cause: str | None = None) -> None:
+        # Both may be None, because a Fail state need not have either.
         super().__init__(error, cause)
         self.error = error
         self.cause = cause

@@ -1,7 +1,13 @@
 """The states Parallel and inline Map, which run several flows concurrently within one execution's history.
 
-Each branch or iteration has its own lane. After a restart, a lane whose flow has ended returns its saved output, and
-the others continue from their positions.
+A *flow* is a sequence of states. A *lane* is one flow's chain of events in the history, with its saved position, and
+`lane.last` is the event that the next one names as its predecessor. Each branch or iteration has its own lane. After a
+restart, a lane whose flow has ended returns its saved output, and the others continue from their positions. A lane's
+*notes* are saved too, and record what its current state has already done.
+
+A `Step` is one visit of a state. `step.checked` fails if a document is too large, and `step.output` makes the state's
+output from its result. `plays` registers the function that runs a kind of state, and `with_tries` applies Retry and
+Catch.
 """
 
 import asyncio
@@ -112,6 +118,7 @@ async def _iterations(step: Step[definition.Map]) -> Document:
         context = item_context(step, index, items[index])
         if lane.position.state is None:  # this iteration had ended before an interruption
             return lane.position.data.value
+        # An interrupted iteration continues with the saved input of its current state.
         document = lane.position.data
         if not lane.position.state:  # it has not begun yet
             document = step.checked(Document(selected(state, data, items[index], context)))
@@ -143,7 +150,7 @@ def _without_state(context: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in context.items() if name != "State"}
 
 
-# --- common to both kinds of map
+# --- common to the inline and the distributed Map
 
 
 def given_items(step: Step[definition.Map], data: Any) -> list[Any]:

@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.documents import SetupDocument
 
 
+# `edgetrain.cli.groups` supplies `deployment` from options such as `--cloud`, and `as_json` from `--json`. The
+# *operator* is the first account of the web app, and `coco` says whether to add the pretrained detector of that name.
 def setup(
     *,
     operator: OperatorOption = None,
@@ -33,6 +35,7 @@ def setup(
         console.emit(document)
         return
     for title, text in _lines(document).items():
+        # A line may advise a command, which this completes before printing.
         console.result_with_advice(f"{title + ':':<15}{text}")
     if (document.web_url or "").startswith(LOCAL_SITE):
         console.note("Without CloudFront, the web app answers while `edgetrain web serve` runs on this machine.")

@@ -2,6 +2,14 @@
 
 A site's worker and a device's trainer both call `Turns.take`. A turn reads data and applies the policy's rules about
 them, but sends nothing: its caller records the result, and then lets it leave.
+
+The *owner* is whoever runs the client, and the *policy* is the owner's rules; its `shares` list what may leave besides
+updates. An *order* is one piece of work. `order.terms` say what is asked for, and `model.terms` how to train. A
+*trainer* is a task's own training code, and a *learner* builds a model from sums over the examples. A site's *peers*
+are the other sites, with which it shares masks that cancel in a sum.
+
+Metrics leave in two forms. A *tally* has counts and sums that add up over clients (the share `metrics`). *Own metrics*
+are this client's finished figures (the share `own_metrics`). *Omissions* count the examples that the reader left out.
 """
 
 from collections.abc import Callable
@@ -58,12 +66,14 @@ from edgetrain.storage.client_states import ClientStates
 class TurnResult(NamedTuple):
     """What may leave after a turn, and the strategy's state, which stays."""
 
+    #: The metrics, and the description of the update.
     output: SiteOutput
+    #: The update's file. It is empty if the work was only to evaluate.
     update: bytes
     state: ClientState
-    #: The examples that the update was trained on.
+    #: The number of examples that the update was trained on.
     trained: int = 0
-    #: The examples whose metrics leave.
+    #: The number of test examples that were measured exactly. A noisy tally adds nothing to it.
     tested: int = 0
 
 
@@ -103,7 +113,8 @@ class Turns:
         """Return an order's program with a thread for each usable core. It is loaded again only if it has changed."""
         terms = model.terms
         wanted = (model.program.sha256, model.spec.sha256, terms.trainer, terms.learner, terms.thresholds)
-        self._delivery = self._deliver(model)  # a kept program restores a file from the newest copy
+        # This is renewed even if the program is kept, which may have to restore one of its trainer's files from it.
+        self._delivery = self._deliver(model)
         if self._program is None or self._program[0] != wanted:
             body = self._read(model.program)
             spec = parse_spec(self._read(model.spec))
@@ -117,7 +128,7 @@ class Turns:
         return on_usable_cores(self._program[1])
 
     def state_of(self, order: SiteOrder, model: ModelOrder) -> StrategyStateFiles:
-        """Return the client's state for an order."""
+        """Return the files in which the strategy keeps this client's state between the rounds of the order's run."""
         rules.check_strategy_file(model.terms, None if model.strategy is None else model.strategy.sha256)
         code = b"" if model.strategy is None else self._read(model.strategy)
         states = ClientStates(self._store, order.site, order.terms.run_id)
@@ -167,6 +178,7 @@ class Turns:
         result = SiteResult()
         tested = 0
         if order.terms.wants_metrics and {"metrics", "own_metrics"} & set(allowed.shares):
+            # The client's own weights; None unless the run is personalised.
             personal = state_files.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
             shares_omissions = model.wants_omissions and not has_budget and not order.terms.wants_noisy_tally
             omissions = count_omissions(examples, model.terms, allowed) if shares_omissions else None
@@ -176,7 +188,8 @@ class Turns:
                 )
             except ModelDiverged as error:
                 note(f"No metrics are shared: {error}")
-        # Other sites send noisy tallies, and all tallies in one masked sum need the same layout.
+        # `wants_noisy_tally` means that some sites add noise, and so count only right and wrong answers. All tallies in
+        # one masked sum need the same layout, so this client does the same.
         if order.terms.wants_noisy_tally and result.tally is not None:
             metrics_noise = 0.0  # the exact tally is replaced by its right and wrong answers
         if metrics_noise is not None:
@@ -185,7 +198,9 @@ class Turns:
             )
         if order.terms.work == "evaluate":
             return TurnResult(SiteOutput(result=result), b"", state, tested=tested)
-        # Then choose the examples, check that they are enough for the policy, and train.
+        # Then choose the examples, check that they are enough for the policy, and train. `persons` says whose each
+        # example is, if one person may have several. `choices` are what the client decides in place of the round's
+        # defaults: the update's weight, the random generator and the batches.
         x, y, persons, choices = draw_training_sample(
             model.terms, examples, allowed, program.spec, lambda: self._order.draws(model)
         )
@@ -193,6 +208,7 @@ class Turns:
             model.terms,
             order.site,
             model.weights_sha256,
+            # In a private run, a constant is reported in place of the number of examples.
             hides_examples=model.terms.privacy is not None,
             peers=order.peers,
         )
@@ -292,7 +308,8 @@ def _measure_exactly(
         What the policy lets the client share, and the number of test examples. Both are empty if the test set has fewer
         people than `min_group`.
     """
-    # A round that trains starts from the model of the round before, and that is the one measured.
+    # A round that trains starts from the model of the round before, and that is the one measured. `after_round` only
+    # attaches this number to data that a trainer has read itself; arrays stay as they are.
     x = after_round(examples.test_x, order.terms.round - (order.terms.work == "train"))
     # The measurement is put off until the test set is known to be large enough. A trainer that counts its own data has
     # to measure first, and the cache keeps it from doing so twice.

@@ -2,6 +2,11 @@
 
 In an AWS account a state machine does that, and the bucket's life cycle deletes old files. Here `work_once` and `sweep`
 take their places.
+
+The *worker* is the part of a site that reads the data and trains. An *attempt* is the random id of one try at a piece
+of work, and the *policy* is the owner's rules. The courier *settles* an interrupted attempt: it records it in the audit
+log, and *charges* it to the site's limits and privacy budget. `store` has the site's own files, under the keys of
+`layout`.
 """
 
 import math
@@ -35,12 +40,15 @@ def work_once(store: ObjectStore, courier: Courier, worker: Worker, policy: Site
         DeviceRefused: the operator has removed the site.
     """
     for left in list(store.versions(layout.UNSETTLED)):
-        if "/." not in left.key:  # in a folder, an object has such a name until it is complete
+        # A name with a leading dot is a mark that was never completely written, so its work has not begun.
+        if "/." not in left.key:
             courier.settle(policy, left.key.removeprefix(layout.UNSETTLED))
         store.delete([left])
     try:
+        # None asks for work in any run.
         asked = courier.ask(policy, None)
     except (OSError, MemoryError):  # such as a full disk, which ends the process
+        # Deleting the unfinished downloads frees space. `give_up` then reports the failure to the operator.
         delete_parts(store, layout.PARTS)
         courier.give_up(policy, None)
         raise
@@ -67,13 +75,16 @@ def keep_working(
 
     The pauses grow while the API does not answer. Raises `DeviceRefused` as `work_once` does.
     """
+    # The usual pause, and the longest one while the API does not answer.
     pauses = Pauses(limits.SITE_POLL_SECONDS, limits.DEVICE_POLL_SECONDS)
     last_error = ""
     swept_at = -math.inf
     while True:
         try:
             has_worked = once()
-            # Refused work leaves files, too. After an error, an attempt that is not charged yet may still need its own.
+            # The sweep also runs if no work was done, because refused work leaves files, too. It does not run after an
+            # error, because an attempt that is not settled yet may still need its files. `abs` allows for a clock that
+            # was set back.
             if abs(time.time() - swept_at) >= SWEEP_SECONDS:
                 sweep(store, swept_at := time.time())
             if not has_worked:
@@ -95,5 +106,6 @@ def sweep(store: ObjectStore, now: float) -> None:
             if version.stored_at < now - KEPT_SECONDS
         ]
     )
+    # Unlike a bucket, a disk keeps the folders of deleted files.
     if isinstance(store, DurableFolder):
         store.remove_empty_folders(layout.INBOX)

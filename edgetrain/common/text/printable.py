@@ -1,4 +1,7 @@
-"""Sanitise text from people, files and devices for terminals, web pages and printed JSON."""
+"""Sanitise text from people, files and devices for terminals, web pages and printed JSON.
+
+A *note* is a sentence for the user about their data, such as the lines of a file that were skipped.
+"""
 
 import re
 from typing import Final
@@ -11,10 +14,11 @@ UNFIT: Final = re.compile(
 LINE_ENDS: Final = re.compile("\r\n?")
 REPLACEMENT: Final = "\ufffd"
 MAX_NOTE_LENGTH: Final = 800
-#: The first ten entries of a longer list of lines or rows, and the others.
+#: Matches a list such as `lines 4, 7-9, ...` with more than ten entries. Group 1 has the first ten, group 2 the others.
 MANY_LINES: Final = re.compile(r"\b((?:lines|rows) \d[\d-]*(?:, \d[\d-]*){9})((?:, \d+(?:-\d+)?(?=[,)]|$))+)")
-#: The places from which a spreadsheet would run text as a formula.
-#: One that splits at another separator ignores our quotes.
+#: The positions in a CSV cell from which a spreadsheet would run text as a formula; writers of CSV insert `'` there or
+#: avoid the text. Positions after a separator count too, because a spreadsheet that splits at another separator than
+#: ours ignores our quotes. The last four characters are the full-width forms of `=+-@`.
 FORMULA: Final = re.compile(r"""(?:^|(?<=[,;|]))(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
 
 
@@ -29,7 +33,7 @@ def printable_json(document: str) -> str:
 
 
 def shortened(note: str) -> str:
-    """Cut a note about data that lists too much for a terminal."""
+    """Return a note for a terminal, with its long lists of lines cut, and then itself cut after `MAX_NOTE_LENGTH`."""
     note = _count_later_lines(note)
     if len(note) <= MAX_NOTE_LENGTH:
         return note
@@ -37,11 +41,12 @@ def shortened(note: str) -> str:
 
 
 def cut_long_lists(note: str) -> str:
-    """Return a note that counts the later entries of its lists of lines, if it would otherwise be very long."""
+    """Cut the lists of lines in a note that exceeds `MAX_NOTE_LENGTH`. Unlike `shortened`, it keeps all other text."""
     return note if len(note) <= MAX_NOTE_LENGTH else _count_later_lines(note)
 
 
 def _count_later_lines(note: str) -> str:
+    """Replace the entries after the tenth of each list of lines by `and N more`."""
     return MANY_LINES.sub(lambda found: f"{found[1]} and {count_lines(found[2]):,} more", note)
 
 

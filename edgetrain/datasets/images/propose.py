@@ -3,6 +3,11 @@
 Photographs get a linear layer on a pretrained backbone. Tiny images, and those with more than 8 bits, get a small
 convolutional network. The task is made from the clients' folders, from a sample, or from `--classes` without any image.
 `task_files.py` writes its text (ADR 52).
+
+A task's *source* is the text of its Python file, and the *reasons* are sentences that explain its settings to the user.
+Its *origin* records where its classes and settings come from, which decides whether a private run may use it. A
+*sample* is a folder of images like those that sites or devices hold, used in place of their own. A *side* is the height
+and width in pixels to which images are scaled. `SMALL` is the name of the small network.
 """
 
 from collections import Counter
@@ -126,6 +131,7 @@ def propose_from_folder(
     side = choose_pretrained_side(network, largest)
     if network != SMALL and side != choose_pretrained_side(network):
         reasons.append(f"Images are scaled to only {side} pixels, so that a client's {largest:,} fit into its memory.")
+    # `OF_CLIENTS` is the origin of a task that was derived from the clients' own data.
     source = _write_source(labels, OF_CLIENTS, survey.measure_pixel_range(), network, side)
     return source, [layout.reason, *reasons]
 
@@ -146,6 +152,8 @@ def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) 
         say,
     )
     source = _write_source(classes, TaskOrigin(kind="public"), USUAL_PIXELS, network, choose_pretrained_side(network))
+    # For a public origin, the generated file selects only the last of DINOv2's transformer blocks, with the text
+    # `LAST_BLOCK`.
     if network == DINOV2.name:
         reasons.append(
             "It takes the features of only the last block, which suit private runs. Without noise, "
@@ -161,6 +169,7 @@ def choose_network(survey: ImageSurvey) -> tuple[str, str]:
             SMALL,
             f"the images are tiny ({survey.side} pixels, and a pretrained network is chosen from {SMALL_SIDE})",
         )
+    # `deep` are the images with more than 8 bits for each value. Here they are the majority.
     if 2 * len(survey.deep) > survey.count:
         return SMALL, "the images have 16 bits or floats, so they are probably no photographs"
     return EFFICIENTNET.name, f"the images have 8 bits and {survey.side:,} pixels, like photographs"
@@ -194,6 +203,7 @@ def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tup
     try:
         _fetch_weights(suitable, say)
     except HubUnavailable as error:
+        # MobileNet's weights do not come from the model hub, so they may be available nevertheless.
         network = MOBILENET.name
         reasons = [f"{error}. Then delete the task's file, and repeat the command."]
         try:
@@ -210,4 +220,5 @@ def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tup
 def _fetch_weights(network: str, say: Say) -> None:
     """Download or check a network's pretrained weights, if it has any."""
     if network in BACKBONES:
+        # The bytes are not needed yet. The call raises now if they are unavailable, before a task is written.
         BACKBONES[network].read_files(say)

@@ -1,6 +1,7 @@
 """Turn the files of public data sets into arrays.
 
-The files have their pinned content, so their layout is not checked again.
+The files' checksums are pinned, so their layout is not checked again. A data set is `Owned` if its examples come from
+natural clients, such as hospitals or speakers, and otherwise `Pooled`.
 """
 
 import gzip
@@ -21,7 +22,8 @@ from edgetrain.datasets.owners import client_ids
 Pair = tuple[npt.NDArray[Any], npt.NDArray[Any]]
 
 CIFAR_SIDE: Final = 32
-#: FLamby's split of each hospital's patients. It is stratified if each class has more than `FEW` patients.
+#: How the benchmark FLamby splits each hospital's patients: the share for training, and the seed. The split is
+#: stratified if each class has more than `FEW` patients.
 HEART_SHARE = 0.66
 HEART_SEED = 43
 FEW = 2
@@ -89,6 +91,7 @@ def read_heart(files: Sequence[Path]) -> Owned:
     Three columns with many gaps are dropped, then incomplete rows. Chest pain and the resting ECG become one-hot,
     without their first value. Each hospital scales its numbers by its own training rows (Ogier du Terrail et al. 2022).
     """
+    # Only this reader needs scikit-learn. Its function gives the same split as in FLamby.
     from sklearn.model_selection import train_test_split
 
     train = {}
@@ -129,12 +132,14 @@ def read_plays(files: Sequence[Path]) -> Owned:
     from edgetrain.tasks.builtin.shakespeare import examples_of
 
     spoken = defaultdict[str, list[str]](list)
-    for paragraph in read_unpacked(files[0]).decode().replace("$", "l").split("\n\n"):  # the text has one "sha$l"
+    # The text has one "sha$l", a typo for "shall".
+    for paragraph in read_unpacked(files[0]).decode().replace("$", "l").split("\n\n"):
         speaker, _, speech = paragraph.strip().partition(":\n")
         if speech:
             spoken[speaker.upper()].append(" ".join(speech.split()))
     train = {}
     test = {}
+    # `client_ids` maps each speaker's name to a valid id of a client.
     for speaker, client in client_ids(name for name in spoken if len(spoken[name]) > 1).items():
         speeches = spoken[speaker]
         cut = len(speeches) * 4 // 5

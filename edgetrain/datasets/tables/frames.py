@@ -1,6 +1,10 @@
 """Convert pandas' tables and other sequences to arrays and to our `Table`.
 
 pandas is not a dependency, so it is never imported. Its objects are recognised by their attributes.
+
+The argument `where` names the data at the beginning of error messages. A *log* is a table of readings over time, and a
+*channel* is one of its measured columns. In a *long table*, several series are stacked, and a column says to which each
+row belongs. `plain` returns the form in which names are compared, without regard to letter case and extra spaces.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -47,7 +51,7 @@ def list_column_names(named: Any) -> list[str]:
 
 
 def convert_to_table(where: str, named: Any, missing: Collection[str] = ()) -> Table:
-    """Return a DataFrame, or a dict of columns, as a table. `missing` are further texts for gaps.
+    """Return a DataFrame, or a dict of columns, as a table. `missing` are further texts that mean "no value".
 
     Raises:
         DataFileInvalid: the dict's entries are not columns of one length.
@@ -64,6 +68,7 @@ def convert_to_table(where: str, named: Any, missing: Collection[str] = ()) -> T
                     "with a value for each row"
                 )
         columns = [_convert_cells(array, values) for array, values in zip(arrays, named.values(), strict=True)]
+        # `where` is also the table's name in notes. The last argument numbers the rows, for messages.
         table = Table(where, where, tuple(list_column_names(named)), columns, np.arange(rows))
     return replace(table, missing={text.lower() for text in missing})
 
@@ -76,12 +81,11 @@ def apply_header_option(table: Table, reading: Reading) -> Table:
 
 
 def convert_to_log(data: Any, time_column: str | None, channel: str) -> Any:
-    """Return a DataFrame with the times of its index in a column, unless it has that column.
+    """Return pandas' data as a log needs them, with the times in a column and not only in the index.
 
-    A Series becomes the `channel`.
-
-    All levels of a MultiIndex become columns, because they name the series of a long table.
-    Anything else is returned as it is.
+    A Series becomes a DataFrame whose column is named `channel`. All levels of a MultiIndex become columns, because
+    they name the series of a long table. Another index becomes the column `time_column` if that is missing, and if the
+    index has dates or that name. Anything else is returned as it is.
     """
     if is_series(data):
         data = data.to_frame(channel)
@@ -141,9 +145,11 @@ def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
     if not is_named(x):
         if (x := convert_to_array(f"{where}: x", x)).ndim != 2:
             raise DataFileInvalid(f"{where}: x has the shape {list(x.shape)}: trees expect [rows, columns]")
+        # The columns get the names `x[0]`, `x[1]` and so on.
         x = name_by_position(x.T)
     rows = len(x if is_frame(x) else next(iter(x.values()), ()))
     added = {}
+    # `others` is shorter if there are no weights.
     for name, values in zip((label, SAMPLE_WEIGHT), others, strict=False):
         if name in list_column_names(x):
             raise DataFileInvalid(f"{where}: x has the column {name!r}, too: expected it only next to x")

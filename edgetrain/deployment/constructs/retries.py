@@ -2,6 +2,8 @@
 
 Step Functions matches a function's error by the name of its class, and uses the first retrier that names it. So the
 order within each tuple matters. A retry is safe because every step writes its objects only once.
+
+A *step* is the code behind one state. A *batch* is the clients that one invocation of TrainClient trains in turn.
 """
 
 from dataclasses import dataclass
@@ -86,7 +88,7 @@ _COMMON_RETRIERS: Final = (
     ),
 )
 
-#: For every task that calls a function.
+#: For the tasks that call a function, unless they have their own retriers below.
 TRANSIENT_RETRIERS: Final = (
     *_COMMON_RETRIERS,
     Retrier(
@@ -141,7 +143,8 @@ TRAINING_RETRIERS: Final = (
     ),
 )
 
-#: For HandOver. The other execution's own error is not one of Step Functions', and matches none of these.
+#: For HandOver, which starts another execution to continue a long run. That execution's own error is not one of Step
+#: Functions', and matches none of these.
 HAND_OVER_RETRIERS: Final = (
     Retrier(
         errors=(
@@ -169,7 +172,8 @@ JOB_START_RETRIERS: Final = (
     ),
 )
 
-#: For TrainWhenFree, in addition to the retriers for starting a job.
+#: For the states that wait for a free instance, TrainWhenFree and a site's Compare, in addition to the retriers for
+#: starting a job.
 INSTANCE_QUOTA_RETRIERS: Final = (
     Retrier(
         errors=(INSTANCE_QUOTA_ERROR,),

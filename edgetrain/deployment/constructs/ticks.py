@@ -67,6 +67,7 @@ def create_tick(
         memory_mb=limits.TICK_MEMORY_MB,
         timeout=INTERVAL,
         lambdas=lambdas,
+        # A tick mostly finds nothing to do, and a trace in X-Ray would cost more than such a call.
         is_traced=False,
     )
     # Lambda and EventBridge each have their own queue and retries, so both are limited.
@@ -76,5 +77,6 @@ def create_tick(
     )
     events.Rule(scope, f"{name}Tick", schedule=events.Schedule.rate(INTERVAL), targets=[call])
     name_output = CfnOutput(scope, f"{name}FunctionOutput", value=tick.function.function_name)
+    # The output needs this exact name, but the function's construct already has the id `<name>Function`.
     name_output.override_logical_id(f"{output or name}Function")
     return tick

@@ -3,6 +3,9 @@
 A *clip* is a sound of at most `CLIP_WINDOWS` windows, such as one spoken word. It gets one answer, so it is padded to a
 window, or cut to its loudest one. A stream cannot know in advance that it is longer than a clip, so its first windows
 wait until it is.
+
+Samples are arrays with one axis. A batch has the examples [windows, length], and each one's *span*: its start and its
+end in seconds. The *hop* is the distance between the starts of two windows.
 """
 
 from collections.abc import Sequence
@@ -14,7 +17,7 @@ from edgetrain.common.array_types import Float32
 from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE
 from edgetrain.inputs.examples import ExampleBatch
 
-#: A clip's loudest window starts at a multiple of so many samples.
+#: The loudest window of a clip is searched for in steps of this many samples, which are 10 ms.
 STEP: Final = 160
 
 
@@ -25,6 +28,7 @@ def fit_clip(samples: Float32, length: int) -> Float32:
     """
     if (lack := length - len(samples)) >= 0:
         return np.pad(samples, (lack // 2, lack - lack // 2))
+    # One energy for each step. The variance ignores a constant offset of the signal.
     energies = samples[: len(samples) // STEP * STEP].reshape(-1, STEP).var(1, dtype=np.float64)
     # Triangular weights make the window with the sound in its middle the loudest.
     rising = np.arange(1, length // STEP + 1)
@@ -55,6 +59,7 @@ class SoundCutter:
         self._count += len(samples)
         if not self._covered and self._count <= CLIP_WINDOWS * self.length:
             return self._take([])
+        # The next window cannot begin before the oldest sample that is still held.
         first = max(self._next, self._count - len(self._held))
         return self._take(range(first, self._count - self.length + 1, self.hop))
 
@@ -64,10 +69,12 @@ class SoundCutter:
             return self._take([])
         if self._covered and len(self._held) >= self.length:
             return self._take([self._count - self.length])
+        # Either the sound is a clip, or `length` has grown beyond the samples that are held.
         span = (self._count - len(self._held)) / RATE, self._count / RATE
         return ExampleBatch(fit_clip(self._held, self.length)[None], (span,))
 
     def _take(self, starts: Sequence[int]) -> ExampleBatch:
+        """Return the windows that begin at these samples, and advance past them."""
         x = np.empty((len(starts), self.length), np.float32)
         for row, start in zip(x, starts, strict=True):
             # `start` counts from the sound's beginning. The index is negative, and so counts back from the newest

@@ -1,6 +1,9 @@
 """Declare sound as a kind of input: the settings `Sound`, and the registry's entry `AUDIO` (see `inputs/base.py`).
 
 Every recording is mixed to one channel, resampled to `RATE`, and cut into windows. An example is one window's samples.
+
+The *hop* is the distance between the starts of two windows. An *owner* is a site or a device, which trains on its own
+files; *imported* data have been cut into examples in advance. An *epsilon per example* is the privacy bound of DP-SGD.
 """
 
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
@@ -15,17 +18,17 @@ if TYPE_CHECKING:
 
 #: Samples a second, in every example.
 RATE: Final = 16_000
-#: A sound of up to so many windows is a clip, and gets one answer.
+#: A sound of up to this many windows is a clip, and gets one answer.
 CLIP_WINDOWS: Final = 2
 FORMATS: Final = "WAV, FLAC, Ogg or MP3"
 #: The remedy with which a message about an undecodable file ends.
 CONVERT: Final = "convert it, as with `ffmpeg -i FILE sound.wav`"
-#: The endings of sound files that cannot be decoded.
+#: The endings of sound files that cannot be decoded. An import skips such files, and advises converting them.
 OTHER_ENDINGS: Final = (".3gp", ".aac", ".amr", ".m4a", ".mka", ".mp4", ".pcm", ".raw", ".webm", ".wma", ".wv")
 
 
 def explain_lengths(window: int, hop: int) -> str | None:
-    """Return what is wrong with a window or a hop of so many samples, or None."""
+    """Return what is wrong with a window or a hop, both given in samples, or None."""
     for name, samples, least, most in (
         ("window", window, limits.MIN_SOUND_WINDOW_SECONDS * RATE, limits.MAX_SOUND_WINDOW_SECONDS * RATE),
         # With a shorter hop, a sample would be in more than about `MAX_SOUND_OVERLAP` windows. A longer one would skip
@@ -51,7 +54,9 @@ class Sound(InputSettings):
     """
 
     kind: ClassVar[str] = "audio"
+    # Neighbouring examples come from one recording, and resemble each other.
     is_series: ClassVar[bool] = True
+    # With enough clients, the model is by default also judged on clients that it has not been trained on.
     tests_new_clients: ClassVar[bool] = True
 
     rate: Literal[16_000] = RATE
@@ -79,6 +84,7 @@ class Sound(InputSettings):
         """Return the settings on which trained weights depend."""
         return {"rate": self.rate, "window": self.window}
 
+    # Messages complete a sentence with the result, as in "the task takes sound in windows of 1 s every 0.5 s".
     def describe(self) -> str:
         """Describe the windows, to follow "takes"."""
         return f"sound in windows of {self.window / RATE:g} s every {self.hop / RATE:g} s"
@@ -124,6 +130,7 @@ class Sound(InputSettings):
             stored: The settings with which the examples were made.
             x: The examples.
         """
+        # `x` is [examples, samples]. It can be reused as it is if its windows have the length that these settings need.
         return x if stored.window == self.window else None
 
 
@@ -140,9 +147,12 @@ AUDIO: Final = InputKind(
     ),
     endings=(".wav", ".wave", ".flac", ".ogg", ".oga", ".opus", ".mp3", ".aif", ".aiff"),
     media_types=("audio/wav", "audio/flac", "audio/ogg", "audio/mpeg"),
+    # A device can answer a stream or a growing file of sound (`follow.py`).
     can_be_followed=True,
+    # `summaries.py` reduces examples to the numbers that are monitored.
     has_summaries=True,
     noun="sound",
     instance=f'a {FORMATS} file (in JSON {{"data": "<base64>"}})',
+    # A model gives all classes the same probability to show that there was nothing to classify.
     has_silence=True,
 )

@@ -2,6 +2,9 @@
 
 A day may have 23 hours and a month 28 days, so such steps cannot be counted in seconds. `timetable.py` places their
 dates on an axis on which they can.
+
+A *log* is a table of readings over time, and a *step* is the interval from one reading to the next. A *season* is a
+period with which readings may repeat, such as a day, a week or a year.
 """
 
 from dataclasses import dataclass
@@ -31,6 +34,7 @@ class Calendar:
         rate: The steps in a second. For months, it is based on their mean length.
         unit: If set, each step is a whole number of days or months on the log's own clock, whatever seconds that takes.
         working_days: If set, a step leads to the next of these weekdays. They count from 0 for Monday.
+            `rate` is then still that of one step a day.
     """
 
     rate: float
@@ -70,6 +74,7 @@ class Calendar:
 
     def count_year(self) -> int:
         """Return the steps from a time to the same one a year later; 0 for months that do not divide a year."""
+        # The rate decides, and not `unit`, so that steps of about a month count as months even without a unit.
         usual = Calendar.from_rate(self.rate)
         if usual.unit != "months":
             return self.count_steps(WEEKS_IN_YEAR * WEEK)

@@ -3,6 +3,10 @@
 A file's first bytes decide its format, and not its name. `read_sheets` returns every candidate for the table as a
 `Sheet`: each sheet of a workbook, or the same text once for each separator that it may have. `headers.py` then chooses
 one of them.
+
+A `Row` is a line's or row's number and its cells. `Rows` are consecutive ones: a list, or a *block*, which has regular
+lines as one array for each column. A *code page* is a legacy encoding with one byte for most characters. `recall` can
+remember a result for a file until the file changes; its second argument has all else on which the result depends.
 """
 
 import csv
@@ -23,6 +27,8 @@ from edgetrain.common.text.code_pages import TextEncoding, find_encoding
 from edgetrain.common.text.decoding import choose_encoding
 from edgetrain.common.text.folders import refuse_pipe
 from edgetrain.errors import DataFileInvalid, ExtraMissing
+
+# The form `X as X` re-exports these two names for the users of this module.
 from edgetrain.inputs.tables.blocks import Row as Row
 from edgetrain.inputs.tables.blocks import Rows as Rows
 from edgetrain.inputs.tables.blocks import split_text
@@ -41,7 +47,7 @@ WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 PARQUET: Final = b"PAR1"
 #: The characters at the beginning of a text that show its separators.
 HEAD_CHARACTERS: Final = 2**20
-#: Control characters. A file is binary if its first lines have a larger share of them.
+#: Control characters. A file is binary if they are more than `BINARY_SHARE` of its first `BINARY_LINES` lines.
 CONTROL: Final = re.compile(r"[\x00-\x08\x0e-\x1a]")
 BINARY_SHARE: Final = 0.02
 BINARY_LINES: Final = 100
@@ -69,8 +75,10 @@ class Sheet:
     unit: str = "row"
     #: Whether the second line begins with a quote, as R's row names do.
     quotes_first: bool = False
+    #: The name of the text's encoding; empty for a workbook or a Parquet file.
     encoding: str = ""
-    #: Yields the rows after a line in pieces of bounded size. Without it, they are in memory anyway.
+    #: Takes a line's number, and yields the later rows in pieces of bounded size. A workbook has None, because its rows
+    #: are in memory anyway.
     pieces: Callable[[int], Iterator[Rows]] | None = None
 
 
@@ -87,7 +95,8 @@ def read_sheets(
 
     `known` are words that the text must contain; they identify its code page.
     With `body`, which has to be text, `path` is only a name.
-    A file that `is_typed` is known to be text, whichever characters its cells have.
+    A file that `is_typed` was written by Edgetrain (`typed_csv.py`), and so is known to be text, whichever characters
+    its cells have.
 
     Raises:
         TooWide: text has more than `max_columns`, or than any table may have.
@@ -151,17 +160,20 @@ def _require_reader(path: Path, module: str) -> None:
 
 def _refuse_binary(path: Path, beginning: bytes, encoding: str | None) -> None:
     """Raise `NoTable` if a file's first bytes are not text. Searching all of it for a code page would take long."""
+    # `mark` is the length of the byte order mark.
     name, mark = choose_encoding(beginning, str(path), encoding)
     text = beginning[mark:].decode(name, "replace")
     if named := SEPARATOR_LINE.match(text):  # a separator may be a control character
         text = text.replace(named[1], "")
-    # Zeros behind the rows are the trace of a power loss, and are named by their line.
+    # Only the first lines count. A power loss can leave zero bytes after the rows, and such a file is still a table.
     text = "".join(islice(io.StringIO(text, newline=None), BINARY_LINES))
     if len(CONTROL.findall(text)) > BINARY_SHARE * len(text):
         raise NoTable(f"{path} is not a table: expected text, a workbook or Parquet")
 
 
 def _check_line_lengths(path: Path, body: bytes | None) -> int:
+    """Return a length that no line exceeds. Raises `DataFileInvalid` if a line is too long."""
+
     def check() -> int:
         with _open_bytes(path, body) as opened:
             return check_line_lengths(read_parts(opened), str(path))
@@ -251,11 +263,16 @@ class _Text:
     def _split_rows(
         self, lines: Iterable[str], separator: str, lines_before: int, last_line: int | None = None
     ) -> Iterator[Row]:
+        """Yield each row with the file's number of its last line. `lines_before` lines precede these `lines`.
+
+        `last_line` counts within `lines`, and the row that includes this line is the last one.
+        """
         line = lines_before
         try:
             for number, cells in split_rows(lines, separator, last_line):
                 line = lines_before + number
-                if len(cells) > self.max_columns:  # over lines, or between spaces
+                # The check in `read_sheets` misses rows that span several lines, and cells that spaces separate.
+                if len(cells) > self.max_columns:
                     raise TooWide(f"{self.path}, line {line}", len(cells), self.max_columns)
                 yield line, cells
         except csv.Error as error:
@@ -272,10 +289,12 @@ def _count_line_ends(text: str) -> int:
 
 
 def _workbook(path: Path) -> list[Sheet]:
+    """Read all sheets of a workbook into memory. Its reader is optional, and so is imported only here."""
     from python_calamine import CalamineError, load_workbook
 
     try:
         book = load_workbook(path)
+        # Leading empty rows are kept, so that the rows' numbers are those that a spreadsheet shows.
         sheets = [(name, book.get_sheet_by_name(name).to_python(skip_empty_area=False)) for name in book.sheet_names]
     except CalamineError as error:
         raise DataFileInvalid(f"{path} is not a valid workbook ({error}): expected one that Excel can open") from error

@@ -3,6 +3,9 @@
 The leave-one-out errors need no refitting. With the Gram matrix K and G = K + penalty * I, the dual weights are a =
 G^-1 y, and example i's residual when it is left out is a_i / (G^-1)_ii. One eigendecomposition of K gives these for all
 penalties and all targets. It is computed for a sample of at most `MAX_SAMPLE` examples.
+
+In shapes, n is the number of targets, and *scores* are predicted targets. The `weights` that `Ridge` is created with
+are those of the examples; all other weights are the regression's coefficients.
 """
 
 from dataclasses import dataclass
@@ -66,8 +69,8 @@ class Fit(NamedTuple):
 class Ridge:
     """Fits any targets to the same weighted examples.
 
-    `repeats` consecutive examples were made from the same data, and count as one. `sample` has the rows that choose the
-    penalty.
+    `weights` is [examples], and positive. `repeats` consecutive examples were made from the same data, and count as
+    one. `sample` has the rows that choose the penalty.
     """
 
     def __init__(self, design: Design, weights: Float64, repeats: int = 1) -> None:
@@ -82,13 +85,15 @@ class Ridge:
         ]
         roots = self._roots[self.sample]
         values, self._vectors = np.linalg.eigh(roots * design.compute_gram(self.sample) * roots.T)
-        #: [penalties, sample]: the eigenvalues of the penalised matrix's inverse, and its diagonal.
+        #: [penalties, sample]: the eigenvalues of the penalised matrix's inverse, and its diagonal. A Gram matrix has
+        #: negative eigenvalues only through rounding, so those count as 0.
         self._inverses = 1 / (np.maximum(values, 0) + PENALTIES[:, None])
         self._diagonals = self._inverses @ np.square(self._vectors).T
 
     def fit(self, targets: Float64, *, is_joint: bool) -> Fit:
         """Return the regression of `targets` [examples, n]. If it `is_joint`, they share a penalty."""
         penalties, duals, left_out = self._solve_sample(targets, is_joint=is_joint)
+        # If the sample has all examples, its dual weights give the exact solution.
         if len(self.sample) == len(targets):
             return Fit(self._design.project(self._roots * duals), left_out)
         # The sample has counted each group of `repeats` once, so all examples need a penalty that is as many times as
@@ -113,7 +118,11 @@ class Ridge:
         return PENALTIES[best], duals[best, :, columns].T, left_out
 
     def _iterate(self, weighted: Float64, penalties: Float64) -> Float64:
-        """Return the weights for all examples, by conjugate gradients on the normal equations."""
+        """Return the weights [features, n] that fit all examples, by conjugate gradients on the normal equations.
+
+        `weighted` are the targets times the roots, [examples, n], and `penalties` is [n].
+        """
+        # `gradient` is the residual of the normal equations, and so points downhill.
         gradient = self._design.project(self._roots * weighted)
         weights = np.zeros_like(gradient)
         direction = gradient.copy()

@@ -2,6 +2,10 @@
 
 The result shows what an owner could reach without the federation (ADR 72), and is a candidate for its personal model
 (`edgetrain.models.personal`). Training follows the run's settings, but without privacy noise.
+
+An *owner* is a client with its own data. A *learner*, such as boosted trees, builds its model from sums over the
+examples, and not by gradient steps. *Auxiliary tensors* travel with the weights in a run, but are not part of the
+model.
 """
 
 import time
@@ -20,11 +24,12 @@ from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 #: On at most MAX_FEW_EXAMPLES, a learner has converged if its last RECENT_ROUNDS have lowered its loss by less than
-#: MIN_GAIN (ADR 72).
+#: the fraction MIN_GAIN (ADR 72).
 MAX_FEW_EXAMPLES: Final = 1000
 RECENT_ROUNDS: Final = 6
 MIN_GAIN: Final = 0.06
-#: Trees gain little in the rounds that prepare them, so they get at least these.
+#: Trees gain little in their first rounds, of which the very first adds no tree. So convergence is judged only once
+#: this many rounds have reported a loss.
 MIN_ROUNDS: Final = 16
 
 
@@ -56,6 +61,7 @@ def train_alone(
         until: the time of `clock` at which training stops. An unfinished round is discarded.
         clock: returns the current time.
         stops_early: whether a learner on few examples leaves out the rounds that hardly lower its loss.
+            These rounds count as finished.
     """
     weights = drop_auxiliary_tensors(first)
     done = 0
@@ -101,9 +107,10 @@ def _learn_alone(
     """Do the work of `train_alone` for a learner, such as boosted trees, which builds its model from sums."""
     caching = CachingLearner(program.spec)
     done = 0
-    caching.learner.is_exact = False  # this model is only compared with a run's
-    # With this promise, a learner need not describe its examples again in later rounds. It is made only with
-    # `stops_early`, because otherwise the rounds are to be those of a run.
+    # This allows faster arithmetic whose last bits depend on the processor. No other machine has to reproduce them.
+    caching.learner.is_exact = False
+    # If all rounds have the same examples, trees need not count the features' values again in later rounds. That is
+    # promised only with `stops_early`, because otherwise the rounds have to be the same as those of a run.
     caching.learner.has_same_examples = stops_early
     losses: list[float] = []
     for step in (Step(number, seed) for number in range(1, rounds + 1)):
@@ -117,7 +124,7 @@ def _learn_alone(
         if batch_sums.loss is not None:
             losses.append(batch_sums.loss)
         if caching.learner.has_finished(model, step) or (stops_early and _has_converged(losses)):
-            done = rounds  # the remaining rounds would change nothing
+            done = rounds  # the remaining rounds would hardly change the model
             break
     return drop_auxiliary_tensors(model), done
 

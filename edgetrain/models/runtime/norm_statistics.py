@@ -37,7 +37,7 @@ def with_statistics_of(
 ) -> dict[str, Float32]:
     """Return the weights with the statistics of these examples.
 
-    The same examples give the same statistics, whatever `weights` contains.
+    The result does not depend on the statistics that `weights` already contains.
     A model without statistics is returned unchanged.
 
     Raises:
@@ -48,12 +48,14 @@ def with_statistics_of(
     names = program.spec.statistics
     if not names:
         return dict(weights)
+    # The seed is fixed, so that the result can be repeated. `program_batch` is the most rows that the program takes at
+    # once; a step on more rows is computed in batches of that size.
     rows = np.random.default_rng(0).permutation(len(x))[: MAX_BATCHES * program.spec.program_batch]
 
     def step(start: Mapping[str, Float32], few: npt.NDArray[np.int64]) -> Mapping[str, Float32]:
         """Return the weights after one step on these rows, starting from these statistics."""
         try:
-            # With a learning rate of 0, only the statistics change.
+            # The list has one step, as its rows and its learning rate. With a rate of 0, only the statistics change.
             return program.train_on({**weights, **start}, x, y, ClientSettings(), [(few, 0.0)]).weights
         except TrainingFailed as error:
             raise ModelDiverged(f"the statistics of {len(x)} examples cannot be computed: {error}") from error

@@ -3,6 +3,11 @@
 The order is: the stacks and the release, the web app, the API, one round of training, and the functions that run by the
 clock. Everything that the checks create has one random name, `doctor-...`, by which it is deleted afterwards. An error
 in one check becomes a finding, and the others still run.
+
+The functions that run by the clock are called *ticks*. The *lease* is a row in the state table that lets only one
+examination run at a time, and that names what it creates (`lease.py`). A *finding* has a level, its topic `what`, what
+was `found`, and the remedy `do`. Findings are *redacted*: account numbers, credentials and e-mail addresses are
+removed. A *machine user* is an app client of Cognito, which gets tokens without a person.
 """
 
 import re
@@ -63,7 +68,7 @@ def examine(
     `on_finding` gets each at once, and `say` the reasons for long waits.
     """
     findings = []
-    # These are kept only for their `release`, which a `DoctorFinding` does not have.
+    # These are kept only for their field `release`, the deployed release of Edgetrain, which a `DoctorFinding` lacks.
     raw_findings = []
 
     def report(raw: Finding) -> None:
@@ -94,9 +99,12 @@ class _Examination:
         self._diagnosis = Diagnosis(connection)
         self._send = http_send()
         self._name = "doctor-" + "".join(secrets.choice(string.ascii_lowercase) for _ in range(12))
+        # The key of the temporary device, and the image that is sent to a detector.
         self._key = new_key()
         self._image = make_image()
+        # The checks of the routes that the web app calls. The clean-up takes the keys of stored images from them.
         self._console: ConsoleChecks | None = None
+        # It is set when the clean-up begins, which ends the retries of all threads.
         self._ended = threading.Event()
         # The `time.monotonic` after which nothing is retried. `_sign_in` sets it.
         self._deadline = 0.0
@@ -106,6 +114,7 @@ class _Examination:
         with self._report_errors("deployment"):
             stacks, flat = read_stacks(self._connection)
             outputs = Outputs.parse(flat, self._connection)
+            # The command that deploys the stacks, for remedies.
             deploy = self._diagnosis.deploy
             if unwell := [f"{name} is {status}" for name, status in stacks.items() if status not in HEALTHY_STACK]:
                 # With an API, the following checks show whether the deployment works nevertheless.
@@ -144,6 +153,7 @@ class _Examination:
         """
         sign_in = connect_sign_in(self._connection)
         self._deadline = time.monotonic() + PATIENCE_SECONDS
+        # This runs in the pool so that Ctrl-C cannot interrupt the user's creation (see `_hold_lease`).
         token = pool.submit(self._fetch_token, sign_in).result()
         self._report(ok("sign-in", "a temporary machine user gets a token"))
         url = outputs.require("api_url") if outputs.distribution_id is None else sign_in.web_url + API_URL
@@ -190,6 +200,7 @@ class _Examination:
         if detectors := [one.task for one in live if one.kind == "detection" and outputs.has_endpoint(one.task)]:
             slow["detection"] = pool.submit(console.detect, detectors[0])
         self._await(lists | {key: pool.submit(console.read, name) for key, name in routes.items() if key not in lists})
+        # The steps enrol a device, let it poll, and revoke it. Each needs the earlier ones to have passed.
         works = True
         for what, step in DeviceChecks(caller, outputs.require("api_url"), self._name, self._key).list_steps().items():
             if works:

@@ -20,7 +20,8 @@ from edgetrain.errors import TransientError
 from edgetrain.storage.rows import TableRows
 
 BEAT_SECONDS: Final = 2
-#: A check whose row has not changed for this long is dead, and its last requests have ended. No clocks are compared.
+#: A check whose row has not changed for this long is dead. This is the API's time-out, so its last requests have ended,
+#: too. The waiting check measures the time itself, so the clocks of two machines are never compared.
 SILENT_SECONDS: Final = limits.HTTP_API_TIMEOUT_SECONDS
 
 
@@ -62,6 +63,7 @@ def keep_renewing(rows: TableRows, mine: Lease) -> Iterator[None]:
     ended = threading.Event()
 
     def count(row: Lease | None) -> Lease:
+        # A missing row is written again.
         row = row or mine
         return row.model_copy(update={"beats": row.beats + 1}) if row.name == mine.name else row
 
@@ -83,4 +85,5 @@ def keep_renewing(rows: TableRows, mine: Lease) -> Iterator[None]:
 def release(rows: TableRows, lease: Lease) -> None:
     """Delete the row if it is still this check's."""
     if (row := rows.get(*row_keys.DYNAMO_DOCTOR, Lease)) is not None and row.name == lease.name:
+        # With `known`, the row is deleted only if it has not changed since it was read.
         rows.delete(*row_keys.DYNAMO_DOCTOR, known=row)

@@ -1,4 +1,9 @@
-"""Compare a version with the one in use, before it takes that one's place."""
+"""Compare a version with the one in use, before it takes that one's place.
+
+A version's *interface* is what its callers depend on, such as the columns and the classes. A *caveat* is a sentence
+that limits what a result shows, for example because a model was trained on some of the test examples. `note` receives
+sentences for the user.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -27,9 +32,11 @@ def compare_on_same_data(
     After a change of interface it is the later version's, which has today's classes and columns. The version whose test
     set is used is called the `owner`.
     """
+    # This uses results that were stored for this pair of versions if there are any, and otherwise their manifests.
     published = read_comparison(federation.models.get, new, old)
     change = published.interface_change
     owner, other = (old, new) if change is not None and old.version > new.version else (new, old)
+    # The id of the imported data set on which it was tested without noise, if any.
     dataset = find_test_data(owner)
     has_model = any(entry.name == keys.MODEL_FILE for entry in owner.files)
     # The published metrics have to do if they are comparable already, if the owner was not tested on imported data or
@@ -44,6 +51,7 @@ def compare_on_same_data(
         return published
     try:
         with quiet():  # LiteRT prints a greeting
+            # This import loads the code that runs models, which only a new measurement needs.
             from edgetrain.server.comparison.on_test_set import measure_both
 
             of_owner, measured = measure_both(federation.models, owner, other, examples, index)
@@ -58,7 +66,9 @@ def compare_on_same_data(
         return published
     of_other = measured.metrics
     caveats = measured.caveats
-    if other.version > owner.version:  # its data are later, so the import of this test set could not count them
+    # The other version may have been trained on examples of this test set. If it is the earlier one, the import has
+    # recorded that in `earlier_caveats`. If it is the later one, the overlap has to be found now.
+    if other.version > owner.version:
         from edgetrain.sdk.data.side_history import read_history
 
         caveats += tuple(read_history(federation, new.task).describe_overlap(federation.data, index))
@@ -77,8 +87,9 @@ def announce_change(
 ) -> dict[str, Any]:
     """Warn if a run or a training would publish a model with another interface than the live version's.
 
-    An interface is what callers depend on, such as the columns and the classes. Unless the input has decided already,
-    `confirm` is asked whether the result may go live. Returns the input with that answer as `accept_interface_change`.
+    `given` is the input of that run or training. Unless it has decided already, `confirm` is asked whether the result
+    may go live, and may leave that open with None. Returns a copy of the input, with any answer as
+    `accept_interface_change`.
     """
     task = given["task"]
     models = federation.models
@@ -88,6 +99,7 @@ def announce_change(
     if models.find(keys.program_pointer(task)) is None:  # a built-in task needs no program for central training
         return {**given}
     index = find_index(federation.data, task) or DataIndex.without_data(task)
+    # `read_program` returns the pointer and the spec of the program to train. The spec shows the future interface.
     if (change := find_change(models.get, read_program(models, index)[1], live)) is None:
         return {**given}
     note(change.summary)

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 class PredictionMethods:
     """A base class of `Deployment`."""
 
+    # `Deployment` sets this. `_session.federation` has the buckets and the outputs of the deployed stacks.
     _session: Session
 
     def detect(
@@ -90,6 +91,7 @@ class PredictionMethods:
 
         name = self._session.resolve_task_name(task)
         self._check_endpoint(name)
+        # `attach_options` combines the data with the keywords into one `DataOptions`, if there are any keywords.
         return predict_at_endpoint(
             self._session.federation.models, self._session.endpoints, name, attach_options(data, options), thresholds
         )

@@ -1,4 +1,9 @@
-"""The second step of a simulation: build the task, and import its data into stores on this machine."""
+"""The second step of a simulation: build the task, and import its data into stores on this machine.
+
+A *simulation* is a federated run on this machine, without a cloud. `settings.py` has checked its arguments before, and
+`rounds.py` executes its rounds afterwards. A task's *program* is its compiled model. A task that `reads_own_data` has a
+*trainer*, the user's own training code, which also reads the clients' folders. *Notes* are sentences for the user.
+"""
 
 import secrets
 from collections.abc import Mapping, Sequence
@@ -126,13 +131,15 @@ def prepare_run(
         records_folder: The user's folder, if it is to keep all records.
         reporter: Receives the notes and the progress.
     """
-    # These two end with this function, or after an error with `stack`, once the data have been closed.
+    # The random state is restored and the progress display ends at `building.close()` below. After an error they end
+    # with `stack`, once the data have been closed.
     building = stack.enter_context(ExitStack())
     building.enter_context(random_state_kept())
     building.enter_context(showing_progress(reporter.note))
 
     is_new = is_new_task(given.task)  # asked first, because the next line writes a new task's file
     task, source = stack.enter_context(open_simulation_inputs(given, reporter))
+    # `metric` is for a `target` that names none: the task's first metric, or else the loss.
     wanted = compose(task.name, run_options, metric=(*task.metrics, "loss")[0])
     named_id = wanted.input.get("run_id")
     check_task_for_patience(checked, learner=task.learner, is_measured_by_clients=task.reads_own_data)
@@ -141,7 +148,8 @@ def prepare_run(
 
     workspace = _open_workspace(stack, records_folder)
     imported, index = _import_data(workspace, given, task, source, built, reporter)
-    for note in TaskData(task).condense_notes(index.read_notes(), is_new=is_new):  # the verdict has the caveats
+    # These notes say what the import has left out. The caveats about the test set are shown later, with the result.
+    for note in TaskData(task).condense_notes(index.read_notes(), is_new=is_new):
         reporter.note(note)
     run_input, first_notes = _complete_run(workspace, task, wanted, reporter)
 
@@ -153,6 +161,7 @@ def prepare_run(
         built=built,
         imported=imported,
         index=index,
+        # A `Split` divides one data set among made-up clients. A source without the attribute has real ones.
         has_owners=not isinstance(source, Split) and getattr(source, "has_owners", True),
         options=run_options,
         # The name is cut, so that the id stays within the 64 characters that it may have.
@@ -205,10 +214,12 @@ def _import_data(
         built=built,
     )
     index = read_index(workspace.stores.data, task.name)
-    # Otherwise the numbers of examples are known only from the trainer's results.
+    # If a trainer counts a client's examples, their number is known only from its results, and nothing is reported
+    # here.
     if all(member.is_counted for member in index.clients):
         held_out = sum(member.num_examples for member in index.client_tests)
-        # The common test set may have only a sample of the examples that the clients have held out.
+        # The common test set may have only a sample of the examples that the clients have held out. `test_row_owners`
+        # names the client of each of its rows, and is empty if the test set belongs to no client.
         is_sampled = held_out > index.test_examples and index.test_row_owners
         sample = f" (a sample of {held_out:,})" if is_sampled else ""
         reporter.note(f"Read {imported.describe_sizes()}{sample}.{describe_skew(given, index)}")
@@ -221,6 +232,7 @@ def _complete_run(
     """Store what the run needs besides the data, and show the notes about it. Return its input and these notes."""
     run_input = complete_input(workspace.federation, wanted, lambda: task)
     if not task.reads_own_data:
+        # If clients get personal models and have no test sets, this gives them some, and returns a note about it.
         held_out = hold_out_for_own_models(workspace.federation, run_input)
         if held_out is not None:
             reporter.note(held_out)
@@ -229,6 +241,7 @@ def _complete_run(
         return check_run(StoredContext(workspace.stores, None, is_simulated=True), run_input)
 
     # StartRun checks every run. It is checked here as well only if the user can learn something before the rounds.
+    # `find_settings` returns the task's declared kind of input, such as sound, about which there may be notes, too.
     notes: Sequence[str] = ()
     if may_have_notes(workspace.stores.models, wanted.parsed) or find_settings(task) is not None:
         notes = check().notes

@@ -9,7 +9,7 @@ from edgetrain.server.api.refusals import CODES, status_of
 Json = dict[str, Any]
 
 JSON: Final = "application/json"
-#: Errors that API Gateway returns itself, by status.
+#: Errors that API Gateway returns itself: status -> the description, and the `message` in its body.
 GATEWAY: Final = {
     401: ("The token is missing, expired, altered, or belongs to another issuer or client.", "Unauthorized"),
     403: (
@@ -48,6 +48,7 @@ def refusals(*codes: str, public: bool = False) -> Json:
         if status in by_status:
             responses[str(status)] = refusal(status, by_status[status], status in gateway)
         else:
+            # `openapi.py` defines these shared responses, by calling `refusal` without codes.
             responses[str(status)] = {"$ref": f"#/components/responses/Gateway{status}"}
     return responses
 
@@ -55,6 +56,7 @@ def refusals(*codes: str, public: bool = False) -> Json:
 def refusal(status: int, codes: list[str], gateway: bool) -> Json:
     """Return the error response for one status, with the application's `codes`.
 
+    A code, such as `name_taken`, names the kind of an error in the response's body; `CODES` describes each.
     With `gateway`, API Gateway can send this status too, with a body of its own.
     """
     about = [f"`{code}`: {CODES[code].about}" for code in codes]

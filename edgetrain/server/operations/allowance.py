@@ -1,7 +1,8 @@
 """Bound the work of a *tick*, one call of a function that runs each minute (ADR 86).
 
 A fleet may be of any size, but the tick has to end before its time-out. So each of its jobs gets an allowance of time,
-and judgements use samples.
+and judgements of drift use only a sample of the *sources*, which are the devices and the endpoint. A `WatchRow` has one
+source's daily histograms of a model's inputs and answers.
 """
 
 import random
@@ -17,7 +18,10 @@ Piece = TypeVar("Piece")
 
 
 class Allowance(NamedTuple):
-    """The time for one of a tick's jobs. What is left over waits for the next tick."""
+    """The time for one of a tick's jobs. The work that is left over waits for the next tick.
+
+    `processor_seconds` limits the time spent computing, and `seconds` the elapsed time, which includes waiting for AWS.
+    """
 
     processor_seconds: float
     seconds: float
@@ -44,13 +48,13 @@ class Allowance(NamedTuple):
 def take_sample(rows: Iterable[WatchRow], share: float = 1) -> dict[str, WatchRow]:
     """Return the first rows by their sources, up to this share of what one judgement may hold.
 
-    Ids are random, and so is the sample.
+    The caller's order decides which rows are taken. In the order of their ids, which are random, the sample is random.
     """
     sample = {}
     histograms = 0
     for row in islice(rows, round(share * limits.MAX_POOLED_SOURCES)):
         sample[row.source] = row
-        # A *source* is a device or an endpoint. The sample is also limited by the histograms of the sources' days.
+        # The time of a judgement grows with the number of histograms, so that limits the sample, too.
         day = row.watch.last_day or row.watch.today
         histograms += len(day.histograms) if day else 0
         if histograms >= share * limits.MAX_POOLED_HISTOGRAMS:

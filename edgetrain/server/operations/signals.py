@@ -2,6 +2,12 @@
 
 WatchFleet calls this when a source has ended a day. The result becomes a point in the version's chart and a metric,
 and, if it is alarming, an entry that asks for an operator's attention.
+
+*Drift* is a change in the inputs or answers of a model. A *source* counts these day by day, and its `place` is
+`devices` or `endpoint`. The counts are compared with the source's own first days, and with the *reference*: the counts
+that were published with the version. A `DueJudgement` is a stored request to judge one place. An entry is an
+`Attention`, whose `kind` is a place, `evaluation` or `schedule`. A *tick* is one call of WatchFleet, which runs each
+minute.
 """
 
 from dataclasses import dataclass
@@ -42,7 +48,7 @@ class Signals:
     def judge(self, due: DueJudgement) -> None:
         """Judge the last days of a version's devices, or of its endpoint.
 
-        The request stays if a large fleet has to wait.
+        If a large fleet was judged within the last hour, nothing happens, and `due` stays stored for a later tick.
         """
         monitoring = self.devices.monitoring
         hour_ago = (self.now - timedelta(hours=1)).isoformat(timespec="seconds")
@@ -57,6 +63,7 @@ class Signals:
             raise_attention(self.devices, self.models, due.task, point, causes)
         else:
             monitoring.clear_attention(due.task, due.place, due.version)
+        # The distances are fractions, and the metrics are in percent.
         if point.sources:
             self.measures.add("WatchFleetDistance", 100 * measure_change(point.drift), task=due.task)
         if (difference := point.drift.from_reference) is not None:
@@ -77,11 +84,13 @@ class Signals:
         if not is_in_use(self.devices, self.models, attention):
             self.devices.monitoring.clear_attention(task, kind, version)
             return False
+        # The other kinds are places. One tick in each hour has the minute 0.
         if kind != "evaluation" and self.now.minute == 0:
             self.devices.monitoring.request_judgement(task, version, kind)
         return True
 
     def _build_point(self, due: DueJudgement) -> DriftPoint:
+        """Judge the sources together, and return the result as a point of the version's chart."""
         watches, names = self._read_last_days(due)
         fleet = judge_fleet(watches, read_reference(self.models, due.task, due.version))
         changed = [(names[source], drift) for source in fleet.changed if (drift := watches[source].drift)]
@@ -115,5 +124,6 @@ class Signals:
         watches = {source: row.watch for source, row in take_sample(recent).items()}
         if is_endpoint:
             return watches, dict.fromkeys(watches, ENDPOINT)
+        # This also drops the endpoint's watch, which the empty prefix has read, because no device has its id.
         names = {row.device: row.name for row in self.devices.devices_by_id(watches) if row.revoked_at is None}
         return {source: watches[source] for source in names}, names

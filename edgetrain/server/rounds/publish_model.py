@@ -3,6 +3,12 @@
 A version is a numbered folder in the models bucket. It has the weights, the training program, and the *frozen model*,
 the .tflite file that makes predictions. Its manifest lists these files, the metrics, and the *lineage*: the run, data
 and program that made the version. Publishing does not make a version live; PromoteResult does.
+
+The *kept round* is the one that is published; the private functions call it `last`. Its metrics are from the cloud's
+test set, or else *reported* by sites or devices. A *template* is a frozen model into which weights are filled. A
+*learner* builds a model from sums over the examples. It is *standalone* if that model is not a network, as with boosted
+trees, and a task is *solved* if its learner computes a network's last layer. A *trainer* is a task's own training code.
+The *reference* has the counts with which a served version's inputs are compared to detect drift.
 """
 
 import hashlib
@@ -65,7 +71,8 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     if run.input.base_version is not None and run.input.is_evaluation:
         return _end_evaluation(stores, run, run.input.base_version, clock)
     kept_round = read_kept_round(stores.runs, run, row.rounds_done)
-    # Each owner gets one version number. A completed run that got more rounds needs another, so it is a new owner.
+    # `claim_version` gives each `owner` one version number, however often it asks. A completed run that got more rounds
+    # needs another number, so it claims under a new name.
     owner = f"{run.run_id}@{row.rounds_done}" if row.rounds_done > run.input.rounds else run.run_id
     # This raises if the data have got a privacy budget since a run without privacy started.
     require_privacy(stores, run.input)
@@ -83,14 +90,17 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
         lineage_fields[SOLVED_LAYER] = spec.learner.model_dump(mode="json")
     if doubt_score is not None:
         lineage_fields[DOUBT_SCORE] = doubt_score
+    # A trainer's detector has no file for its threshold, so the lineage holds it.
     if run.trainer is not None and spec.kind == "detection":
         lineage_fields[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
+    # In a run with `example_privacy`, this adds the epsilon, and removes the data's id, which is a checksum of them.
     lineage = add_example_lineage(
         _build_lineage(run, kept_round, files, lineage_fields, quality, metrics), run, kept_round.closed.round
     )
     if (choice := read_round_choice(stores.runs, run, row)) is not None:
         lineage |= choice.to_lineage()
     if not kept_round.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
+        # The standard deviation of the noise that sites have added to the metrics.
         lineage[METRICS_DEVIATION] = reported.deviation
     if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
         # The empty reference says that nobody has described the training data, so the task's scales may not be theirs.
@@ -136,6 +146,8 @@ def _publish_thresholds(
     """Publish the weights of `version` with the thresholds that the run has measured, and return the new version."""
     base = read_record(stores.models, keys.model_file(run.task, version, keys.MANIFEST_FILE), Manifest)
     spec = read_record(stores.models, keys.model_file(run.task, version, keys.SPEC_FILE), TaskSpec)
+    # Caveats are sentences that limit what the metrics show. `measured_as` is set if the measured version does not fit
+    # the task's current program, and may add some.
     caveats = () if run.measured_as is None else run.measured_as.caveats
     reported = reported.model_copy(update={"caveats": (*reported.caveats, *caveats)})
     manifest = publish_with_thresholds(
@@ -145,6 +157,7 @@ def _publish_thresholds(
         spec.with_thresholds(choose_thresholds(spec, run.input.thresholds)),
         owner=run.run_id,
         now=datetime.fromtimestamp(clock(), UTC),
+        # Metrics that sites or devices have reported belong to no imported data set.
         measurement=Measurement(run.run_id, reported, None if run.is_reported else run.dataset_id),
     )
     stores.measures.add("PublishModelPublished")
@@ -305,13 +318,17 @@ def _build_lineage(
         lineage["learner"] = run.method
     lineage.update(extra_fields)
     if run.trainer is not None:
+        # These metrics are only means of the clients' own values.
         lineage[CLIENT_MEANS] = list(run.means_among(metrics))
     if run.divides_test_set:
+        # The metrics are of half the test set, because the other half has chosen the round.
         lineage[TEST_PART] = "half"
     if quality:
         lineage.update(quality.to_lineage())
     if privacy is None:
         return lineage
-    if run.origins is None or privacy.model is None:  # an earlier version began the run
+    # `origins` say whether the task and the metrics come from public data or have noise, and `privacy.model` says what
+    # the whole model reveals. A run that an earlier release began lacks them.
+    if run.origins is None or privacy.model is None:
         return {**lineage, "epsilon": privacy.epsilon, "delta": privacy.delta}
     return redact_lineage(lineage, files, run.origins, privacy.model)

@@ -13,7 +13,7 @@ from edgetrain.storage.base import ObjectStore, parse_record
 
 
 def record_comparison(models: ObjectStore, task: str, pair: MeasuredPair) -> None:
-    """Store the results of two versions. The first ones stay."""
+    """Store the results of two versions, unless this pair already has some."""
     # `pair.metrics` is keyed by version, so unpacking it gives the two version numbers.
     models.put_once(keys.version_comparison(task, *pair.metrics), pair.model_dump_json().encode())
 
@@ -21,9 +21,11 @@ def record_comparison(models: ObjectStore, task: str, pair: MeasuredPair) -> Non
 def read_comparison(get: Callable[[str], bytes], new: Manifest, old: Manifest) -> Comparison:
     """Compare two versions by their stored results on the same examples, or else by their published metrics.
 
-    `get` returns the bytes stored at a key.
+    `get` returns the bytes stored at a key of ModelsBucket. The result also says whether the interface (the inputs and
+    classes on which callers depend) or the decision thresholds differ.
     """
     change = find_change(get, new, old)
+    # The key is the same for either order of the versions.
     key = keys.version_comparison(new.task, new.version, old.version)
     try:
         pair = parse_record(get(key), key, MeasuredPair)

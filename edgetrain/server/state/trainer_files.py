@@ -1,6 +1,8 @@
 """The files that a task's trainers name, in ModelsBucket.
 
-Each content is stored once for all programs and versions of the task.
+A *trainer* is a task's own training code. It can name files that it needs, such as pretrained weights, and the task's
+spec records the size and SHA-256 of each. Each content is stored once, under its SHA-256, for all programs and versions
+of the task. A `Delivery` is a source of such files: it takes a SHA-256, and returns the content in pieces.
 """
 
 from edgetrain import keys
@@ -21,6 +23,7 @@ def store_files(models: ObjectStore, spec: TaskSpec, delivery: Delivery) -> None
     for name, file in contents_of(spec.trainer).items():
         key = keys.trainer_file(spec.task, file.sha256)
         if models.find(key) is None:
+            # `verified` raises this during the upload if the pieces have another size or checksum.
             changed = TaskChanged(f"{name} has changed since task {spec.task} was built: try again")
             put_pieces(models, key, verified(delivery.pieces(file.sha256), file.size, file.sha256, changed))
 

@@ -1,7 +1,10 @@
 """Convert TensorFlow's graphs into LiteRT files. Importing this module imports TensorFlow.
 
 `TFLiteConverter` reads the graph and the finished file several times in Python, which takes longer than the conversion.
-So its compiler is called directly.
+So its compiler is called directly, except in `stored_frozen_program_of`.
+
+A *program* is the bytes of a LiteRT file. A *frozen* one is made from a graph whose weights are constants. The
+functions named `stored_...` are slower, and give exactly the bytes of `TFLiteConverter`.
 """
 
 import tempfile
@@ -24,6 +27,7 @@ from edgetrain.tasks.tensorflow_internals import (
 )
 
 Tensor = Any
+#: The tag by which the compiler finds the graph in a SavedModel.
 TAG: Final = "serve"
 #: The attribute with the names of operators that must be on the same device, which means nothing to LiteRT.
 COLOCATED: Final = "_class"
@@ -63,6 +67,7 @@ def program_of(signatures: Mapping[str, Signature]) -> bytes:
     graphs = {function: traced_graph(function, specs) for function, specs in distinct.items()}
     prefixes = {function: f"part{number}/" for number, function in enumerate(graphs)}
     saved = SavedModel(saved_model_schema_version=1)
+    # `part` is the SavedModel's only MetaGraph. It gets the operators of all graphs, and the tensors of each signature.
     part = saved.meta_graphs.add()
     part.meta_info_def.tags.append(TAG)
     for function, graph in graphs.items():
@@ -124,6 +129,7 @@ def frozen_program_of(graph: Any, inputs: Sequence[str], outputs: Sequence[str])
     Raises:
         ConverterError: LiteRT lacks an operator.
     """
+    # The names are those of operators, and `:0` selects the first output of each.
     begins, ends = ([graph.get_tensor_by_name(f"{name}:0") for name in names] for names in (inputs, outputs))
     program: bytes = convert_graphdef(graph.as_graph_def(), begins, ends, **SETTINGS)
     return program
@@ -164,5 +170,5 @@ def _append(combined: Any, graph: Any, prefix: str) -> None:
 
 
 def _prefixed(source: str, prefix: str) -> str:
-    """Return an operator's input with a prefix. One that is only waited for begins with `^`."""
+    """Return the name of an operator's input with a prefix. The `^` that marks a control dependency stays in front."""
     return f"^{prefix}{source[1:]}" if source.startswith("^") else prefix + source

@@ -1,4 +1,7 @@
-"""Write the starter file for a user's own task."""
+"""Write the starter file for a user's own task.
+
+There are two starters: the text `SHORT`, with only a model and sample data, and the full class in `starter.py`.
+"""
 
 import site
 import sys
@@ -13,7 +16,7 @@ from edgetrain.ids import checked_id
 from edgetrain.tasks.files import starter
 from edgetrain.tasks.registry import check_name_is_free
 
-#: The task's name in the starter's source, which is replaced.
+#: Placeholders in the starters' text: for the task's name, which only the full one has, and for the new file's path.
 PLACE_OF_NAME: Final = f'"{starter.OwnTask.name}"'
 PLACE_OF_FILE: Final = "THIS_FILE"
 SHORT: Final = '''"""Rows of four numbers in three classes. It works as it is: change the model, and the rest follows from it.
@@ -72,6 +75,7 @@ def choose_file(name: str, out: Path | None) -> Path:
         raise UsageError(str(error)) from error
     check_name_is_free(name, "the task's name")
     file = out or Path(f"{name}.py")
+    # A pipe or a device, such as standard output, may have any name.
     if file.suffix != ".py" and not is_stream(file):
         raise UsageError(f"{file}: expected a file name that ends in .py")
     return file
@@ -79,6 +83,7 @@ def choose_file(name: str, out: Path | None) -> Path:
 
 def note_hidden_module(file: Path, note: Callable[[str], None]) -> None:
     """Call `note` with a warning if the file's name would hide a module from the scripts in its folder."""
+    # Python searches a script's folder before the standard library and the installed packages.
     if file.stem in sys.stdlib_module_names or PathFinder.find_spec(file.stem, site.getsitepackages()):
         note(
             f"{file} hides the module {file.stem} from Python scripts and notebooks in its folder: "

@@ -3,6 +3,10 @@
 A trainer is a user's own training code, and frameworks answer in different forms: logits, probabilities, a single
 probability for two classes, or class numbers. The form is recognised from the shapes and values, and anything that does
 not fit raises `Misused` with a remedy.
+
+`spec.labels` are the names of the task's classes or outputs, which messages call "the file's `labels`". Elsewhere,
+*labels* are the true values. A task of the kind `classification` has one class for each row, `multilabel` has a *flag*
+(0 or 1) for each class, and `regression` has a number for each output.
 """
 
 from collections.abc import Iterable, Iterator
@@ -18,7 +22,9 @@ from edgetrain.models.runtime.metrics.class_metrics import OF_CHOICES
 from edgetrain.models.runtime.trainers.arrays import array_of
 from edgetrain.models.runtime.trainers.calls import Misused
 
-#: Answers and their labels, with a row for each example, step or pixel.
+#: Answers and their labels, with a row for each example, step or pixel. Answers are [rows, classes or outputs], or
+#: [rows, 1] for a class number or a single probability. Labels are [rows] in a classification, and otherwise have the
+#: answers' shape.
 Rows = tuple[Array, Array]
 #: The class of a step or pixel that does not count, as in PyTorch's losses.
 IGNORED: Final = -100
@@ -87,6 +93,7 @@ def _joined(returned: Any) -> Any:
         raise Misused("predict returns a tuple: expected only the answers, because Edgetrain has the labels")
     if not isinstance(returned, Iterator):
         return returned
+    # `np.array` copies each batch, because `_numbers` may share memory that the trainer overwrites with the next one.
     batches = [np.array(_numbers("answers", batch)) for batch in returned]
     if len({batch.shape[1:] for batch in batches}) != 1 or not batches[0].ndim:
         raise Misused("predict yields no batches, or some of different shapes: expected the answers of each batch")
@@ -134,6 +141,8 @@ def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
             raise Misused(f"{shapes}, which have a column for each class: expected class numbers, labels.argmax(-1)")
         answers = answers.reshape(-1, 1 if is_single else width)
         labels = labels.reshape(-1)
+        # Whole numbers with a column for each class are scores. As floats, `pieces_of` does not take them for class
+        # numbers.
         if not is_single and answers.dtype.kind != "f":
             answers = answers.astype(np.float32)
         if labels.dtype.kind in "fi" and (ignored := labels == IGNORED).any():
@@ -149,12 +158,16 @@ def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
 
 
 def _are_one_hot(answers: Array, labels: Array) -> bool:
-    """Return whether answers and labels of one shape have two classes on their last axis, and not two steps."""
+    """Return whether answers and labels of one shape have two classes on their last axis, and not two steps.
+
+    The shape cannot distinguish these, so they count as classes if every pair adds up to 1.
+    """
     has_pairs = labels.shape[-1:] == (2,) and labels.size > 2
     return has_pairs and all(_add_up(array.reshape(-1, 2)) for array in (labels, answers))
 
 
 def _sides(shape: tuple[int, ...]) -> tuple[int, ...]:
+    """Return a shape without its axes of length 1."""
     return tuple(side for side in shape if side != 1)
 
 
@@ -200,6 +213,7 @@ def _of_single_chances(spec: TaskSpec, chances: Array) -> Array:
         raise Misused(f"predict returns the answer {outside[0]:g}: expected probabilities from 0 to 1; apply a sigmoid")
     chances = np.clip(chances, MIN_PROBABILITY, 1 - MIN_PROBABILITY)
     logits = np.log(chances) - np.log(1 - chances)
+    # The softmax of [0, logit] gives the second class the original probability.
     return logits if spec.kind == "multilabel" else np.hstack([np.zeros_like(logits), logits])
 
 
@@ -208,6 +222,8 @@ def _of_choices(spec: TaskSpec, chosen: Array, *, for_loss: bool) -> Array:
 
     That serves only metrics which depend on the choices. For any other, or for the loss, `Misused` is raised.
     """
+    # `own_metrics` are the task's own, which are not computed here. `SHORT_METRICS` expands names such as `acc`, and
+    # `needing` has the metrics that need scores.
     computed = [name for name in spec.metrics if name not in spec.own_metrics]
     needing = [name for name in computed if SHORT_METRICS.get(name, name) not in OF_CHOICES]
     remedy = ""
@@ -223,4 +239,5 @@ def _of_choices(spec: TaskSpec, chosen: Array, *, for_loss: bool) -> Array:
         CHECKS[spec.kind]("one", chosen, len(spec.labels))
     except DataInvalid as error:
         raise Misused(f"predict returns answers of which {error}") from error
+    # Flags are [rows, classes] already. Class numbers are [rows, 1], and the comparison makes them one-hot.
     return np.where(chosen if spec.kind == "multilabel" else chosen == np.arange(len(spec.labels)), 1.0, -1.0)

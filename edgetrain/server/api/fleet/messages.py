@@ -1,4 +1,9 @@
-"""The API's requests and responses about devices and sites, for operators. Times are UTC, ISO 8601."""
+"""The API's requests and responses about devices and sites, for operators. Times are UTC, ISO 8601.
+
+A device *enrols* with a secret *code*, and a *fleet* is the devices that share one code. A site *joins* with an
+*invitation*. A suspension can be lifted, but a revocation is final. The docstrings and descriptions of these classes
+are published in the OpenAPI document.
+"""
 
 from typing import Literal
 
@@ -17,9 +22,13 @@ class DeviceModelEntry(DeviceHealth):
 
     task: Identifier
     version: int | None = Field(description="The version that it runs; null if it has none yet.")
+    #: The version that it has rejected, for example because its self-test failed, with the reason.
     failure: VersionFailure | None
+    #: The inputs that it has answered: images, and despite the name also rows or arrays.
     pictures: int
+    #: The inputs on which the model failed.
     errors: int
+    #: The images that are waiting to be sent.
     queued: int
     reported_at: str
 
@@ -28,6 +37,7 @@ class DeviceTraining(Contract):
     """A device's part in a task's rounds."""
 
     task: Identifier
+    #: The examples that it says it can train on.
     examples: int
     seen_at: str = Field(description="When it last asked for work, updated at most every five minutes.")
     counted: int = Field(description="Number of accepted updates.")
@@ -95,6 +105,7 @@ class SiteBudget(Contract):
     """A site's privacy budget for each example, as it has last declared it."""
 
     epsilon: float
+    #: The part of `epsilon` that has been used.
     spent: float
 
 
@@ -115,6 +126,8 @@ class SiteEntry(Contract):
     software: str | None = Field(description="The version of Edgetrain that it named then, if any.")
     refusals: tuple[SiteRefusal, ...] = Field(description="The latest ones of those days, newest first.")
     budget: SiteBudget | None = Field(default=None, description="Null if it has none, or is too old to say.")
+    # Masks hide a site's update in a sum. With `peers` it shares them with other sites, with `keeper` it requires those
+    # of a mask keeper, and with `optional` it also trains without any.
     masks: Literal["peers", "keeper", "optional"] | None = Field(
         default=None, description="The masks that it requires; null if it is too old to say."
     )

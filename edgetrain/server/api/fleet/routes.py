@@ -2,6 +2,10 @@
 
 This is only the table of declarations; `ApiRoute` and `Function` explain their fields. Three functions serve all these
 routes, so that listing, inviting and changing each have only the grants that they need.
+
+A device *enrols* with a secret *code*, and a *fleet* is the devices that share one code. A site joins with an
+*invitation*. `records` names the fields of a call that the record of changes keeps. In a grant, `Rows` allows
+DynamoDB's actions on some partitions of the state table, and `Objects` allows access to some keys of a bucket.
 """
 
 from typing import Any, Final
@@ -27,8 +31,8 @@ from edgetrain.server.api.routes.base import (
     Reply,
 )
 
-#: A person's token has the scope `detect`:
-#: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
+#: A token needs one of these scopes. `detect` is among them because a person's token has that one; the functions then
+#: check whether the person is an operator (edgetrain/server/api/callers.py).
 OPERATORS: Final = ("detect", "fleet", "admin")
 FOR_OPERATORS: Final = "For people of the group `operators`, and machine users with the scope `fleet` or `admin`."
 DEVICE: Final = Reply("The device", fleet_messages.DeviceEntry)
@@ -37,7 +41,11 @@ SITE: Final = Reply("The site", fleet_messages.SiteEntry)
 
 
 def declare_fleet_route(key: str, summary: str, reply: Reply, *errors: str, **fields: Any) -> ApiRoute:
-    """Return the declaration of a route for those who manage the fleet."""
+    """Return the declaration of a route for those who manage the fleet.
+
+    `key` is the method and the path, and `errors` are the route's own error codes. `STORED` adds the code for
+    unavailable storage. `fields` are further fields of `ApiRoute`.
+    """
     errors = ("not_an_operator", *errors, *STORED)
     return ApiRoute(key, "fleet", summary, {200: reply}, errors, FOR_OPERATORS, OPERATORS, **fields)
 
@@ -47,7 +55,7 @@ def declare_fleet_route(key: str, summary: str, reply: Reply, *errors: str, **fi
 NAMES: Final = row_keys.DYNAMO_DEVICE_NAMES
 MEMBERS: Final = row_keys.DYNAMO_FLEET_MEMBERS
 NAMES_PROGRESS: Final = row_keys.DYNAMO_NAMES_PROGRESS[0]
-#: The tasks, of which each has its own rows of devices that ask for work.
+#: Allows listing the tasks. That is needed because each task has its own rows of the devices that ask for its work.
 LISTS_TASKS: Final = Objects(lists=(patterns.PROGRAMS,))
 #: The rows that are shown with a device or a site.
 SHOWN: Final = (
@@ -74,7 +82,8 @@ LIST_FLEET: Final = Function(
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,
 )
-# It adds codes, but can neither read one nor sign.
+# It adds codes, but can neither read one nor sign: of the publisher's key, which signs what devices get, it reads only
+# the public part. `CHOOSES_CODES` covers the rows that say which code is the newest, and so cancel earlier ones.
 INVITE_TO_FLEET: Final = Function(
     name="InviteToFleet",
     access=Access(
@@ -115,6 +124,7 @@ CHANGE_FLEET: Final = Function(
         ),
     ),
     variables=(MODELS, STATE_TABLE),
+    # It may send results to the executions that wait for a round's clients.
     answers_rounds=True,
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,

@@ -1,6 +1,10 @@
 """Find out, before a run is started, whether enough devices or browsers can come to its rounds.
 
 The state StartRun does not check this, because devices may still enrol after it.
+
+A run's *functions* are the imported clients that Lambda trains, and its *quorum* is the fewest updates with which a
+round counts. An idle device *sleeps*: it asks for work only at long intervals. A client is *checked in* for a task once
+it has asked for its work. A *learner*, such as boosted trees, builds a model from sums over the examples.
 """
 
 from collections.abc import Callable, Iterable
@@ -21,6 +25,7 @@ def needed_devices(wanted: RunInput) -> int:
     """Return the fewest devices and browsers with which a round can count."""
     if wanted.sites or not wanted.devices:
         return 0
+    # Devices have to supply the part of the quorum that the functions cannot.
     return max(wanted.quorum - wanted.functions, wanted.min_devices or 0)
 
 
@@ -28,6 +33,7 @@ def find_waking_seconds(tickets: TicketStore, wanted: RunInput, now: float) -> i
     """Return how much longer a run has to wait because its devices sleep."""
     if wanted.sites or not wanted.devices:
         return 0
+    # `pollers` are rows for a sample of the clients that ask for work, with their pauses. `Census` groups them.
     return compute_waking_seconds(Census(tickets.pollers.current(now)), wanted.task)
 
 
@@ -40,7 +46,8 @@ def describe_sleep(tickets: TicketStore, wanted: RunInput, now: float) -> tuple[
 
 def lack_of_devices(enrolled: Enrolled, tickets: TicketStore, wanted: RunInput, spec: TaskSpec) -> str | None:
     """Return why no round of a run can count with the fleet as it is now, or None. `enrolled` lists all devices."""
-    # Any browser can train such a task, so it needs no enrolled devices.
+    # Any browser can train a task of handwriting, so it needs no enrolled devices. But the API gives a learner's rounds
+    # only to devices.
     needed = 0 if _is_handwriting(spec) and spec.learner is None else needed_devices(wanted)
     if not needed:
         return None
@@ -56,6 +63,7 @@ def lack_of_devices(enrolled: Enrolled, tickets: TicketStore, wanted: RunInput, 
 
 def _is_handwriting(spec: TaskSpec) -> bool:
     """Return whether a task learns drawn characters, which are the only examples that the web app collects."""
+    # Such a task declares the pixel values of the background and of the ink. A trainer is the user's own code.
     return spec.trainer is None and spec.kind == "classification" and {"background", "ink"} <= spec.preprocessing.keys()
 
 
@@ -78,6 +86,7 @@ def _count_known(enrolled: Enrolled, tickets: TicketStore, task: str, most: int,
     count = len(list(islice(devices, most)))
     if only_devices:
         return count
+    # The bound keeps the search short. Every client with a user's token has the kind `browser`, also a program.
     asking = islice(tickets.all_checked_in(task), limits.MAX_COHORT + limits.SAMPLED_DEVICES)
     others = (row for row in asking if row.kind == "browser" and not row.set_aside_at)
     return count + len(list(islice(others, most - count)))

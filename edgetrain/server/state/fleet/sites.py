@@ -1,4 +1,8 @@
-"""Sites in the state table: those that have joined, and their work. And the call that wakes one."""
+"""Sites in the state table: those that have joined, and their work. And the call that wakes one.
+
+A site's *job* or *work* is what a run last asked it to do, with its ticket, deadline and outcome. There is one such row
+for each site and run. A site in an AWS account is *woken* by invoking a Lambda function in that account.
+"""
 
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final
@@ -17,9 +21,11 @@ if TYPE_CHECKING:
     from mypy_boto3_lambda import LambdaClient
 
 #: Sends a message to the function with this ARN, and returns what prevents that, or None.
-#: Without a message it only tries.
+#: Without a message, it only checks that the function could be invoked. The obstacle is `gone` if the function does not
+#: exist for this account, `region` if AWS rejects the account's credentials there, and `outage` if AWS does not answer.
 Wake = Callable[[str, WakeMessage | None], Obstacle | None]
-#: Lambda's errors. In an opt-in region that the caller's account has not enabled, AWS does not know its credentials.
+#: Lambda's errors -> their obstacles. A function that this account may not invoke is as useless as a deleted one. In an
+#: opt-in region that the caller's account has not enabled, AWS does not know its credentials.
 OBSTACLE_OF: Final[dict[str, Obstacle]] = {
     "ResourceNotFoundException": "gone",
     "AccessDeniedException": "gone",
@@ -76,6 +82,7 @@ class SiteStore:
 
 
 def _expiry(job: SiteJob) -> float:
+    """Return when DynamoDB may delete a job's row, in seconds since the epoch."""
     return job.deadline + limits.SITE_WORK_DAYS * 86_400
 
 
@@ -88,6 +95,7 @@ def waking(client_in: "Callable[[str], LambdaClient]") -> Wake:
     def wake(function: str, message: WakeMessage | None) -> Obstacle | None:
         client = client_in(region_of(function))
         try:
+            # This turns the errors for which a retry may succeed into `TransientError`.
             with translated("a site's function"):
                 if message is None:
                     client.invoke(FunctionName=function, InvocationType="DryRun")

@@ -1,4 +1,9 @@
-"""Interpret the settings of a Keras layer, and refuse those that no block supports."""
+"""Interpret the settings of a Keras layer, and refuse those that no block supports.
+
+This package *lowers* a model: it rewrites it in LiteRT's fast operators. A *block* is the replacement for one or a few
+layers, with a backward pass that is written by hand. To *refuse* a layer is to raise `NoFastForm`; the model is then
+differentiated by TensorFlow instead.
+"""
 
 from collections.abc import Sequence
 from math import prod
@@ -74,7 +79,10 @@ def kernel_of(layer: Any, source: ImageShape, filters: int) -> Kernel:
 
 
 def taps_of(kernel: Kernel, pool: Pool | None) -> int:
-    """Return the number of elements in the window with all candidates of one pool."""
+    """Return how many input numbers one output of a convolution with stride 1 and its pooling depends on.
+
+    The pool chooses among neighbouring results, whose windows together cover a larger patch of the image.
+    """
     height, width = (pool.height, pool.width) if pool else (1, 1)
     return prod((kernel.height + height - 1, kernel.width + width - 1, kernel.source.channels))
 
@@ -96,6 +104,7 @@ def extents(sizes: Sequence[int]) -> tuple[int, int]:
 
 def is_relu(layer: Any) -> bool:
     """Return whether a layer is a plain relu, without a cap, a slope or a threshold."""
+    # The types are compared exactly, because a subclass may compute something else.
     if type(layer) is layers.Activation:
         return layer.activation is activations.relu
     plain = type(layer) is layers.ReLU and layer.max_value is None
