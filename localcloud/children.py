@@ -4,6 +4,8 @@ Each child has a *lifeline*: a pipe whose writing end only the cloud holds. The 
 the cloud ends for any reason, and this kills the child's process group. On Linux, the child arranges that itself
 (`die_with_parent` in functions/bootstrap.py). The portable mechanism, for macOS, is a *guard*: a shell in the child's
 group that reads the pipe (docs/adr/0021).
+
+`system.PORTABLE` selects the guard. It is true on every system but Linux, where a variable can also set it.
 """
 
 import os
@@ -20,7 +22,8 @@ from typing import Any, Final
 from localcloud import system
 
 #: Waits for the end of its input, then kills its process group.
-#: Unlike a thread of the child, it cannot be blocked by the child's code.
+#: Unlike a thread of the child, it cannot be blocked by the child's code. The `trap` lets it survive signals that are
+#: sent to the whole group, and the last word is its name in lists of processes.
 GUARD: Final = ("/bin/sh", "-c", "trap '' HUP INT TERM; read -r _; kill -s KILL 0", "localcloud-guard")
 #: In place of the lifeline's descriptor, for a child that has a guard.
 NO_LIFELINE: Final = -1
@@ -45,6 +48,7 @@ class Pipes:
     printing: int
 
 
+# A process whose life is tied to the cloud's. `Forked` in functions/forking.py is the kind that is not our own child.
 @dataclass
 class Tied(ABC):
     """A process, our end of its lifeline (closing it kills the process's group), and the reading end of its output."""
@@ -60,7 +64,7 @@ class Tied(ABC):
     def open_ending(self) -> int:
         """Return a descriptor that becomes readable when the process has ended.
 
-        Call it once, before `wait`, and close it later.
+        Call it once, and close it later. Call it before `wait`, after which another process may get the same id.
         """
         return os.pidfd_open(self.pid)
 
@@ -92,6 +96,7 @@ class GuardedChild(Child):
     _waiter: threading.Thread | None = field(default=None, init=False)
 
     def open_ending(self) -> int:
+        # Only Linux has `pidfd_open`, so a thread waits for the process instead.
         reading, writing = os.pipe()
 
         def report_end() -> None:

@@ -1,4 +1,8 @@
-"""Divide a client's examples into its training and its test part."""
+"""Divide a client's examples into its training and its test part.
+
+An example's *side* is training or test. It follows from the example's *draw*, a pseudo-random number that is compared
+with the test share (`holdout/sides.py`). All arrays have one row for each example.
+"""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -45,9 +49,12 @@ def make_parts(
     x, y = checked_examples(task, where, *examples[:2])
     weights = None if examples[2] is None else checked_weights(task, where, examples[2], len(y))
     columns = columns_of(task)
-    # The inputs without what `tasks update` has added decide the draw, so that a new column moves no row.
+    # `edgetrain tasks update` may have added columns to a table's task. Draws are computed from the inputs without
+    # these, so that a new column moves no row to the other side.
     original_x = columns.drop_added(x) if columns and columns.added else None
     tested = sides.choose_rows(hold_out, client, x, y, persons, original_x)
+    # `tested` is true for each test example. The second argument of `ClientPart` is `held_out`. Weights apply only to
+    # training, so the test part has none.
     yield ClientPart(
         client,
         False,
@@ -74,7 +81,7 @@ def take_rows(values: Array | None, rows: Array) -> Array | None:
 
 
 def join_parts(parts: Sequence[Examples]) -> Examples:
-    """Return the examples of all parts, in their order."""
+    """Return the examples of all parts, in their order. Either all parts have weights, or none has."""
     if len(parts) == 1:
         return parts[0]
     xs, ys, weights = zip(*parts, strict=True)

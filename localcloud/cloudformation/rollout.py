@@ -5,6 +5,10 @@ changes it in place, or creates a replacement. `clean_up` then deletes the repla
 template no longer has. As on AWS, nothing is deleted until the whole of `run` has succeeded.
 
 A resource's *generation* counts its replacements, and is part of its generated name.
+
+`kind` is a resource's type, such as `AWS::S3::Bucket`. A *provider* creates, changes and deletes the resources of one
+type. `has_handler` is true for the types of custom resources, for which a function of the application does that.
+`Declared` is a resource as the template wants it, `Made` a provider's result, and `Resource` the stack's record.
 """
 
 import logging
@@ -48,8 +52,17 @@ class Rollout:
     ) -> None:
         """Read the template for the stack.
 
-        `generations` are those of resources that are created again after a restart, and None in any other pass.
-        After a restart, custom resources stay as they were saved, and their functions are not called.
+        Args:
+            stack: The stack, which the pass changes in place.
+            wanted: The template and the parameters to apply.
+            providers: Finds the provider of each type.
+            exports: The exports of all stacks.
+            find_parameter: Reads a parameter from Systems Manager.
+            output_of: Returns an output of another stack, by the stack's name and the output's key.
+            localise: Replaces AWS's public hosts in a value by those of this cloud.
+            making: Is called before a resource is created, with the resource and the property that may name it.
+            generations: Those of the resources that are created again after a restart, and None in any other pass.
+                After a restart, custom resources stay as they were saved, and their functions are not called.
 
         Raises:
             StackError: a parameter is missing, a type is not supported, or the template is inconsistent.
@@ -90,7 +103,7 @@ class Rollout:
         self._check_types()
 
     def _check_types(self) -> None:
-        """Refuse a template that changes the type of a custom resource."""
+        """Refuse a template that changes a type to or from a custom resource's. Other new types mean a replacement."""
         changed = [
             logical_id
             for logical_id, resource in self._stack.resources.items()
@@ -197,6 +210,7 @@ class Rollout:
     def _build_record(
         self, logical_id: str, kind: str, properties: Any, made: Made | Resource, generation: int, status: str
     ) -> Resource:
+        """Return a resource's record, with the id and attributes of `made`, and the template's deletion policies."""
         declared = self._template.resources[logical_id]
         return Resource(
             logical_id=logical_id,
@@ -214,6 +228,7 @@ class Rollout:
     def _fail(
         self, logical_id: str, kind: str, existing: Resource | None, reason: str, status: str | None = None
     ) -> NoReturn:
+        """Add the event of a failure to the stack, and raise `ResourceFailed`."""
         status = status or ("CREATE_FAILED" if existing is None else "UPDATE_FAILED")
         self._stack.add_event(logical_id, "" if existing is None else existing.physical_id, kind, status, reason)
         raise ResourceFailed(logical_id, kind, reason)
@@ -221,6 +236,7 @@ class Rollout:
     # --- outputs and exports
 
     def _import(self, name: str) -> str:
+        """Return an export's value for `Fn::ImportValue`, and remember that this stack uses it."""
         value = self._exports.value(name)
         if value is None:
             raise invalid(f"No export named {name} found.")
@@ -228,11 +244,13 @@ class Rollout:
         return value
 
     def _outputs(self) -> list[Output]:
+        """Evaluate the template's outputs, except those whose condition is false."""
         outputs = []
         for key, declared in self._template.section("Outputs").items():
             try:
                 if "Condition" in declared and not self._resolver.holds(declared["Condition"]):
                     continue
+                # Both methods evaluate an expression, but only `value` also applies `localise`.
                 value = str(self._resolver.value(declared["Value"]))
                 export = self._resolver.resolve(declared["Export"]["Name"]) if "Export" in declared else None
             except Exception as error:
@@ -241,7 +259,10 @@ class Rollout:
         return outputs
 
     def list_dropped_exports(self) -> list[str]:
-        """Return the stack's exports whose outputs the template no longer declares or exports."""
+        """Return the stack's exports whose outputs the template no longer declares or exports.
+
+        The caller asks before `run`, and refuses the update if another stack imports one of them.
+        """
         declared = self._template.section("Outputs")
         kept = {
             key
@@ -257,6 +278,7 @@ class Rollout:
         ]
 
     def _check_exports(self, outputs: list[Output]) -> None:
+        """Raise `ResourceFailed` if another stack already exports one of these names."""
         new = {output.export: output.value for output in outputs if output.export is not None}
         for name in new:
             owner = self._exports.owner(name)
@@ -268,11 +290,11 @@ class Rollout:
     # --- resources that are no longer wanted
 
     def clean_up(self, abandoned: Iterable[Resource] = ()) -> None:
-        """Delete replaced resources and those that the template no longer has, the youngest first.
+        """Delete the replaced resources, and then, the youngest first, those that the template no longer has.
 
-        Log failures and continue.
+        Failures are logged, and the others are still deleted.
 
-        `abandoned` are the replacements that a rollback has taken back.
+        `abandoned` are the replacements that a rollback has taken back. They are deleted first, whatever their policy.
         """
         removed = [resource for resource in self._stack.resources.values() if resource.logical_id not in self._made]
         # A restart calls no function of a custom resource, so it does not delete one either.
@@ -321,12 +343,14 @@ def reason_of(error: Exception) -> str:
     if isinstance(error, ClientError):
         details = error.response.get("Error", {})
         return f"{details.get('Message', error)} (Service: {error.operation_name}, Error Code: {details.get('Code')})"
+    # These three report a wrong template or a failed call. Any other error may be a bug, and needs its traceback.
     if not isinstance(error, (BotoCoreError, ValueError, StackError)):
         logger.exception("a resource failed")
     return str(getattr(error, "message", error)) or type(error).__name__
 
 
 def _enabled_order(template: Template, resolver: Resolver) -> Iterable[str]:
+    """Return the ids of the resources whose condition holds or that have none, each after those that it depends on."""
     enabled = {
         logical_id
         for logical_id, declared in template.resources.items()
@@ -341,7 +365,7 @@ def _check_properties(provider: Provider, properties: dict[str, Any]) -> None:
 
 
 def _must_replace(provider: Provider, resource: Resource, properties: dict[str, Any]) -> bool:
-    """Return whether the change replaces the resource."""
+    """Return whether the change replaces the resource. The remains of a failed creation are always replaced."""
     if resource.kind != provider.kind or resource.status == "CREATE_FAILED":
         return True
     changed = {n for n in {*resource.properties, *properties} if resource.properties.get(n) != properties.get(n)}

@@ -1,4 +1,8 @@
-"""Rate limits of routes, as token buckets."""
+"""Rate limits of routes, as token buckets.
+
+A `Throttle` has a route's `rate` in requests per second, and its `burst`, the most requests at once. Either is None if
+it is not set, so `Throttle()` means no limit. `clock` returns seconds.
+"""
 
 import threading
 import time

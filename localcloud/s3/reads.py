@@ -1,4 +1,8 @@
-"""GetObject and HeadObject: headers from moto's record, and the body streamed from its file."""
+"""GetObject and HeadObject: headers from moto's record, and the body streamed from its file.
+
+A `version` is the record of one version of an object: an `objects.StoredObject`, which extends moto's untyped class.
+Other modules of the cloud look objects up with `find_version` and `find_keys`.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -21,6 +25,7 @@ OVERRIDES: Final = {
 }
 #: Headers that a 304 response keeps.
 UNCHANGED: Final = ("ETag", "Last-Modified", "x-amz-version-id", "Cache-Control", "Expires")
+#: Storage classes whose objects have to be restored before their body can be read.
 ARCHIVED: Final = ("GLACIER", "DEEP_ARCHIVE")
 
 
@@ -34,7 +39,8 @@ def read_object(request: Request, address: Address) -> Reply:
     if request.method == "GET" and version.storage_class in ARCHIVED and not _is_restored(version):
         raise S3Error(403, "InvalidObjectState", "The operation is not valid for the object's storage class")
     wants_checksum = request.header("x-amz-checksum-mode").upper() == "ENABLED"
-    if request.method == "GET" or wants_checksum:  # HEAD without a checksum needs no permission for the key, as on AWS
+    # As on AWS, HEAD without a checksum needs no permission for the KMS key that encrypts the object.
+    if request.method == "GET" or wants_checksum:
         encryption.require_key(request, encryption.of_version(version), encryption.READS, address.bucket, address.key)
     headers = objects.headers_of(version, with_checksum=wants_checksum)
     if is_not_modified(request, version):
@@ -61,6 +67,8 @@ def find_keys(bucket: str, prefix: str) -> list[str]:
         S3Error: the bucket does not exist.
     """
     record = objects.bucket_named(bucket)
+    # The keys are copied, because other threads may write meanwhile. A key whose latest version is a delete marker has
+    # no current object.
     named = (key for key in list(record.keys) if key.startswith(prefix))
     return sorted(key for key in named if objects.current_object(record, key) is not None)
 
@@ -92,10 +100,12 @@ def find_version(address: Address, version_id: str | None) -> Any:
 
 
 def _is_restored(version: Any) -> bool:
+    """Return whether an archived object's restore has finished, which the header `x-amz-restore` shows."""
     return 'ongoing-request="false"' in version.response_dict.get("x-amz-restore", "")
 
 
 def _overridden(headers: dict[str, str], query: Mapping[str, str]) -> dict[str, str]:
+    """Return the headers with the query's `OVERRIDES`, each in place of the stored header in any letter case."""
     for parameter, name in OVERRIDES.items():
         if parameter in query:
             headers = {key: value for key, value in headers.items() if key.lower() != name.lower()}
@@ -122,12 +132,14 @@ def _selected(request: Request, version: Any, headers: dict[str, str]) -> tuple[
 
 
 def _part(number: str, version: Any, headers: dict[str, str]) -> tuple[int, int]:
+    """Return start and length of the part with this number, which counts from 1."""
     # An object that was written in one piece counts as one part.
     sizes: tuple[int, ...] = version.part_sizes or (version.size,)
     if not number.isdecimal() or not int(number):
         raise invalid_argument("Part number must be an integer between 1 and 10000, inclusive")
     if int(number) > len(sizes):
         raise S3Error(416, "InvalidPartNumber", "The requested partnumber is not satisfiable")
+    # Only an object from a multipart upload has an upload id.
     if version.upload_id:
         headers["x-amz-mp-parts-count"] = str(len(sizes))
     return sum(sizes[: int(number) - 1]), sizes[int(number) - 1]

@@ -1,4 +1,8 @@
-"""A serving container, run as a process."""
+"""A serving container, run as a process.
+
+`Container` adds SageMaker's HTTP interface, `/ping` and `/invocations`, to an `ImageProcess`, which runs a `Program`
+(arguments, folder and variables) and logs its output. `last_words` are the last lines of that output.
+"""
 
 import socket
 import time
@@ -12,9 +16,11 @@ from localcloud.functions.logs import Event
 from localcloud.place import LOOPBACK
 from localcloud.sagemaker.image_process import ImageProcess, Program
 
+#: The pause between two checks of a starting container.
 LOOK_SECONDS: Final = 0.03
+#: The timeout of `/ping`, and that for connecting before an invocation.
 PING_SECONDS: Final = 2.0
-#: Maximum number of open connections to one container.
+#: The most connections to one container that are kept for reuse. Further requests open a temporary one.
 CONNECTIONS: Final = 64
 #: Seconds between SIGTERM and SIGKILL, as in SageMaker.
 GRACE_SECONDS: Final = 30.0
@@ -47,6 +53,7 @@ class Container(ImageProcess):
     def __init__(self, program: Program, write_log: Callable[[Sequence[Event]], None]) -> None:
         """Start the process. It accepts requests once `is_ready` returns true."""
         port = free_port()
+        # urllib3 must not retry: only the caller of `ask` decides whether a request is repeated.
         self._pool = urllib3.HTTPConnectionPool(LOOPBACK, port, maxsize=CONNECTIONS, retries=False)
         # A process has no network of its own, so these variables tell the program where to listen. Edgetrain's server
         # reads them in training_jobs/serve/settings.py.
@@ -89,7 +96,10 @@ class Container(ImageProcess):
 
 
 def await_ready(container: Container, seconds: float, is_wanted: Callable[[], bool]) -> str | None:
-    """Wait until the container is ready. Return a reason if it never will be, else None."""
+    """Wait until the container is ready, and return None.
+
+    Return the reason instead if its process ends, if `seconds` pass, or if `is_wanted` returns false.
+    """
     deadline = time.monotonic() + seconds
     while is_wanted():
         if container.has_ended():
@@ -107,7 +117,7 @@ def await_ready(container: Container, seconds: float, is_wanted: Callable[[], bo
 
 
 def free_port() -> int:
-    """Return a loopback port that is currently free."""
+    """Return a loopback port that is currently free. Another process may take it before the container listens."""
     with socket.socket() as probe:
         probe.bind((LOOPBACK, 0))
         return int(probe.getsockname()[1])

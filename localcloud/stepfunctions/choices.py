@@ -2,6 +2,9 @@
 
 A condition is a function of the state's data and the context object. An invalid rule is recorded as a problem of the
 definition, and compiles to `_never`, so that reading continues and all problems are reported together.
+
+`Fields` wraps the JSON object of one rule. Its methods do not raise: `wrong` and `required` record a problem, `raw`
+returns a field's value and marks the field as read, and `done` reports every unread field as unsupported.
 """
 
 import re
@@ -17,7 +20,7 @@ from localcloud.stepfunctions.timestamps import parse_timestamp
 
 #: Converts a value for comparisons of this type, or returns None if it has another type.
 _TYPES: Final[dict[str, Callable[[Any], Any]]] = {
-    # Java's order of strings, by UTF-16 units.
+    # Strings are ordered as in Java, by their UTF-16 units, and big-endian bytes have that order.
     "String": lambda value: value.encode("utf-16-be", "surrogatepass") if isinstance(value, str) else None,
     "Numeric": lambda value: value if is_number(value) else None,
     "Boolean": lambda value: value if isinstance(value, bool) else None,
@@ -30,6 +33,7 @@ _ORDERS: Final[dict[str, Callable[[Any, Any], bool]]] = {
     "GreaterThan": lambda one, other: one > other,
     "GreaterThanEquals": lambda one, other: one >= other,
 }
+#: The operators that test a value's type.
 _KINDS: Final[dict[str, Callable[[Any], bool]]] = {
     "IsNull": lambda value: value is None,
     "IsNumeric": is_number,
@@ -37,6 +41,8 @@ _KINDS: Final[dict[str, Callable[[Any], bool]]] = {
     "IsBoolean": lambda value: isinstance(value, bool),
     "IsTimestamp": lambda value: parse_timestamp(value) is not None,
 }
+#: An operator such as `NumericLessThan` -> its keys in `_TYPES` and `_ORDERS`. Booleans have only `BooleanEquals`. With
+#: the suffix `Path`, an operator compares with the value at a second path instead of a constant.
 _COMPARISONS: Final = {
     f"{kind}{order}": (kind, order) for kind in _TYPES for order in _ORDERS if kind != "Boolean" or order == "Equals"
 }
@@ -46,7 +52,7 @@ _OPERATORS: Final = {
 
 
 def compile_rule(fields: Fields) -> Condition:
-    """Compile a rule. Errors are recorded with their location."""
+    """Compile a rule. Errors are recorded with their location. The caller reads any other fields, and calls `done`."""
     operators = [name for name in fields.names() if name in _OPERATORS]
     if len(operators) != 1:
         fields.wrong("", "Expected exactly one comparison operator")
@@ -78,6 +84,7 @@ def _never_after(fields: Fields, operator: str) -> Condition:
 
 
 def _nested(fields: Fields) -> Condition:
+    """Compile a rule inside `And`, `Or` or `Not`, which may have no further fields such as `Next`."""
     condition = compile_rule(fields)
     fields.done()
     return condition
@@ -92,6 +99,7 @@ def _compile_and_or(fields: Fields, operator: str) -> Condition:
 
 
 def _test(fields: Fields, operator: str, variable: Path) -> Condition:
+    """Compile an operator that tests the value at the path `variable`."""
     if operator == "IsPresent" or operator in _KINDS:
         return _kind_test(fields, operator, variable)
     if operator == "StringMatches":
@@ -125,6 +133,7 @@ def _test(fields: Fields, operator: str, variable: Path) -> Condition:
 
 
 def _kind_test(fields: Fields, operator: str, variable: Path) -> Condition:
+    """Compile `IsPresent` or one of `_KINDS`. The operator's value is the result that the test must have."""
     wanted = fields.raw(operator)
     if not isinstance(wanted, bool):
         fields.wrong(operator, "Expected true or false")
@@ -171,6 +180,7 @@ def _present(path: Path, data: Any, context: Any) -> bool:
 
 
 def _value_at(path: Path, data: Any, context: Any) -> Any:
+    """Return the value at a path. A missing one is a runtime error, because only `IsPresent` may ask about it."""
     try:
         return path.find(data, context)
     except PathNotFound:

@@ -1,4 +1,8 @@
-"""`edgetrain env`: settings that let other tools use the embedded cloud."""
+"""`edgetrain env`: settings that let other tools use the embedded cloud.
+
+`edgetrain.cli.groups` turns the parameters `data_dir` and `as_json` into the options `--data-dir` and `--json`. An
+additional account is a further process of the embedded cloud that stands for another AWS account, such as a site's.
+"""
 
 import shlex
 from pathlib import Path
@@ -28,6 +32,7 @@ def env(
 
     After `eval "$(edgetrain env)"`, AWS clients such as boto3, `aws` and `cdk` use it.
     """
+    # Every start of the command line imports this module, so what only this command needs is imported here.
     from edgetrain.sdk.cloud.accounts import connect_account
 
     folder = locate_data_dir(data_dir)

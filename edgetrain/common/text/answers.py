@@ -2,6 +2,9 @@
 
 An "answer" is a value that means yes or no. A task knows one spelling of each, and these functions map the other
 spellings to it. Short ones are ambiguous, so the column's other values decide whether they are answers.
+
+A value's *plain form* (`plain`) ignores letter case and spacing. `known` are the task's own values for a column: its
+classes, or the column's categories.
 """
 
 from collections.abc import Iterable, Sequence
@@ -11,16 +14,17 @@ from edgetrain.common.text.names import plain
 from edgetrain.common.text.values import ANSWERS, BOOLEANS, number_of
 
 DIGITS: Final = {"1": True, "0": False}
-#: Spellings that mean nothing else. `F` and `N` may also be a sex and a direction.
+#: The unambiguous spellings: `yes`, `no`, and the words for true and false in several languages.
 WORDS: Final = {**BOOLEANS, "yes": True, "no": False}
+#: All spellings, including ambiguous ones such as `on`, `F` (a sex) and `N` (a direction).
 EVERY: Final = {**ANSWERS, **DIGITS}
 
 
 def answers_among(values: Iterable[str]) -> dict[str, bool]:
     """Return those of a column's values that mean yes or no, by their plain form.
 
-    1 and 0 count unless there are other numbers.
-    Spellings such as `Y` and `N` count if the column has only pairs of answers.
+    `WORDS` always count. 1 and 0 count unless there are other numbers, because the column is then a quantity or a code.
+    Ambiguous spellings count only if every value is an answer, with as many spellings of yes as of no.
     """
     keys = [*dict.fromkeys(map(plain, values))]
     meanings = [EVERY.get(key) for key in keys]
@@ -45,9 +49,10 @@ def same_answers(known: Sequence[str], values: Sequence[str]) -> dict[str, int]:
     """Map each of a column's `values` that is an answer to the position of the only `known` value with its meaning."""
     known_meanings = answers_among(known)
     meanings = answers_among(values)
-    # The task knows exactly two values, both answers, and the column has nothing but spellings of yes and no.
+    # The task knows exactly two values (`len(DIGITS)`), both answers, and the column has nothing but spellings of yes
+    # and no. All spellings then count, even if these rows have only `Y` and no `N`.
     if len(known_meanings) == len(known) == len(DIGITS) and all(plain(value) in EVERY for value in values):
-        meanings = EVERY  # a few rows may have only one of the two
+        meanings = EVERY
     places = {
         meaning: [place for place, name in enumerate(known) if known_meanings.get(plain(name)) is meaning]
         for meaning in (False, True)
@@ -64,6 +69,7 @@ def place_answers(known: Sequence[str]) -> dict[str, int]:
     known_meanings = answers_among(known)
     # Ambiguous spellings such as `Y` and `N` count only if the task knows both a yes and a no.
     spellings = EVERY if len({*known_meanings.values()}) == len(DIGITS) else WORDS | DIGITS
+    # If the task knows other numbers, 1 and 0 are numbers too, and are not mapped.
     has_numbers = any(plain(name) not in DIGITS and number_of(name) is not None for name in known)
     places = {
         meaning: [place for place, name in enumerate(known) if known_meanings.get(plain(name)) is meaning]
@@ -77,7 +83,7 @@ def place_answers(known: Sequence[str]) -> dict[str, int]:
 
 
 def in_order(classes: Iterable[str]) -> list[str]:
-    """Sort the names of classes. No and yes come first, so that their numbers are 0 and 1."""
+    """Sort the names of classes. If they include one no and one yes, these come first, and get the numbers 0 and 1."""
     names = sorted(classes, key=plain)
     answers = answers_among(names)
     if sorted(answers.values()) != [False, True]:

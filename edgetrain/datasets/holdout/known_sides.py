@@ -3,6 +3,9 @@
 An import keeps each known example on its side. Otherwise a published version would be measured on examples that it has
 trained on. Examples are identified by their keys, which are 64-bit hashes of their content. `sdk/data/side_history.py`
 collects and stores these sides, and `sides.py` applies them.
+
+*Copies* are examples with the same key, or images whose fingerprints (thumbnails) show the same photograph. The test
+*share* is the fraction of all examples that are in the test set.
 """
 
 from collections.abc import Mapping, Sequence
@@ -18,11 +21,11 @@ from edgetrain.tasks.example_identity import Keys, draw_by_content, hash_content
 if TYPE_CHECKING:
     from edgetrain.datasets.images.copies import CopyIndex
 
-#: Of copies with different sides, the lowest counts.
+#: The order matters: of copies with different sides, the lowest counts, so no copy of a training example is tested.
 TRAINING, VALIDATION, TEST, UNKNOWN = range(4)
 #: An example's latest side, and whether a model has ever trained on it.
 ENTRY: Final = np.dtype([("key", "<u8"), ("side", "u1"), ("trained", "?")])
-#: A test set that has this much of the wanted share takes no training examples.
+#: If the test set already has this fraction of the wanted share, `with_share` moves no further examples into it.
 ENOUGH: Final = 0.8
 
 
@@ -62,9 +65,10 @@ class KnownSides:
         return len(self.entries)
 
     def find(self, keys: Keys, fingerprints: Sequence[bytes] = (), owner: str | None = None) -> Array:
-        """Return the entry of each example, whose side may be `UNKNOWN`.
+        """Return an `ENTRY` for each key. An example that is not known gets the side `UNKNOWN`.
 
-        With `fingerprints`, an image's copies count, too.
+        `fingerprints` has one for each key if the examples are images. An image then gets the lowest side of its known
+        copies, and counts as trained if any of them was.
 
         With an `owner`, only that client's own earlier examples count, and only by their keys.
         """
@@ -86,21 +90,23 @@ class KnownSides:
         """Return these sides with those of a later data set, whose entries may be unsorted and repeat keys."""
         entries = _merge_entries(self.entries, later.entries)
         owned = _merge_entries(self.owned, later.owned)
+        # The latest encoding comes first, and an earlier one that equals a later one is dropped.
         columns = (*later.columns, *(one for one in self.columns if one not in later.columns))
         return type(self)(entries, {**self.fingerprints, **later.fingerprints}, columns, owned)
 
     def with_share(self, had: float, wanted: float) -> Self:
         """Return the sides after moving as few examples as possible, so that the test set gets another share.
 
-        A test set that shrinks loses its trained examples first. `owned` is forgotten, because `had` depends on all
-        clients.
+        A test set that shrinks loses its trained examples first. `owned` becomes empty: it is for imports in which no
+        client may affect another, and `had` depends on all clients.
 
         Args:
             had: the fraction of the examples that were test examples.
             wanted: the fraction that the user asks for.
         """
         entries = self.entries.copy()
-        # The seed follows from `had`, so that successive changes of the share do not reuse the same draws.
+        # Each example gets a draw, a pseudo-random number from 0 to 1. The seed follows from `had`, so that successive
+        # changes of the share do not reuse the same draws.
         draws = draw_by_content((key.tobytes() for key in self._keys), round(had * 1e9))
         if wanted < had:
             tested = np.flatnonzero(entries["side"] == TEST)
@@ -113,7 +119,10 @@ class KnownSides:
         return replace(self, entries=entries, owned=self.owned[:0])
 
     def excludes_overlap(self, *, by_owner: bool) -> bool:
-        """Return whether an import that keeps these sides tests on no trained example."""
+        """Return whether an import that keeps these sides is certain to test on no trained example.
+
+        Without any entries, nothing is certain. `by_owner` is for an import that looks examples up by their owner.
+        """
         entries = self.owned if by_owner else self.entries
         return len(entries) > 0 and not entries["trained"][entries["side"] == TEST].any()
 
@@ -121,6 +130,7 @@ class KnownSides:
     def _by_owner(self) -> "KnownSides":
         return KnownSides(self.owned)
 
+    # A field of a structured array is strided, so it is copied once for all binary searches.
     @cached_property
     def _keys(self) -> Keys:
         return np.ascontiguousarray(self.entries["key"])
@@ -128,6 +138,7 @@ class KnownSides:
     @cached_property
     def _images(self) -> tuple["CopyIndex", Array]:
         """An index of the known fingerprints, and their entries in the same order."""
+        # That module imports Pillow, which only images need.
         from edgetrain.datasets.images.copies import CopyIndex
 
         return CopyIndex(self.fingerprints.values()), self.find(np.fromiter(self.fingerprints, np.uint64))

@@ -1,6 +1,7 @@
 """Turn an image of one character into an example of a handwriting model.
 
-`web/src/prediction/characters.ts` is its port.
+The example is a small grid, and a *cell* is one of its pixels. `web/src/prediction/characters.ts` does the same in the
+browser, so a change here has to be made there too.
 """
 
 from collections.abc import Sequence
@@ -12,16 +13,20 @@ import numpy.typing as npt
 from edgetrain.common.array_types import Float64
 from edgetrain.errors import PictureInvalid
 
-#: A pixel is ink if it differs from the paper by this share of the largest difference,
-#: which has to be this many of 255 levels.
+#: A pixel is ink if its brightness differs from the paper's by at least this fraction of the largest such difference.
 INK_SHARE = 0.4
+#: An image is blank if that largest difference is below this many of 255 levels.
 MIN_CONTRAST = 32
-#: A cell is fully inked from this share of the best-covered cell's ink, so that thin strokes do not fade.
+#: A cell gets the full value of ink if it has at least this fraction of the best-covered cell's ink, so that thin
+#: strokes do not fade.
 FULL_SHARE: Final = 0.6
 
 
 def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background: float, ink: float) -> Float64:
     """Return the image's strokes, centred in a square that they fill, as [height, width, 1] from `background` to `ink`.
+
+    `rgb` is [rows, columns, 3], and `shape` begins with the example's height and width. `background` and `ink` are the
+    values that the model expects for an empty cell and for a full one.
 
     The paper has the image's median brightness, so strokes may be dark or light.
 

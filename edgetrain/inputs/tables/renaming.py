@@ -15,29 +15,37 @@ from edgetrain.inputs.tables.table import Table
 
 
 def apply_renames(table: Table, columns: Mapping[str, str], values: Mapping[str, Mapping[str, str]]) -> Table:
-    """Return the table with new names of `columns`, and new `values` in the columns that then have these names.
+    """Return the table with its columns renamed, and then its values.
 
-    A file may have the new names already.
+    A file may have the new names already. A value that no row has gets a remark in the table's `notes`.
+
+    Args:
+        table: The table as it was read.
+        columns: Old name of a column -> new name.
+        values: A column's name after that renaming -> old value -> new value.
 
     Raises:
-        DataFileInvalid: it has neither name of a column.
+        DataFileInvalid: the table has neither name of one of `columns`, or lacks a column of `values`.
     """
     names = [*table.names]
     cells = [*table.columns]
     for old, new in columns.items():
-        # Nothing is to be done if the table has only the new name. If it has neither, `place` raises the error.
+        # Nothing is to be done if the table has only the new name. `find` and `place` both return a column's position,
+        # but for a missing one `place` raises the error, in which its second argument follows the word "expected".
         if table.find(old) is not None or table.find(new) is None:
             names[table.place(old, "one for rename_columns")] = new
     table = replace(table, names=tuple(names))
     for name, changes in values.items():
         place = table.place(name, "one for rename_values")
         wanted = {_key(old): new for old, new in changes.items()}
+        # Each distinct cell is looked up once. `codes` has each row's position among these cells.
         different, codes = distinct(cells[place])
         keys = [_key(read_cell_text(cell)) for cell in different]
         renamed = [wanted.get(key, cell) for key, cell in zip(keys, different, strict=True)]
         cells[place] = np.array(renamed, object)[codes]
         for old in (old for old in changes if _key(old) not in keys):
             table.notes.append((f"rename_values has {old!r} for {name}, which no row has", table.name))
+    # `_read` is the table's cache of parsed numbers, which would be stale for the new cells.
     return replace(table, columns=cells, _read={}) if values else table
 
 

@@ -1,4 +1,8 @@
-"""Values for the examples in the documentation."""
+"""Example requests and responses for the API's OpenAPI document and its Postman collection.
+
+The routes' declarations and `openapi.py` use them, and `make generate` writes them into `docs/`. `objects` and `digits`
+are built-in tasks, and `pumps` is made up.
+"""
 
 from typing import Any, Final
 
@@ -10,17 +14,21 @@ IMAGE: Final = (
     "EQMEEyEiMUFRYf/EABYBAQEBAAAAAAAAAAAAAAAAAAMBBP/EABwRAAEEAwEAAAAAAAAAAAAAAAEAAxESAgQxE//aAAwDAQACEQMR"
     "AD8AaEvdtX0JOfvkWCva2rxPOfeRXy4AKK6gaJPqlxSuVU9mRmnHDhSnnBDYzAnqy5RY14v/2Q=="
 )
-#: An answer; class 0 of task `objects`.
+#: A response of `POST /detections` for task `objects`. The row is [class, score, xmin, ymin, xmax, ymax], with the box
+#: in fractions of the image.
 PREDICTION: Final[list[dict[str, Any]]] = [{"prediction": [[0, 0.83, 0.104, 0.062, 0.498, 0.985]]}]
-#: A correction of it, and the id under which every deployment stores it.
+#: A request to `POST /feedback` that corrects it. Its rows have no score.
 CORRECTION: Final[dict[str, Any]] = {
     "file": f"data:image/jpeg;base64,{IMAGE}",
     "task": "objects",
     "version": "1",
     "objects": [[0, 0.104, 0.062, 0.498, 0.985]],
 }
+#: The id under which every deployment stores `CORRECTION`. It is derived from the task, the version, the image and the
+#: objects (`images/send_feedback.py`), so it has to change with any of them.
 CORRECTION_ID: Final = "a421ddd5-09d1-5ce9-a121-bbf5b3725bed"
-#: Instances of three kinds of tasks, and their answers. Every deployment answers the first one, with task `objects`.
+#: One input of a prediction for each of three kinds of tasks. `ANSWERS` has their responses under the same names. Every
+#: deployment answers the first one, with task `objects`.
 INSTANCES: Final[dict[str, Any]] = {
     "picture": {"data": IMAGE},
     "row": {"Heat": 81.5, "Line": "B", "Age": None},
@@ -33,7 +41,7 @@ ANSWERS: Final[dict[str, Any]] = {
     "row": {"predictions": [{"label": "yes", "probabilities": {"no": 0.08, "yes": 0.92}}]},
     "array": {"predictions": [{"values": {"speed": 1.4}}]},
 }
-#: The task that takes that row.
+#: The task that takes the `row` of `INSTANCES`, as an entry in the list of served tasks.
 SERVED: Final[dict[str, Any]] = {
     "task": "pumps",
     "title": "Pumps",
@@ -41,6 +49,8 @@ SERVED: Final[dict[str, Any]] = {
     "kind": "classification",
     "takes": "rows",
 }
+#: The full description of that task, a `ServedTask`, whose fields are explained there. Its `shape` counts one input for
+#: each column of numbers, and one for each value of `Line`.
 INTERFACE: Final[dict[str, Any]] = {
     **SERVED,
     "labels": ["no", "yes"],

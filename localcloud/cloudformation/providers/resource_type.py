@@ -3,6 +3,10 @@
 A `ResourceType` is plain data: the boto3 operations for the type, and format strings for `Ref` and `Fn::GetAtt`.
 `TypeProvider` creates a resource with the properties that the creating operation takes. It then applies all the row's
 `changes`, as in an update, which sets the remaining properties.
+
+A `Call` is one operation with the properties that it takes. A `Change` covers a group of properties: its `bring` calls
+the service if their old and wanted values differ, and returns the response (`changes.py`). `Declared` is a resource as
+a template wants it, `Resource` the record of an existing one, and `Made` a physical id with its attributes.
 """
 
 import logging
@@ -25,14 +29,16 @@ class ResourceType:
     Changing a property that is not in `changes`, `others` or `fixed` replaces the resource.
     """
 
+    #: The type's name in templates, such as `AWS::S3::Bucket`.
     kind: str
     create: Call
     #: The deletion, unless its name follows from that of the creation (`delete_...`).
     delete: Call | None = None
     _: KW_ONLY
     changes: tuple[Change, ...] = ()
-    #: Properties that change without an operation, and properties that cannot be changed.
+    #: Properties whose change is accepted although no entry of `changes` applies it.
     others: tuple[str, ...] = ()
+    #: Properties whose change fails the update, instead of replacing the resource.
     fixed: tuple[str, ...] = ()
     #: The property that may name a resource, and the creation's parameter for the name if it is called differently.
     named_by: str = ""
@@ -44,7 +50,8 @@ class ResourceType:
     #: An attribute with a missing part is left out.
     ref: str = "{name}"
     attributes: Mapping[str, str] = field(default_factory=dict)
-    #: Returns an id that stays the same after a restart, for services that assign random ids.
+    #: For services that assign random ids: takes the resource and the filled `ref`, and returns the physical id to use,
+    #: which stays the same after a restart.
     identify: Callable[[Declared, str], str] | None = None
     #: Property -> supported values (None: the property may be absent).
     only: Mapping[str, tuple[str | None, ...]] = field(default_factory=dict)
@@ -60,6 +67,7 @@ class ResourceType:
     @property
     def changeable(self) -> frozenset[str]:
         """Return the properties that can be changed in place."""
+        # A new name always needs a new resource, even if an operation of `changes` takes that property.
         return frozenset(self.others).union(*(change.properties for change in self.changes)) - {self.named_by}
 
 
@@ -70,6 +78,8 @@ class TypeProvider:
         self.row = row
         self.kind = row.kind
         self.named_by = row.named_by
+        # `properties` are all that a template may set. A change to one of the `immutable` ones makes the caller replace
+        # the resource. The `fixed` ones are not among these, so that `update` gets to refuse them.
         self.properties: frozenset[str] | None = row.changeable.union(row.create.properties)
         self.immutable = self.properties - row.changeable - set(row.fixed)
         self.service = Service(clients, row.service, row.renamed)
@@ -118,6 +128,7 @@ class TypeProvider:
         names = self.names(resource)
         for change in self.row.changes:
             if isinstance(change, Items):  # services refuse to delete a resource that still has items
+                # With no wanted properties, all items are removed.
                 change.bring(self.service, names, resource, {})
         # By default, the verb of the creation is replaced: `put_parameter` becomes `delete_parameter`.
         delete = self.row.delete or Call(f"delete_{self.row.create.operation.partition('_')[2]}")
@@ -154,6 +165,7 @@ class TypeProvider:
         return Made(resource.physical_id, {**resource.attributes, **dict(_filled(self.row.attributes, known))})
 
     def _undo(self, changes: tuple[Change, ...], resource: Resource, wanted: Properties) -> None:
+        """Change a resource back to the `wanted` properties. Failures are only logged, so the first error is raised."""
         for change in changes:
             try:
                 change.bring(self.service, self.names(resource), resource, wanted)
@@ -161,6 +173,7 @@ class TypeProvider:
                 logger.exception("%s %s: %s stay changed", resource.kind, resource.physical_id, change.properties)
 
     def _take_back(self, resource: Resource) -> None:
+        """Delete a resource whose creation has failed halfway. A failure is only logged, as in `_undo`."""
         try:
             self.delete(resource)
         except Exception:

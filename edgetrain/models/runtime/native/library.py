@@ -14,7 +14,7 @@ from typing import Any, Final
 
 #: Output folder of `build.py`; wheels and the functions' layer have the libraries here too.
 FOLDER: Final = Path(__file__).parent / "libraries"
-#: Python's name of a machine -> ours.
+#: The result of `platform.machine()` -> the name in a library's file name. `SYSTEMS` is the same for `sys.platform`.
 MACHINES: Final = {"x86_64": "x86_64", "amd64": "x86_64", "aarch64": "arm64", "arm64": "arm64"}
 SYSTEMS: Final = {"linux": "linux", "darwin": "macos"}
 
@@ -24,7 +24,16 @@ class LibraryOutdated(OSError):
 
 
 class Library:
-    """The functions of one build."""
+    """The functions of the best build that this processor runs.
+
+    Each attribute is the C function of the same name, whose comment in `source/` describes its arguments:
+
+    - `network_...` create a network in memory that Python provides, compute its answers, and train it.
+    - `private_...` add up clipped gradients of single examples, and apply their sum, for differential privacy.
+    - `draws_fill` and `noise_fill` write random numbers, and `sums_add` adds an update to fixed-point totals.
+    - `trees_...` are the loops of boosted trees.
+    - `threads_helped` and `network_splits` count how much work was shared between threads.
+    """
 
     def __init__(self, path: Path) -> None:
         """Load `path`.
@@ -33,11 +42,13 @@ class Library:
             OSError: it is not a library for this machine.
             LibraryOutdated: it was built from other sources.
         """
-        # The build of a wheel imports this module, and has none of Edgetrain's dependencies.
+        # This import is here because the build of a wheel imports this module, and has none of Edgetrain's
+        # dependencies.
         from edgetrain.models.runtime.native.structures import FORMAT, Description
 
         loaded = ctypes.CDLL(str(path))
-        # Only the library for x86-64 has this function. It returns the best level that the processor runs, or 0.
+        # Only the library for x86-64 has this function. It returns the best level that the processor runs: 4 with
+        # AVX-512, 3 with AVX2, or else 0.
         level = loaded.processor_level() if hasattr(loaded, "processor_level") else None
         if level == 0:
             raise OSError("this processor has no AVX2")
@@ -46,6 +57,7 @@ class Library:
         description = ctypes.POINTER(Description)
 
         def function(name: str, result: Any, *arguments: Any) -> Any:
+            """Return this level's C function, declared with the types of its result and its arguments."""
             try:
                 exported = getattr(loaded, name + suffix)
             except AttributeError as error:
@@ -113,5 +125,6 @@ def load_library() -> Library | None:
         )
         warnings.warn(words, stacklevel=2)
         return None
+    # This machine cannot run the library, and building it again would not help, so there is no warning.
     except OSError:
         return None

@@ -1,4 +1,9 @@
-"""Report layers that TensorFlow can differentiate but a program cannot compute."""
+"""Report layers that TensorFlow can differentiate but a program cannot compute.
+
+A *program* is the `.tflite` file into which TensorFlow's converter compiles a model's training, so it can use only
+LiteRT's operators. `model` is a Keras model, and an `Operation` is a node of its TensorFlow graph. `settings.py` runs
+each of the model's layers in a name scope such as `layer-3`, so an operator's name leads back to its layer.
+"""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -11,7 +16,8 @@ from edgetrain.tasks.compiler.lowering import title_of
 
 #: Prefix of the name scope for a layer's operators, followed by the layer's position in the model.
 SCOPE: Final = "layer-"
-#: The converter's message about an operator that LiteRT lacks, with its location.
+#: The converter's message about an operator that LiteRT lacks. The groups are the operator's name in the graph, which
+#: includes its scopes, and its type, such as `Erf`.
 LACKING: Final = re.compile(r"""\"([^"]*)"\]?\)+: (?:error: )?'tf\.(\w+)' op is neither""")
 # The following texts are the reasons and remedies in the errors for refused layers.
 SHAPES: Final = "LiteRT does not support it: use other layers, such as RandomRotation, RandomZoom and RandomShear"
@@ -31,7 +37,8 @@ DOUBLES: Final = (
     "A NumPy number such as np.log(10) makes a tensor float64, so convert "
     'numbers with float(...), and arrays with .astype("float32")'
 )
-#: Keras layers that no program supports, with an alternative.
+#: The class names of Keras's layers that no program supports, each with its reason and remedy. `settings.py` refuses
+#: them before any conversion.
 REFUSED: Final[Mapping[str, str]] = {
     **dict.fromkeys(("HashedCrossing", "Hashing", "IntegerLookup", "StringLookup", "TextVectorization"), WORDS),
     **dict.fromkeys(("CutMix", "MixUp", "Mosaic"), LABELS),
@@ -47,15 +54,18 @@ def unusable(layer: Any, why: str) -> LayerNotSupported:
 
 
 def lacking(model: Any, message: str) -> LayerNotSupported:
-    """Return the error for the layer whose operators the converter refused with `message`."""
+    """Return the error for a conversion that failed with `message`. It names the layer at fault, if that is known."""
     refused = LACKING.findall(message)
     # An operator inside a layer's scope is preferred, because the error can then name that layer.
     lacking_operators = [(name, kind) for name, kind in refused if SCOPE in name] or refused
     if lacking_operators:
         # The first in alphabetical order is reported, so the order of the converter's messages does not matter.
         name, kind = min(lacking_operators)
+        # The message also lists the operator with the types of its tensors, in which `f64` is float64.
         if re.search(rf"\btf\.{kind}\b.*f64>", message):
             return _of_scope(model, name, f"it computes {kind} in float64, {DOUBLES}")
+        # `MEASURE` is the program's entry point that computes the metrics which the task defines as functions.
+        # Edgetrain attaches these to the model as `own_metrics`, by name.
         if f"converting: '{signatures.MEASURE}'" in message and SCOPE not in name:
             return LayerNotSupported(
                 f"a function among the metrics {', '.join(model.own_metrics)} needs TensorFlow's {kind}, "
@@ -71,6 +81,7 @@ def of_operation(model: Any, operation: Operation, why: str) -> LayerNotSupporte
 
 
 def _of_scope(model: Any, scope: str, why: str) -> LayerNotSupported:
+    """Return the error for the layer whose scope occurs in an operator's name, or else for the whole model."""
     match = re.search(rf"\b{SCOPE}(\d+)", scope)
     if match is None:
         return LayerNotSupported(f"model {model.name!r} cannot be trained: {why}")
