@@ -150,7 +150,8 @@ MOVED: Final = {
     "edgetrain.tasks.whisper": "edgetrain.tasks.pretrained.whisper",
     "edgetrain.text": "edgetrain.common.text",
 }
-#: Packages whose modules have moved to several others. Each is empty, except for the modules that `MOVED` covers.
+#: Packages whose modules have moved to several others. Importing one gives an empty package and not an alias, even if
+#: it has a row in `MOVED`. Its modules are still found through that table.
 DISSOLVED: Final = frozenset(
     {
         "edgetrain.checks",
@@ -206,7 +207,8 @@ RENAMED: Final = {
 def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None:
     """Return today's name of a module, or None if it has not moved.
 
-    The row of the module itself applies, or else that of its nearest package. The result may have moved again.
+    The row of the module itself applies, or else that of its nearest package. If the name from that row has moved too,
+    the further moves are followed.
     """
     if name in STAYED:
         return None
@@ -277,5 +279,5 @@ class _MovedModules(MetaPathFinder, Loader):
 
 
 def accept_earlier_names(moved: Mapping[str, str] = MOVED) -> None:
-    """Let `import` and `python -m` find modules by their earlier names."""
+    """Let `import` and `python -m` find modules by their earlier names. The benchmarks pass a table of their own."""
     sys.meta_path.insert(0, _MovedModules(moved))

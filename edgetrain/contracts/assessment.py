@@ -3,6 +3,13 @@
 It has the results by class, by number and by client, next to those of a constant answer, and the model's verdict is
 worded from it. A published version keeps a shortened copy in the *lineage* of its manifest, a free dictionary of facts
 about its origin. `quality.py` has the same for detectors.
+
+The *constant answer* is a baseline that ignores the input: always the same class, or the mean of the true values. A
+*number* is one output of a regression, and a *head* one output of a model with several. *Folds* divide the clients into
+groups, each of which is tested by a model that was trained without it.
+
+Earlier releases refuse unknown fields, so `optional` and `exclude_if` leave a field out of the JSON while it has its
+default. `SINGLE_EXAMPLES` marks a field that reveals single examples, which `drop_examples` resets.
 """
 
 from collections.abc import Mapping
@@ -16,21 +23,22 @@ from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.probabilities import PROBABILITIES, THRESHOLDS, Miscalibration, Trade
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES, drop_examples
 
-#: The key in a manifest's lineage that holds an `Assessment`.
-#: Devices of earlier releases would refuse a field of the manifest.
+#: The key in a manifest's lineage that holds an `Assessment`. It is not a field of the manifest itself, because devices
+#: of earlier releases would refuse a manifest with an unknown field.
 ASSESSMENT: Final = "assessment"
 #: Who holds the test examples.
 TestedBy = Literal["cloud", "devices", "sites", "files"]
 TimelineUnit = Literal["milliseconds", "seconds", "minutes", "hours", "days"]
-#: The most classes of a confusion matrix; and the most classes or numbers in a version's lineage,
-#: which every device downloads.
+#: The most classes of a confusion matrix.
 MAX_CONFUSED_CLASSES: Final = 20
+#: The most classes or numbers in a version's lineage, which every device downloads.
 MAX_PUBLISHED_ROWS: Final = 30
 #: The most clients whose results are kept.
 MAX_LISTED_CLIENTS: Final = 100
 #: The most forecasts that are plotted over time: a week of hours.
 MAX_TIMELINE_ANSWERS: Final = 168
-#: The naive answers that every forecast has.
+#: Keys of `AnswerResults.naive` for a forecast's simplest baselines: repeating the latest reading, and repeating its
+#: latest change.
 LAST_VALUE: Final = "the last value"
 LAST_CHANGE: Final = "the last change"
 
@@ -77,6 +85,7 @@ class NumberErrors(Contract):
 class WorstExample(Contract):
     """A row of the test set with one of the model's worst answers."""
 
+    # The example's position in the test set, from 0. The true label and the model's answer follow as text.
     row: int = Field(ge=0)
     truth: str
     answer: str
@@ -87,6 +96,7 @@ class ClientResult(Contract):
 
     client: str
     examples: int = Field(ge=1)
+    # The value of `ClientResults.metric` on this client's `examples`.
     value: float
     bias: float | None = optional("If one number is predicted: the mean of answer minus true value.")
 
@@ -165,6 +175,7 @@ class AnswerResults(Contract):
         default_factory=dict,
         description="True class -> answer -> count, without zeros. Empty for more than 20 classes.",
     )
+    # For a regression: the errors of each predicted number, by its name.
     numbers: dict[str, NumberErrors] = Field(default_factory=dict)
     worst: Annotated[tuple[WorstExample, ...], SINGLE_EXAMPLES] = Field(
         default=(), description="A version's lineage leaves them out."
@@ -207,6 +218,7 @@ class Assessment(AnswerResults):
         exclude_if=lambda thresholds: not thresholds,
         description="The 30 lowest of those that have decided the classes. Missing if the most likely class has won.",
     )
+    # A `Trade` is a table for one class, with its finds and false alarms at several thresholds.
     trades: tuple[Trade, ...] = Field(
         default=(),
         exclude_if=lambda trades: not trades,
@@ -221,7 +233,10 @@ class Assessment(AnswerResults):
 
     @property
     def rare_class(self) -> str | None:
-        """Return the class that has the first table of thresholds, or else the fewest test examples, or else None."""
+        """Return the class of the first of the `trades`, or else the class with the fewest test examples.
+
+        Without trades, the result is None if all classes have equally many.
+        """
         if self.trades:
             return self.trades[0].label
         sizes = {name: counts.examples for name, counts in self.classes.items()}
@@ -265,5 +280,7 @@ class PublishedResult(Contract):
 
     metrics: dict[str, float] = Field(default_factory=dict)
     intervals: dict[str, tuple[float, float]] = Field(default_factory=dict)
+    # Whether the version was trained with differential privacy.
     is_private: bool = Field(default=False, exclude_if=lambda is_private: not is_private)
+    # Whether the metrics are those for new clients, from `Assessment.new_clients`.
     is_from_folds: bool = Field(default=False, exclude_if=lambda is_from_folds: not is_from_folds)

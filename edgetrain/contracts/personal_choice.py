@@ -2,6 +2,9 @@
 
 After a run with `personal`, each client takes a *local step*: it compares the shared model with models that it trains
 on its own examples, and keeps the best (docs/adr/0033-client-state.md).
+
+The *shared model* is the run's global model. `--personal` is the option that sets `personal`, and Ditto is a strategy
+that instead trains a model for each client during the rounds.
 """
 
 from collections.abc import Mapping
@@ -24,6 +27,7 @@ KEPT_REASONS: Final[Mapping[KeptReason, str]] = {
 
 def find_personal_obstacle(spec: TaskSpec) -> str | None:
     """Return why a task cannot have personal models, as a sentence for the user, or None if it can."""
+    # A trainer is a task's own training code, which replaces a compiled Keras model.
     if spec.trainer is not None:
         return f"task {spec.task} has its own trainer, and --personal is for Keras models and trees: leave it out"
     if spec.kind == "detection":

@@ -1,4 +1,8 @@
-"""The *terms* of a round: everything that a client must know to make its update, which is checked against them."""
+"""The *terms* of a round: everything that a client must know to make its update, which is checked against them.
+
+Clients of earlier releases refuse unknown fields. So `optional` and `exclude_if` leave a field out of the JSON while it
+has its default, and a new field has to do the same. The *spec* is the task's description in `task.json`.
+"""
 
 from typing import Any
 
@@ -24,6 +28,7 @@ class RoundTerms(Contract):
     run_id: Identifier
     round: RoundNumber
     task: Identifier
+    # How the client trains, such as its epochs and its batch size.
     settings: ClientSettings
     number_format: NumberFormat = Field(
         description="Fixed-point format of the round. No number of an update may exceed `max_abs_delta` in magnitude."
@@ -68,4 +73,5 @@ class RoundTerms(Contract):
 
     def terms(self) -> dict[str, Any]:
         """Return the fields of `RoundTerms`, for a message that includes them."""
+        # `self` may be a subclass with further fields, which are left out.
         return {name: getattr(self, name) for name in RoundTerms.model_fields}

@@ -9,6 +9,9 @@ Its arguments are:
 1. the inherited descriptor of a pipe whose other end stays open as long as the parent process lives;
 2. the folder that corresponds to /opt in Lambda;
 3. only for a fork server (`localcloud.functions.forking`), the descriptor of the socket for its orders.
+
+A *fork server* imports common modules once, and then starts each function's process as a fork of itself, which is
+faster than a new interpreter. An *order* is a request to it, and a *lifeline* is a pipe like that of argument 1.
 """
 
 import contextlib
@@ -29,15 +32,18 @@ import sys
 import types
 from typing import Any
 
-#: Linux's F_SETSIG, which the `fcntl` module lacks.
+#: Linux's command for choosing the signal of a descriptor. Python's `fcntl` module does not have it on other systems.
 F_SETSIG = 10
 #: Environment variable with the modules that a fork server imports in advance, if they are installed.
 PRELOADED = "LOCALCLOUD_PRELOADED"
-#: Environment variable with the size of the function's temporary storage.
+#: Environment variable with the size of the function's temporary storage. This variable and `PRELOADED` are removed
+#: when they are read, so that the function does not see them.
 STORAGE_MB = "LOCALCLOUD_STORAGE_MB"
 # The size of the buffer for one order or answer. An order has all of a function's environment variables.
 ORDER_BYTES = 2**17
+#: Lambda's limit for file descriptors.
 OPEN_FILES = 1024
+#: The flags of `open` that may change a file.
 WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 #: Returns freed memory to the system. Only glibc has this function.
 TRIM = getattr(ctypes.CDLL(None), "malloc_trim", lambda _padding: None)
@@ -113,6 +119,7 @@ def report_own_storage(folder: str, megabytes: int) -> None:
     of_machine = os.statvfs
 
     def statvfs(path: str | int) -> os.statvfs_result:
+        # Importing pathlib at the top would slow every cold start.
         from pathlib import Path
 
         disk = of_machine(path)
@@ -147,6 +154,8 @@ def serve_function() -> None:
 
     # The function's code takes the place of the runtime's folder, which was first only for the imports above.
     sys.path[0] = os.environ["LAMBDA_TASK_ROOT"]
+    # This value is set only now, because `find_layers` takes any PYTHONPATH for the function's own. The runtime client
+    # reads the handler's name from the arguments.
     os.environ.setdefault("PYTHONPATH", os.environ["LAMBDA_RUNTIME_DIR"])
     sys.argv[1:] = [os.environ["_HANDLER"]]
     config = LambdaConfigProvider(sys.argv)
@@ -156,7 +165,8 @@ def serve_function() -> None:
 def preload() -> list[str]:
     """Import the modules that forks share.
 
-    Return the top-level names of all modules that were looked for, found or not.
+    Return the top-level names of all modules that were looked for, found or not. A function can use this server only if
+    its layers have the same files for these names.
     """
     sought = set(sys.modules)
     # An import hook that records each name and finds nothing, so that the usual import follows.
@@ -167,6 +177,7 @@ def preload() -> list[str]:
         with contextlib.suppress(Exception):  # the function that imports it will report the error
             importlib.import_module(name)
     sys.meta_path.remove(recorder)
+    # Later collections skip all objects so far, and so do not write to the pages that forks share.
     gc.freeze()
     gc.enable()
     TRIM(0)
@@ -182,6 +193,7 @@ def serve_forks(orders: socket.socket) -> str:
     sought = preload()
     while True:
         message, descriptors, _, _ = socket.recv_fds(orders, ORDER_BYTES, 2)
+        # The cloud has closed the socket.
         if not message:
             os._exit(0)
         order = json.loads(message)
@@ -226,7 +238,10 @@ def become(variables: dict[str, str], opt: str, pipe: int, output: int) -> None:
 
 
 def brings_its_own(names: list[str]) -> bool:
-    """Return whether a package's top-level `names` shadow an imported module, or include shared libraries."""
+    """Return whether a package's top-level `names` shadow an imported module, or include shared libraries.
+
+    The function's folder and its `lib` are on LD_LIBRARY_PATH, which takes effect only when a program starts.
+    """
     imported = {name.partition(".")[0] for name in sys.modules}
     return any(name == "lib" or ".so" in name or name.partition(".")[0] in imported for name in names)
 
@@ -235,7 +250,9 @@ def main() -> None:
     """Run as a function's process or as a fork server."""
     pipe, opt, *orders = sys.argv[1:]
     die_with_parent(int(pipe))
-    importlib.import_module("simplejson")  # the runtime client's, and not a layer's: forks share it
+    # The runtime client needs simplejson. It is imported before the layers are on the path, so that the runtime's
+    # version is used, and forks share it.
+    importlib.import_module("simplejson")
     without_layers = list(sys.path)
     keep_packages_read_only(opt)
     find_layers(opt)

@@ -3,6 +3,10 @@
 Each endpoint in service has a `Fleet` of containers. An update starts a second fleet in a thread, switches to it once
 all its containers answer `/ping`, and then drains the old one. Clients follow the progress in moto's record of the
 endpoint, as they would on AWS.
+
+To *drain* a fleet is to wait for its current requests, and then stop it. A `Variant` is the only production variant of
+an endpoint's configuration, with its image and its model. Its `size` is the number of containers, and `most` a
+serverless endpoint's limit of concurrent requests.
 """
 
 import logging
@@ -67,6 +71,16 @@ class Endpoints:
         endpoint_url: str,
         start: StartsProgram = Container,
     ) -> None:
+        """Begin without any endpoints.
+
+        Args:
+            services: The cloud's other services that containers need, including the logs.
+            images: The container images in ECR.
+            read_object: Reads an object from S3, such as a model's data.
+            scratch: The folder in which each fleet gets a temporary folder.
+            endpoint_url: The URL at which containers reach the cloud's AWS APIs.
+            start: Starts one container.
+        """
         self._start_container = start
         self._services = services
         self._images = images
@@ -85,7 +99,8 @@ class Endpoints:
     def bring(self, name: str, config_name: str, config: Mapping[str, Any], variant: Variant) -> None:
         """Start containers for the endpoint, in a thread, from the configuration's variant.
 
-        Its record already says Creating or Updating.
+        The caller has set the endpoint's record to Creating or Updating. The record gets `config_name` and `config`
+        only when the new containers are in service.
 
         The previous containers answer until the new ones are in service, and remain if the new ones fail.
         """
@@ -102,7 +117,7 @@ class Endpoints:
             self._in_thread(served.fleet.drain)
 
     def wait(self) -> None:
-        """Wait until all starting endpoints are in service or have failed."""
+        """Wait until all starting endpoints are in service or have failed, and draining fleets have stopped."""
         with self._lock:
             threads = list(self._threads)
         for thread in threads:
@@ -155,6 +170,7 @@ class Endpoints:
         self._logs.close()
 
     def _bring(self, name: str, config_name: str, config: Mapping[str, Any], variant: Variant) -> None:
+        """Start a fleet, switch to it once it is ready, and drain the old one. This runs in the thread of `bring`."""
         record = records.find_endpoint(name)
         # `SageMakerApi` has set it to Creating or Updating, which decides the status after a failure.
         previous_status = record.endpoint_status
@@ -193,6 +209,8 @@ class Endpoints:
             CannotServe: the variant cannot be started.
         """
         self._scratch.mkdir(parents=True, exist_ok=True)
+        # The beginning of the endpoint's name only makes the folder recognisable. The fleet deletes the folder `after`
+        # it has stopped.
         scratch = Path(tempfile.mkdtemp(dir=self._scratch, prefix=f"{name[:32]}-"))
         try:
             program = make_program(
@@ -228,6 +246,8 @@ class Endpoints:
         self._logs.write(log_group(name), stream, events)
 
     def _in_thread(self, do: Callable[[], None]) -> None:
+        """Run `do` in a thread that `wait` and `close` join. Its errors are only logged."""
+
         def run() -> None:
             try:
                 do()

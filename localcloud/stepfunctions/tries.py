@@ -1,4 +1,10 @@
-"""Apply the Retry and Catch fields to a failed state."""
+"""Apply the Retry and Catch fields to a failed state.
+
+A *retrier* is an entry of Retry, and a *catcher* one of Catch. A `Step` is a state that an execution has entered, with
+its unprocessed input in `raw`; `Working` is a state that can have these fields. The step's `lane` is the part of the
+history to which its events go, with `notes` that are saved for a restart. `around` has the engine's clock, random
+numbers and `wait`, which takes a future or None, and a timeout in seconds.
+"""
 
 from collections.abc import Awaitable, Callable
 
@@ -39,7 +45,8 @@ async def with_tries(
 ) -> tuple[Document, str | None]:
     """Run attempts, and return the output and the next state: `Next`, or a catcher's if every attempt failed.
 
-    `failed_event` is the type of the event that is added when no attempt remains.
+    `failed_event` is the type of the event that is added when no attempt remains, such as `MapStateFailed`. It is not
+    added for `States.Runtime`, which ends the execution at once.
 
     Raises:
         StateFailed: every attempt failed, and no catcher matches the error.
@@ -55,6 +62,7 @@ async def with_tries(
     while True:
         step.context = with_retry_count(step, sum(used))
         try:
+            # This turns an error in evaluating a path or a template into a `StateFailed` that names the state.
             with step.explained():
                 return await attempt(), state.next
         except StateFailed as failure:
@@ -90,6 +98,7 @@ def _delay(step: Step[Working], retriers: tuple[Retrier, ...], used: list[int], 
 
 
 def _backoff_seconds(retrier: Retrier, times: int, longest: float) -> float:
+    """Return the delay after `times` earlier retries: the first `interval`, multiplied by `rate` for each of them."""
     try:
         return min(retrier.interval * retrier.rate**times, longest)
     except OverflowError:
@@ -97,12 +106,14 @@ def _backoff_seconds(retrier: Retrier, times: int, longest: float) -> float:
 
 
 def _caught(step: Step[Working], failure: StateFailed) -> tuple[Document, str | None]:
+    """Return the output and the next state of the first catcher that matches, or raise the failure again."""
     state = step.state
     for catcher in state.catchers:
         if matches(catcher.errors, failure.error):
             # An error that has a name but no cause gets an empty cause instead of null.
             cause = "" if failure.cause is None and failure.error is not None else failure.cause
             output = {"Error": failure.error, "Cause": cause}
+            # A ResultPath of null drops the error. Any other puts it into the input, whose size is then `checked`.
             if catcher.result_path is None:
                 return step.raw, catcher.next
             return step.checked(Document(catcher.result_path.put(step.raw.value, output))), catcher.next

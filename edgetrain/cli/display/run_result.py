@@ -2,6 +2,11 @@
 
 `show_result` prints all of it after a run was followed. `edgetrain runs show` and `edgetrain simulate` use single
 sentences. A function that returns None has nothing to say about this run.
+
+`document` is the run as `--json` prints it: its `input`, its finished `rounds` and its published `model`. A model's
+`verdict` says how good it is, and its `promotion` whether it became the live version. `console.result` prints a result,
+and `console.note` a remark. Every start of the command line imports this module, so other packages are imported only
+inside the functions that need them.
 """
 
 from typing import TYPE_CHECKING
@@ -16,12 +21,13 @@ if TYPE_CHECKING:
 
 
 def show_result(document: "RunDocument | None", *, as_json: bool) -> None:
-    """Print the result of a successful run."""
+    """Print the result of a successful run. Nothing is printed without a document, as when the run was not found."""
     if document is None:
         return
     if as_json:
         console.emit(document)
         return
+    # A run without rounds only measures a version, and publishes no model.
     if document.evaluation is not None:
         show_evaluation(document.evaluation)
         return
@@ -40,6 +46,7 @@ def show_result(document: "RunDocument | None", *, as_json: bool) -> None:
     if (promotion := model.promotion) is not None:
         console.result(promotion.words(model.version))
         already_printed = () if model.verdict is None else model.verdict.sentences()
+        # `audience` says who can query a live version that comes from sites or from a private run.
         for remark in filter(None, (promotion.warning, promotion.audience)):
             if remark not in already_printed:
                 console.note(remark)
@@ -49,7 +56,8 @@ def show_result(document: "RunDocument | None", *, as_json: bool) -> None:
     console.note(f"Download the model with `edgetrain models download {model.task} --version {model.version}`.")
     # A learner, such as boosted trees, reports its settings in the same field as a task's own trainer does.
     has_trainer = document.trainer_settings is not None and "learner" not in document.trainer_settings
-    # A trainer's version needs its file, and one that has lost a comparison is not recommended.
+    # A roll-out is not suggested for a trainer's version, which needs the trainer's file, nor for a version whose
+    # promotion was refused.
     if document.input.devices and not has_trainer and (promotion is None or promotion.is_promoted):
         console.note(f"Next: `edgetrain models rollout {model.task} {model.version}`")
 
@@ -64,10 +72,13 @@ def closing_words(document: "RunDocument", *, is_simulated: bool = False) -> str
     if count < document.input.rounds:
         # If the model's record does not say why the run ended early, the input and the last metrics show it.
         target = document.input.target
+        # Sites and devices measure a model one round later, so the round before the last may have reached it.
         reached = target is not None and any(target.reached_by(round_.metrics) for round_ in document.rounds[-2:])
         has_budget = document.input.budget_dollars is not None
         why = "another round would exceed the budget" if has_budget and not reached else "target reached"
         rounds += f" of {document.input.rounds} ({document.model.stopped_because or why})"
+    # The deviation is that of the noise which sites have added to the metrics. `client_means` names the metrics that
+    # are only means of the clients' own values.
     deviation = document.rounds[-1].metrics_deviation if count else None
     scored = scores.listed(document.model.metrics or {}, deviation, document.model.client_means or ())
     if (verdict := document.model.verdict) is not None and (new := verdict.new_clients) is not None:
@@ -90,6 +101,7 @@ def measured_words(document: "RunDocument") -> str | None:
     Returns None if the metrics are not those of devices, as with a test set in the cloud.
     """
     last = document.rounds[-1] if document.rounds else None
+    # `reported` is what sites or devices have measured, whereas `metrics` may also come from the cloud's test set.
     if last is None or last.reported is None:
         return None
     if not last.metrics:
@@ -135,6 +147,7 @@ def describe_capped_updates(document: "RunDocument") -> str | None:
     """Return a sentence if `max_device_examples` has capped the weight of a device in the last round."""
     cap = document.input.max_device_examples
     updates = document.rounds[-1].updates if document.rounds else ()
+    # A device with more examples counts with exactly the cap, so equality is the only sign of it.
     if not any(update.kind == "device" and update.num_examples == cap for update in updates):
         return None
     return f"A device counts for at most {cap:,} examples (use --max-device-examples to change it)."
@@ -187,14 +200,16 @@ def spent_privacy(document: "RunDocument") -> str | None:
     if document.input.example_privacy is not None and document.rounds:
         epsilon = document.rounds[-1].example_epsilon
         delta = document.input.example_privacy.delta
+        # `DECLARED` is the condition of a trainer that adds the noise itself, whose epsilon rests on its own statement.
         return describe_example_epsilon(epsilon, delta, is_declared=DECLARED in document.privacy)
     settings = document.input.privacy
     if settings is None or not document.rounds:
         return None
     last = document.rounds[-1]
     if last.privacy_loss is None:
-        # The condition "counts" is broken for runs of earlier releases, which have only the run's own epsilon. For any
-        # other run, a missing loss means that no epsilon holds.
+        # `document.privacy` lists the conditions on which the epsilon rests. The one named "counts" is broken for runs
+        # of earlier releases, which have only the run's own epsilon. For any other run, a missing loss means that no
+        # epsilon holds.
         is_earlier = any(condition.name == "counts" and condition.state != "holds" for condition in document.privacy)
         return f"epsilon {last.epsilon or 0:.3g} at delta {settings.delta:g}" if is_earlier else "no epsilon"
     description = describe_privacy_loss(last.privacy_loss)

@@ -45,14 +45,16 @@ class ContainerImage:
             file=DOCKERFILE,
             target=target,
             build_args=dict(arguments) or None,
+            # The image is for x86-64, whichever processor builds it.
             platform=ecr_assets.Platform.LINUX_AMD64,
+            # This makes the builder write Docker's media types instead of OCI's.
             outputs=choose_build_outputs(),
         )
         return cls(uri=asset.image_uri, repository_arn=asset.repository.repository_arn)
 
     @classmethod
     def from_uri(cls, scope: Construct, uri: str) -> Self:
-        """Use an existing image. `uri` matches `IMAGE_URI`."""
+        """Use an existing image. The caller has checked that `uri` matches `IMAGE_URI`."""
         parts = IMAGE_URI.fullmatch(uri)
         assert parts is not None, "the settings are checked before"  # noqa: S101
         arn = Stack.of(scope).format_arn(

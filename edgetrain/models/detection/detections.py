@@ -2,6 +2,9 @@
 
 Decoding scores each anchor, turns the confident ones into boxes (`boxes.py`), and keeps the best of those that overlap
 (`suppression.py`). The web app has the same steps in TypeScript, and golden vectors keep both equal (ADR 10).
+
+An *anchor* is a fixed reference box. For each one, a detector returns a logit for each class, and four numbers that
+encode a box relative to it. The *spec* is the version's `detector.json`, whose `decoder` names these two outputs.
 """
 
 from collections.abc import Mapping
@@ -16,8 +19,8 @@ from edgetrain.errors import ModelDiverged
 from edgetrain.models.detection.boxes import best_classes, compute_scores, decode_boxes
 from edgetrain.models.detection.suppression import MAX_AVERAGED_CELLS, MIN_AVERAGED_SCORE, average_boxes, suppress
 
-#: Digits after the decimal point: a ten thousandth of a pixel in the largest image,
-#: and free of differences between CPUs.
+#: Digits after the decimal point. The last one is less than a hundredth of a pixel in the largest image, and further
+#: ones may differ between processors.
 DIGITS = 6
 
 
@@ -52,7 +55,11 @@ def detections_of(
     """Convert the model's raw outputs, by name and without their batch dimension, into detections, best first.
 
     Each anchor contributes its most likely class if that scores at least `min_score`.
-    Boxes outside the image are dropped. `min_score` and `max_detections` default to the spec's values.
+    Boxes are clipped to the image, and dropped if nothing remains. `min_score` and `max_detections` default to the
+    spec's values. `anchors` is [anchors, 4], and both outputs have a row for each anchor.
+
+    If the spec has `average_iou`, each kept box is replaced by a weighted average of the boxes that overlap it by more
+    than that.
 
     Raises:
         ModelDiverged: an output is not a finite number.
@@ -68,6 +75,7 @@ def detections_of(
     else:
         # Boxes below the threshold are never reported, but take part in the averages.
         candidates = np.flatnonzero(scores >= min(threshold, MIN_AVERAGED_SCORE))
+        # A weak detector has thousands of these, so only the best ones are decoded.
         candidates = candidates[np.argsort(-scores[candidates], kind="stable")[:MAX_AVERAGED_CELLS]]
     # From here on, the arrays have only the candidates, and `eligible` and `kept` are positions among these.
     boxes = decode_boxes(encodings[candidates], anchors[candidates], spec.decoder)

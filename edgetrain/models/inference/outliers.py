@@ -3,7 +3,10 @@
 Each number of the input gets a *fence*: a lower and an upper bound, from its mean, its standard deviation and its range
 in the version's reference (the histograms of its test examples). `counting.Monitor` applies the fences.
 
-web/src/prediction/outliers.ts has the same rule and words.
+A number of the input is a table's column, or a *summary*: one figure for a whole example, such as the mean of a channel
+in a window of a *log* (readings over time). A summary's name begins with its kind, such as `MEAN_OF`.
+
+web/src/prediction/outliers.ts has the same rule and words, so a change here has to be made there too.
 """
 
 import math
@@ -27,7 +30,7 @@ from edgetrain.contracts.drift import (
 )
 from edgetrain.federated.fleet.histograms import compute_span
 
-#: The standard deviations around the mean that a note names, if it knows no range.
+#: If no range is known, a note shows the values within this many standard deviations of the mean as the usual ones.
 USUAL_DEVIATIONS: Final = 3
 #: A sensor's magnitude may leave its range by this factor. Common units differ by more: g and m/s² by 9.81.
 MAX_MAGNITUDE_FACTOR: Final = 3
@@ -42,7 +45,10 @@ class Fence(NamedTuple):
 
 
 class Outliers(NamedTuple):
-    """The `rows` whose column or summary `name` is far outside the training data, and where the `first` is."""
+    """The outliers of the column or summary `name`.
+
+    `remark` is that of its fence, `rows` is their number, and `first` names the first one, such as "window 3".
+    """
 
     name: str
     remark: str
@@ -62,13 +68,16 @@ def compute_ranges(counts: Counts) -> dict[str, tuple[float, float]]:
     """
     ranges = {}
     for histogram in counts.histograms:
+        # The other histograms do not count the input's values, but for example answers or gaps.
         if histogram.subject not in INPUT_SUBJECTS:
             continue
-        if histogram.bins and histogram.scale is None:  # a constant
+        # `scale` is the number's standard deviation. Without one it is a constant, whose value is the `centre`.
+        if histogram.bins and histogram.scale is None:
             ranges[histogram.name] = round_outwards(histogram.centre, histogram.centre)
         elif histogram.bins:
             ranges[histogram.name] = round_outwards(*compute_span(histogram))
-        # A column of zeros and ones is counted in categories. `RARE` stands for those that were too rare to be named.
+        # A column of zeros and ones is counted in the categories `FLAGS`. `UNKNOWN` stands for values that the task
+        # does not know, and `RARE` for those that were too rare to be named. A column of words gets no range.
         elif histogram.categories.keys() <= {*FLAGS, UNKNOWN, RARE}:
             ranges[histogram.name] = (0.0, 1.0)
     return ranges
@@ -77,7 +86,8 @@ def compute_ranges(counts: Counts) -> dict[str, tuple[float, float]]:
 def renew_ranges(reference: Reference) -> Reference:
     """Return a reference with the ranges of its histograms.
 
-    Earlier releases stored each column's smallest and largest value there.
+    Earlier releases stored each column's smallest and largest value as its range. These are values of single examples,
+    so stored references are rewritten with this function.
     """
     return Reference(counts=reference.counts, ranges=compute_ranges(reference.counts))
 
@@ -100,6 +110,7 @@ def build_fence(
     remark = f"{shortened(name)} is far outside"
     if known is not None:
         low, high = known
+        # "Well outside" is further than half the range's width from it.
         margin = (high - low) / 2
         # Without a deviation, the range is taken to be its middle plus or minus two deviations.
         if deviation is None:
@@ -119,8 +130,9 @@ def build_fence(
 
 
 def build_log_fence(name: str, mean: float, deviation: float | None, known: tuple[float, float] | None) -> Fence:
-    """Do the same as `build_fence` for a summary of a log, with closer bounds where another unit or sign shows."""
-    if name.startswith(RELATIVE_STEP_OF):  # from -1 to 1, all of which is plausible
+    """Do the same as `build_fence` for a summary of a log, with closer bounds that detect a wrong unit or sign."""
+    # A forecast's relative step is from -1 to 1, and all of these values are plausible.
+    if name.startswith(RELATIVE_STEP_OF):
         return Fence()
     if known is None:
         return build_fence(name, mean, deviation, known)
@@ -133,7 +145,8 @@ def build_log_fence(name: str, mean: float, deviation: float | None, known: tupl
     if not name.startswith(MEAN_OF) or abs(mean) <= (deviation or 0):
         return build_fence(name, mean, deviation, known)
     fence = build_fence(name, mean, deviation, known, "; check the unit and the sign")
-    # The mean is clearly on one side of zero, so a value well on the other side suggests a flipped sign.
+    # The mean is more than a deviation from zero, so a value beyond half of it on the other side suggests a flipped
+    # sign. The bound moves in to that point, but never into the known range.
     if mean > 0:
         return Fence(max(fence.low, min(low, -mean / 2)), fence.high, fence.remark)
     return Fence(fence.low, min(fence.high, max(high, -mean / 2)), fence.remark)

@@ -2,6 +2,10 @@
 
 `read_outputs` joins the outputs of all stacks into one mapping, which is called `flat` in this package. `Outputs` has
 the usual ones as fields. A missing output means that its stack is not deployed, and `require` says how to deploy it.
+
+A connection may instead name the user's own stack, which contains the construct `edgetrain.cdk.FederatedTraining`. Only
+that stack is then read. `prefix_of` returns the optional prefix of the application's stack names, from the environment,
+with which one account can hold several deployments.
 """
 
 import re
@@ -33,18 +37,19 @@ STACKS = (
     "EdgetrainEdge",
     "EdgetrainObservability",
 )
-#: The stack that brings the main path with it: rounds, endpoints, the API and the web app.
+#: The stack that `edgetrain deploy` deploys by default. With the stacks that it depends on, it provides rounds,
+#: endpoints, the API and the web app.
 MAIN_STACK = "EdgetrainEdge"
 #: Stacks that a first deployment leaves out -> what they add.
 LATER_STACKS = {"EdgetrainCentral": "central training", "EdgetrainObservability": "alarms and a dashboard"}
 #: The stack of the mask keeper, which is only deployed if a setting asks for it, after the user pool.
 MASK_KEEPER = "EdgetrainMaskKeeper"
-#: Outputs that the CDK adds for references between the stacks.
+#: Prefixes of the outputs that the CDK adds for references between the stacks.
 BETWEEN_STACKS = ("ExportsOutput", "PublishOutput")
 #: Suffix of the outputs for endpoints, such as `ObjectsEndpoint`.
 ENDPOINT = "Endpoint"
 
-#: Outputs of the required stacks.
+#: The outputs that every deployment has: its storage, and the state machine of federated runs.
 ALWAYS = ("DataBucket", "RunsBucket", "ModelsBucket", "LedgerTable", "StateMachineArn")
 #: Outputs of EdgetrainIdentity and EdgetrainEdge.
 OPTIONAL = (
@@ -75,12 +80,14 @@ class Outputs:
     web_url: str | None = None
     web_bucket: str | None = None
     distribution_id: str | None = None
-    #: Of the functions. Deployments of earlier versions do not name it.
+    #: The processor architecture of the Lambda functions. Deployments of earlier releases lack this output, and get the
+    #: default.
     architecture: Architecture = "x86_64"
     endpoints: Mapping[str, str] = field(default_factory=dict)
     #: Serves the tasks that are not in `endpoints`. Deployments of earlier versions do not have it.
     shared_endpoint: str | None = None
-    #: Of the functions. Deployments of earlier versions do not name it, and check no run against it.
+    #: The memory of the Lambda functions for clients and for the server. It is None for deployments of earlier
+    #: releases, which lack these outputs and check no run against it.
     memory: FunctionMemory | None = None
 
     @classmethod
@@ -123,6 +130,7 @@ def parse_endpoints(flat: Mapping[str, str]) -> dict[str, str]:
 
 def parse_recorded_settings(flat: Mapping[str, str]) -> dict[str, str]:
     """Return name -> value for the settings of the last deployment; none if it has not recorded them."""
+    # Each setting is one output, whose value has the form `NAME=VALUE`.
     return dict(text.split("=", 1) for name, text in flat.items() if name.startswith(SETTING_OUTPUT) and "=" in text)
 
 
@@ -148,6 +156,7 @@ def not_deployed(
     With the connection that the outputs came from, the message names its account and region.
     """
     where = "this cloud" if connection is None else connection.place()
+    # Central training has a stack that the default deployment leaves out, so its remedy names that stack.
     stack = "EdgetrainCentral" if list(missing) == ["CentralTrainingArn"] else MAIN_STACK
     return NotDeployed(
         f"{what} not deployed in {where} (no {', '.join(missing)})",
@@ -229,6 +238,7 @@ def stack_outputs(connection: "Connection", name: str) -> dict[str, str]:
 
 
 def _stacks(cloudformation: "CloudFormationClient", names: Sequence[str]) -> "Iterator[StackTypeDef]":
+    """Yield the descriptions of those of the named stacks that exist."""
     try:
         for name in names:
             yield from _describe(cloudformation, name)
@@ -242,6 +252,7 @@ def _describe(cloudformation: "CloudFormationClient", name: str) -> "list[StackT
     try:
         return cloudformation.describe_stacks(StackName=name)["Stacks"]
     except ClientError as error:
-        if code_of(error) != "ValidationError":  # the stack does not exist
+        # CloudFormation reports a stack that does not exist as a ValidationError.
+        if code_of(error) != "ValidationError":
             raise
         return []

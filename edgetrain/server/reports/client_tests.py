@@ -3,6 +3,10 @@
 A model that is good on average can be bad for some clients. The section ranks the clients by the published model's
 result on their own test examples. If clients were measured after each round, it also charts the spread of their
 results, for the global model and for their personal models.
+
+A round's `spread` has a `MetricSpread` for each metric of the global model: its mean, percentiles and worst value over
+the clients. `personal_spread` has the same for the models that clients keep for themselves. The parts of the section
+are HTML; `element` flattens lists of them and skips None. A table's `numbers` are the columns to align right.
 """
 
 from collections.abc import Sequence
@@ -20,10 +24,12 @@ from edgetrain.server.reports.markup import Markup, element, folded, table
 from edgetrain.server.reports.sections import MAX_ROUNDS, section, shown_of
 
 TITLE: Final = "Results by client"
-#: The clients that are shown without being asked for.
+#: The number of weakest clients in the open table. The others are in a folded one, which the reader can open.
 FIRST_CLIENTS: Final = 10
-#: Below this, a client's result is uncertain.
+#: With fewer test examples, a client's result is called uncertain.
 MIN_EXAMPLES: Final = 10
+#: A report that a run stores may omit the ranking, so that it can be kept when a client's data are erased. This text is
+#: then followed by the command for a full report.
 WITHHELD: Final = (
     "A stored report does not rank the clients. The run's page in the console does, and so does this report:"
 )
@@ -55,6 +61,7 @@ def results_by_client(
 
 
 def _describe_ranking(results: ClientResults) -> list[object]:
+    """Build a sentence on the clients' results, and the tables of the weakest ones."""
     low, middle, high = (numbers.metric(results.metric, value) for value in (results.p10, results.p50, results.p90))
     lead = (
         f"On their own test examples, the {results.clients:,} clients have a median "
@@ -66,6 +73,7 @@ def _describe_ranking(results: ClientResults) -> list[object]:
         lead += f" Eight of ten are between {low} and {high}."
     if any(result.examples < MIN_EXAMPLES for result in first):
         lead += f" A result on fewer than {MIN_EXAMPLES} examples is uncertain."
+    # `weakest` has a limited length, so its rest is either all other clients or only the next ones.
     others = (
         f"The {'other' if len(results.weakest) == results.clients else 'next'} {numbers.counted(len(rest), 'client')}"
     )
@@ -77,14 +85,17 @@ def _describe_ranking(results: ClientResults) -> list[object]:
 
 
 def _tabulate_clients(caption: str, results: ClientResults, clients: Sequence[ClientResult]) -> Markup:
+    """Build a table of some `clients` of the ranking, with bars on one scale for the whole ranking."""
     largest = max(result.value for result in results.weakest)
     # An error has no upper limit, so the largest one fills its bar. Other metrics fill theirs at 1.
     full_bar = largest if metric_of(results.metric).is_error and largest > 0 else max(largest, 1)
+    # The bias is the mean of answer minus true value. It exists only if the model predicts one number.
     has_bias = clients[0].bias is not None
     rows = [
         [
             result.client,
             f"{result.examples:,}",
+            # A negative value gets an empty bar.
             [numbers.metric(results.metric, result.value), draw_shares([max(result.value, 0) / full_bar])],
             *([numbers.plain(result.bias)] if has_bias else []),
         ]
@@ -116,6 +127,7 @@ def _describe_rounds(measured: Sequence[RoundFacts]) -> list[object]:
         "worst",
         "worst client",
     ]
+    # A spread's `clients` leaves out those for which its metric is `undefined`, so the sum is all measured clients.
     clients = numbers.counted(max(spread.clients + spread.undefined for spread in last.spread.values()), "client")
     return [
         element(
@@ -137,6 +149,7 @@ def _describe_rounds(measured: Sequence[RoundFacts]) -> list[object]:
 
 
 def _spread_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
+    """Describe the chart of one metric of the global model: its median, its worst client and a band, by round."""
     spreads = [(round_.number, round_.spread[name]) for round_ in rounds if name in round_.spread]
     _, last = spreads[-1]
     return Chart(
@@ -158,6 +171,7 @@ def _spread_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
 
 
 def _personal_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
+    """Describe the chart that compares one metric's mean for the clients' own models and for the global one."""
     personal = [
         (round_.number, round_.personal_spread[name].mean) for round_ in rounds if name in round_.personal_spread
     ]
@@ -175,6 +189,7 @@ def _personal_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
 
 
 def _rows(name: str, round_: RoundFacts) -> list[list[object]]:
+    """Return a metric's rows for a round's table: one for the global model, after one for any personal models."""
     if name not in round_.personal_spread:
         return [_spread_row(name, round_.spread[name])]
     return [
@@ -190,6 +205,7 @@ def _spread_row(name: str, spread: MetricSpread, whose: str = "") -> list[object
 
 
 def _spread_table(name: str, rounds: Sequence[RoundFacts]) -> Markup:
+    """Build the table with the numbers of `_spread_chart`. A long run shows only evenly spaced rounds."""
     columns = ["round", "10th percentile", "median", "90th percentile", "worst", "worst client"]
     rows = [
         [

@@ -2,6 +2,9 @@
 
 Stored examples are arrays of numbers. They are turned back into what the user knows: an image, a row of a table with
 its column names, or a text. Anything else is shown as its first few numbers.
+
+`index` lists a data set's files, and `spec` is the task's `task.json`, if that is known. A `ShownInput` is the bytes of
+a PNG, or texts by their names.
 """
 
 from math import prod
@@ -22,9 +25,9 @@ from edgetrain.server.reports.png import png
 from edgetrain.server.reports.seen_images import ShownInput
 from edgetrain.storage.base import ObjectStore
 
-#: Larger images are embedded at half their size, or less.
+#: The longest side of an embedded image. A larger image is reduced by a whole factor.
 MAX_PIXELS: Final = 400
-#: An array with a shorter side is not an image.
+#: An array with a shorter side is not taken for an image, unless its type is uint8.
 MIN_PIXELS: Final = 8
 #: The most numbers that are shown of an input whose columns have no names.
 MAX_NUMBERS: Final = 12
@@ -38,8 +41,10 @@ def read_inputs(
 ) -> dict[int, ShownInput]:
     """Return the inputs of a model's worst examples by their rows; none if the file is missing or has other content.
 
-    Only the bytes of those rows are read, and not the whole file.
+    `results` are those of a federated run or of a central training. Only the bytes of those rows are read, and not the
+    whole file.
     """
+    # A classifier or a regression has an `Assessment`, which lists its worst rows. A detector's are in `pictures`.
     worst = results.quality.worst if isinstance(results.quality, Assessment) else results.pictures
     file = index.test if results.images_of == "test" else index.validation
     stored = store.find(file.key) if worst and file is not None else None
@@ -78,6 +83,7 @@ def describe_input(example: Array, index: DataIndex, spec: TaskSpec | None) -> S
         return png(_reduced(pixels))
     if TABLE_COLUMNS in preprocessing and (columns := Columns.of_json(preprocessing[TABLE_COLUMNS])).width == len(flat):
         return decode_row(columns, flat)
+    # The import's names are used only if every number has a name of its own that is not empty.
     if spec is not None and len({*index.columns} - {""}) == len(flat):
         return decode_row(Columns(*map(Number, index.columns)), flat)
     if isinstance(alphabet := preprocessing.get("characters"), str) and 0 <= flat.min() <= flat.max() < len(alphabet):
@@ -89,7 +95,7 @@ def describe_input(example: Array, index: DataIndex, spec: TaskSpec | None) -> S
 def _find_pixels(example: Array, *, is_drawing: bool) -> npt.NDArray[np.uint8] | None:
     """Return an image in red, green and blue, or None for other examples.
 
-    Numbers other than bytes get the full contrast.
+    Values of another type than uint8 are stretched, so that the smallest is black and the largest is white.
     """
     image = np.atleast_3d(example) if is_drawing else example
     # An image is (height, width, 1 or 3). `CHANNELS` also serves as the number of axes here.

@@ -1,7 +1,8 @@
 """Metrics of predicted numbers: functions of the true and the predicted values, both [examples, numbers].
 
-Their values equal those of Keras. For classes the true value is 1 for the correct one and 0 for the others,
-and the prediction is a probability.
+Their values equal those of Keras, with `axis=0` for the two correlations, which are computed over the examples. For
+classes the true value is 1 for the correct one and 0 for the others, and the prediction is a probability. In formulas,
+t is the true value and p the predicted one.
 """
 
 from collections.abc import Callable
@@ -14,7 +15,8 @@ from edgetrain.common.array_types import Float64
 
 #: Keras's constant, which keeps divisors and logarithms away from 0.
 EPSILON: Final = 1e-7
-#: Metrics that are undefined if the true values are all equal.
+#: Metrics that are undefined if a number's true values are all equal. Their functions still return a value then, so
+#: callers that want only defined metrics leave these out.
 OF_VARIANCE: Final = ("r2_score", "pearson_correlation", "concordance_correlation")
 
 
@@ -88,6 +90,7 @@ def kl_divergence(truth: Float64, predicted: Float64) -> float:
     return _mean((t * np.log(t / p)).sum(1))
 
 
+#: The metrics by the names that tasks use for them. Renaming a function would rename its metric.
 NUMBER_METRICS: Final[dict[str, Callable[[Float64, Float64], float]]] = {
     metric.__name__: metric
     for metric in (

@@ -1,4 +1,17 @@
-"""Routes for images: detections, and corrections with their review."""
+"""Routes for images: detections, and corrections with their review.
+
+This module only declares the routes, by the names of their Lambda functions. The CDK stack deploys them, and
+`openapi.py` describes them; the handlers are the other modules of this folder. *Feedback* is an image with corrected
+boxes, which is used for training once a reviewer has accepted it.
+
+The positional arguments of `ApiRoute` are: method and path, OpenAPI tag, summary, successful replies by status, error
+codes, description, and the scopes of which a token needs one. `IMAGE`, `OBJECTS`, `FEEDBACK`, `OF_TASK` and
+`OF_ENDPOINT` are groups of error codes, whereas `patterns` has patterns of S3 keys. `records` says what the record of
+changes keeps of a call; with `CHANGES_NOTHING` and `NAMELESS` it keeps nothing.
+
+A `Function` has the names of its environment `variables`, which grant nothing, its IAM grants in `access`, and API
+Gateway's `rate` and `burst`. Its `extras` are optional groups of libraries, here those for images.
+"""
 
 from typing import Annotated, Final
 
@@ -28,13 +41,15 @@ from edgetrain.server.api.routes.base import (
     Reply,
 )
 
-#: A person's token has the scope `contribute`:
-#: the functions check whether the person is a reviewer (edgetrain/server/api/callers.py).
+#: The scopes of the reviewers' routes. They include `contribute`, because that is the scope of a person's token. The
+#: functions then check whether the person is a reviewer (edgetrain/server/api/callers.py).
 REVIEWERS: Final = ("contribute", "review", "admin")
 FOR_REVIEWERS: Final = (
     "For reviewers: people of the group `reviewers`, and machine users with the scope `review` or `admin`."
 )
 
+#: The state table's partitions with the feedback of any task. The store of these rows is always built with DataBucket's
+#: name, so even a function that reads only rows has the variable `DATA`.
 FEEDBACK_ROWS: Final = (row_keys.dynamo_feedback("*"),)
 
 
@@ -46,6 +61,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {
             200: Reply(
                 "The detections, sorted by score from high to low. The list may be empty",
+                # The body is a list with exactly one element, which has the image's detections.
                 Annotated[list[messages.Prediction], Field(min_length=1, max_length=1)],
                 {
                     "X-Picture-Id": "Id of the stored image; absent if images are not stored",
@@ -90,10 +106,12 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         CONTRIBUTORS,
         body=messages.FeedbackRequest,
         example=samples.CORRECTION,
-        # The image is copied from those that expire. Its classes are those of a version.
+        # Feedback is stored without its sender's name, so the call is not recorded.
         records=NAMELESS,
         function=Function(
             variables=(MODELS, DATA, STATE_TABLE),
+            # An image that is named by its id is copied from the incoming ones, which expire. The version's files in
+            # ModelsBucket have the classes that the boxes may have.
             access=Access(
                 data=Objects(reads=(patterns.INCOMING, patterns.FEEDBACK), writes=(patterns.FEEDBACK,)),
                 models=Objects(reads=(patterns.MANIFESTS, patterns.DETECTORS, patterns.VERSION_SPECS)),
@@ -130,6 +148,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         function=Function(
             variables=(DATA, STATE_TABLE),
             access=Access(
+                # `tells_missing=False` omits the right to list keys, which only turns a 403 into a 404.
                 data=Objects(reads=(patterns.FEEDBACK,), tells_missing=False),
                 state_table=(Rows(actions=("GetItem",), partitions=FEEDBACK_ROWS),),
             ),

@@ -29,6 +29,7 @@ class S3ImageStore:
         metadata: Any = {"Metadata": {"name": name}} if name else {}
         try:
             self._client.put_object(Bucket=self._bucket, Key=key, Body=body, ContentType=content_type, **metadata)
+        # The response to a detection promises the image's id, so the whole request fails, and the caller may retry.
         except (ClientError, BotoCoreError) as error:
             raise ServiceBusy(
                 "the image cannot be stored at the moment, so no objects were detected in it",

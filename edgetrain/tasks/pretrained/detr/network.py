@@ -2,6 +2,10 @@
 
 See Carion et al. (2020), appendix A.3. The weights have the names that they have in `facebook/detr-resnet-50`, and the
 numbers of blocks, layers and channels follow from them.
+
+Nothing is computed here: each method adds operators to the graph, and returns the tensor of their result. Each cell of
+the ResNet's last feature map becomes one token, and the encoder's output for these is the decoder's `memory`. The
+decoder has a fixed number of learned *object queries*, each of which predicts at most one object.
 """
 
 from collections.abc import Iterator, Mapping
@@ -15,12 +19,15 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.model_writer import Tensor
 from edgetrain.tasks.pretrained.detr.graph import Graph
 
+#: The prefix of the ResNet's weights.
 BACKBONE: Final = "model.backbone.conv_encoder.model"
+#: The ResNet's groups of blocks. Each after the first halves the height and the width.
 STAGES: Final = 4
+#: The heads of each attention layer. The weights' shapes do not show this number.
 HEADS: Final = 8
 #: Added to the variance, by batch normalisation and by layer normalisation.
 EPSILON: Final = 1e-5
-#: The ratio of the longest to the shortest wavelength of the positional encoding.
+#: About the ratio of the longest to the shortest wavelength of the positional encoding.
 TEMPERATURE: Final = 10_000
 #: ImageNet's mean and standard deviation of red, green and blue, with which the network was trained.
 MEAN: Final = (0.485, 0.456, 0.406)
@@ -54,6 +61,7 @@ class DetrBuilder:
     # --- the ResNet (K. He et al.: "Deep Residual Learning for Image Recognition", CVPR 2016)
 
     def _backbone(self) -> Tensor:
+        """Return the ResNet's feature map [1, rows, columns, channels] of the normalised image."""
         graph = self.graph
         x = graph.multiply(graph.subtract(graph.input, graph.constant(MEAN)), graph.constant(np.reciprocal(DEVIATION)))
         x = self._convolution(x, f"{BACKBONE}.conv1", f"{BACKBONE}.bn1", stride=2, relu=True)
@@ -64,6 +72,7 @@ class DetrBuilder:
         return x
 
     def _bottleneck(self, x: Tensor, name: str, stride: int) -> Tensor:
+        """Add a residual block. If it changes the shape, its shortcut has a convolution too, named `downsample`."""
         y = self._convolution(x, f"{name}.conv1", f"{name}.bn1", relu=True)
         y = self._convolution(y, f"{name}.conv2", f"{name}.bn2", stride=stride, relu=True)
         y = self._convolution(y, f"{name}.conv3", f"{name}.bn3")
@@ -92,6 +101,7 @@ class DetrBuilder:
         return x
 
     def _decoder(self, memory: Tensor, positions: Tensor) -> Tensor:
+        """Return [queries, channels]. The tokens start at zero, and the object queries serve as their positions."""
         graph = self.graph
         queries = graph.constant(self.weights["model.query_position_embeddings.weight"])
         keys = graph.add(memory, positions)
@@ -123,6 +133,7 @@ class DetrBuilder:
         return self._normalised(self.graph.add(x, y), f"{layer}.final_layer_norm")
 
     def _normalised(self, x: Tensor, name: str) -> Tensor:
+        """Add a layer normalisation over each token's channels."""
         graph = self.graph
         centred = graph.subtract(x, graph.mean(x))
         variance = graph.mean(graph.multiply(centred, centred))
@@ -143,7 +154,7 @@ class DetrBuilder:
 def positional_encoding(rows: int, columns: int, channels: int) -> Array:
     """Return [rows * columns, channels]: sines and cosines of each cell's row, then those of its column.
 
-    The last row is at 2 pi.
+    As in DETR, rows and columns count from 1, and are scaled so that the last one is at 2 pi.
     """
     wavelengths = TEMPERATURE ** (np.arange(0, channels // 2, 2) / (channels // 2))
 
