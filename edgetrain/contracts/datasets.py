@@ -3,6 +3,10 @@
 Each import writes a data set to DataBucket, whose `index.json` (`DataIndex`) lists its files with their checksums.
 `DatasetPointer` names a task's current data set. A run records the id of the one with which it starts, so a later
 import does not affect it.
+
+Records refuse unknown fields, and a stored file's checksum must not change. So `optional` and `exclude_if` leave a
+field out of the JSON while it has its default, and a new field has to do the same. `SINGLE_EXAMPLES` marks a field that
+reveals single examples. A *caveat* is a sentence that says why a result may not hold for new examples.
 """
 
 from collections.abc import Sequence
@@ -19,13 +23,14 @@ from edgetrain.notes import Note
 
 #: In place of a data set's id, if the operator has no data.
 AT_SITES: Final = "at-sites"
-#: The key in an index's `source` that asks runs to measure new clients by folds of clients.
+#: The key in an index's `source` that asks runs to measure new clients by *folds*: the clients are divided into groups,
+#: and each group is tested by a model that was trained without it.
 CLIENT_FOLDS: Final = "client_folds"
-#: The keys there which say that the examples are a forecast's,
-#: and that many rows of a table have the inputs of other readings.
+#: The key in `source` which says that the examples are a forecast's.
 FORECASTS: Final = "forecasts"
+#: The key in `source` which says that many rows have the same inputs as readings from other times, and are not copies.
 RECURRING_INPUTS: Final = "recurring_inputs"
-#: The caveat of every result on such data that has no folds.
+#: The caveat for a data set with `CLIENT_FOLDS`. It applies to results that were not measured by folds.
 KNOWN_CLIENTS: Final = Note(
     "The test examples are those of clients that also train, so new clients may do much worse: "
     "for a test on whole clients, import or simulate with `--test-clients 0.2`.",
@@ -40,7 +45,8 @@ class ClientData(Contract):
     key: str
     num_examples: int = Field(ge=1)
     sha256: Sha256
-    #: If not, `num_examples` is 1, and only the trainer's results have their number (`TrainerSpec.counts`).
+    #: False if the task's trainer loads the data itself (`TrainerSpec.counts`). `num_examples` is then a placeholder of
+    #: 1, and only the trainer's results have the real number.
     is_counted: bool = Field(default=True, exclude_if=lambda is_counted: is_counted)
 
     def may_have(self, examples: int) -> bool:
@@ -103,12 +109,15 @@ class DataIndex(Contract):
     test: FileEntry
     test_examples: int = Field(ge=0)
     labels: tuple[str, ...] = ()
+    #: The original images, if they are stored in addition to the encoded examples.
     pictures: PictureData | None = None
+    #: Where the data came from, the import's settings, and marks such as `CLIENT_FOLDS`.
     source: dict[str, Any] = Field(default_factory=dict)
     encoding: Encoding | None = None
     examples_per_label: tuple[int, ...] = ()
     notes: tuple[str, ...] = ()
-    #: Use `read_notes` and `with_notes`, which keep the two fields in step.
+    #: The codes by which programs recognise notes, by each note's position. Use `read_notes` and `with_notes`, which
+    #: keep the two fields in step.
     note_codes: NoteCodes = Field(default_factory=dict)
     columns: tuple[str, ...] = ()
     validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
@@ -144,6 +153,7 @@ class DataIndex(Contract):
     def untrained(self) -> tuple[str, ...]:
         """Return the classes without training examples."""
         labels = self.encoding.labels if self.encoding else ()
+        # Data sets of earlier releases have no counts, and then no class is reported.
         return tuple(name for name, count in zip(labels, self.examples_per_label, strict=False) if not count)
 
     @property
@@ -170,7 +180,10 @@ class DataIndex(Contract):
         return self.model_copy(update={"notes": tuple(map(str, notes)), "note_codes": collect_codes(notes)})
 
     def list_caveats(self, base_version: int | None) -> tuple[str, ...]:
-        """Return the caveats for a model that is this version or continues it; with None, for one that starts anew."""
+        """Return the caveats for a model's results on this test set.
+
+        `base_version` is the published version that the model is or continues, or None if it starts from new weights.
+        """
         caveats = self.caveats if base_version is None else (*self.caveats, *self.earlier_caveats)
         return (*caveats, KNOWN_CLIENTS) if self.has_client_folds else caveats
 

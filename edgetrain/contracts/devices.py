@@ -6,6 +6,13 @@ both versions; the API only chooses between them for each device (`DeviceModel`)
 (`DeviceReport`), from which their health follows. docs/adr/0018-devices.md has the reasons.
 
 `tickets.py` has the messages for training on devices.
+
+Sites enrol in the same way, and have the same rows. A *fleet* is a group of devices that enrol with one shared code. An
+order is *renewed* when the same version is rolled out again, as for another percentage: it is then signed with a new
+sequence. *Counts* are histograms of a device's inputs and answers, and *drift* is a change in these.
+
+Earlier releases refuse unknown fields. So `optional` and `exclude_if` leave a field out of the JSON while it has its
+default, and a new field has to do the same. A `Document` is the output of a command with `--json`.
 """
 
 from typing import Annotated, Literal, Self, get_args
@@ -21,7 +28,8 @@ Version = Annotated[int, Field(ge=1)]
 Pem = Annotated[str, Field(max_length=1_000, description="A public key on the curve P-256, PEM.")]
 Base64 = Annotated[str, Field(max_length=200, pattern=r"^[A-Za-z0-9+/]+={0,2}$")]
 Reason = Annotated[str, Field(max_length=limits.DEVICE_REASON_CHARACTERS)]
-#: What a device lacks to run a version: ONNX Runtime, a later Edgetrain, or one of the features that a later one has.
+#: What a device lacks to run a version: ONNX Runtime, or a feature of a later release. "edgetrain" means that its
+#: release runs only detectors. `Rollout` lists the versions that need each feature.
 Lack = Literal[
     "edgetrain",
     "onnxruntime",
@@ -32,14 +40,18 @@ Lack = Literal[
     "thresholds",
     "shaped_numbers",
 ]
+#: The codes for trouble that a device reports about itself, in addition to the failure of a version.
 DeviceProblem = Literal[
     "disk_full", "disk_unwritable", "download_failed", "rollout_outdated", "rollout_invalid", "own_model"
 ]
+#: The codes for why a device has given no answer to some input.
 RefusalCause = Literal[
     "missing_columns", "invalid_values", "wrong_kind", "unreadable", "camera", "model_failed", "gaps"
 ]
 Health = Literal["healthy", "waiting", "silent", "unhealthy", "revoked"]
+#: The id of an AWS account.
 Account = Annotated[str, Field(pattern=r"^[0-9]{12}$")]
+#: The Lambda function in a site's account that the operator invokes when there is work for the site.
 WakeArn = Annotated[
     str, Field(pattern=r"^arn:aws:lambda:[a-z0-9-]+:[0-9]{12}:function:edgetrain-site-[A-Za-z0-9_-]{1,49}$")
 ]
@@ -59,10 +71,13 @@ class EnrolmentRow(Contract):
     """
 
     name: Identifier
+    #: In seconds since 1970.
     expires_at: float
+    #: This field and the next are passed on to the device in its `Enrolment`.
     audience: str
     publisher_key: Pem
     device: Identifier | None = None
+    #: Set if the code is a site's invitation.
     site: InvitedSite | None = optional()
     #: A fleet's code may be used by this many devices. `members` have done so, and `device` is the one that used it up.
     count: int | None = optional()
@@ -137,6 +152,7 @@ class RolloutOrder(Contract):
     task: Identifier
     sequence: int = Field(ge=1)
     version: Version
+    # The version of the devices that are not selected, and of all devices after a halt. None if there is none.
     previous: Version | None
     ordered_at: str
 
@@ -276,6 +292,7 @@ class RefusedInput(Contract):
     """A summary of a device's recently refused input, without its content."""
 
     version: Version
+    # Below 2**53, a whole number is exact as a float, and so in every reader of JSON.
     count: int = Field(ge=1, lt=2**53, description="Number of refused rows, arrays, images or whole files.")
     total: int = Field(ge=1, lt=2**53, description="Number of these and the answered ones.")
     cause: RefusalCause = Field(description="The most frequent one.")
@@ -301,6 +318,7 @@ class DeviceHealth(Contract):
         """Return this health, or only `revoked` for a revoked device, which gets no version and is not judged."""
         if device.revoked_at is None:
             return self
+        # Every field of `DeviceHealth` is reset, while those of a subclass are kept.
         return self.model_copy(update=dict(DeviceHealth(health="revoked")))
 
 
@@ -316,7 +334,10 @@ class DeviceReport(Contract):
     dropped: int = Field(ge=0, description="Number of images that were not sent, because the queue was full.")
     software: str = Field(max_length=limits.SOFTWARE_CHARACTERS, description="Version of the device's program.")
     problems: tuple[DeviceProblem, ...] = Field(
-        default=(), max_length=len(get_args(DeviceProblem)), exclude_if=lambda problems: not problems
+        # The bound leaves room for each problem once.
+        default=(),
+        max_length=len(get_args(DeviceProblem)),
+        exclude_if=lambda problems: not problems,
     )
     refused: RefusedInput | None = optional()
     answered: int | None = optional("Number of answers of this version, also before a restart.", ge=0)

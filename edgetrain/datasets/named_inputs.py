@@ -2,6 +2,10 @@
 
 A model takes one array, so the order of the columns has to be the same for every client and in every import.
 `choose_columns` decides that order, for files too. `Inputs` and `MemorySource` convert what a user passes in Python.
+
+`Columns` lists a table's columns in order, and encodes them as one array; a `Number` is a column that is taken as it
+is. `columns_of` returns those that a task declares, or None. `where` names the data in errors, and `plain` is the form
+of a name without letter case and extra spaces.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -37,7 +41,8 @@ from edgetrain.tasks.base import Task, columns_of
 
 def input_names(task: Task) -> tuple[str, ...]:
     """Return the names of a model's several inputs, in their declared order."""
-    # A task from a model's file has the names in its `shapes`, and an owner's stand-in in its `preprocessing`.
+    # A task from a model's file has the names in its `shapes`. A task that a device or a site rebuilds from `task.json`
+    # has them in its `preprocessing`.
     return tuple(getattr(getattr(task, "shapes", None), "inputs", ()) or task.preprocessing.get(INPUT_NAMES, ()))
 
 
@@ -66,6 +71,7 @@ def choose_columns(task: Task, where: str, names: Sequence[str], earlier: Sequen
             sorted(map(plain, order)) == sorted(plain_names) == sorted({*plain_names})
         ):
             return Columns(*map(Number, order))
+    # Other names are taken in their given order. That is refused if a column has the name of another position's input.
     wanted = [*map(plain, declared)]
     if len(wanted) == len(plain_names) and any(
         name in wanted and name != wanted[place] for place, name in enumerate(plain_names)
@@ -81,7 +87,7 @@ class Inputs:
     """Converts data in memory to a task's examples.
 
     The first data with names fix the `columns` for all later ones. Arrays are taken as they are. For `earlier`, see
-    `choose_columns`.
+    `choose_columns`. `remarks` collects what the user should know about all converted data, such as unused columns.
     """
 
     task: Task
@@ -110,6 +116,8 @@ class Inputs:
                 self.remarks.name(remark, concerned)
             return examples
         # Without the task's `columns`, nothing is encoded: the named arrays are only put in order, and joined.
+        # A DataFrame's columns get the chosen order. A dict's arrays get that of the model's inputs, if these have
+        # names.
         wanted = self.columns.names if is_frame(x) else input_names(self.task) or self.columns.names
         # Letter case and spacing are ignored, unless they are all that distinguishes two of the wanted names.
         compared = str if len({*map(plain, wanted)}) < len(wanted) else plain
@@ -127,9 +135,11 @@ class Inputs:
     def example(self, where: str, x: Any, y: Any, *weights: Any) -> Arrays:
         """Return `x`, `y` and perhaps weights as arrays.
 
-        Raises as `convert` does, and if the label or a clock is an input.
+        Raises as `convert` does, and if a DataFrame's inputs include the label or a *clock*, a column of times from
+        which a model could learn the labels of these rows, but not of later ones.
         """
         examples = self.convert(where, x)
+        # Heads are the outputs of a model that has several. Labels may be given for each head, but weights may not.
         heads = self.task.output_heads
         labels = convert_given_labels(where, y, heads, len(examples) if examples.ndim else 0, convert_labels)
         if heads and any(list_head_labels(one, len(labels)) is not None for one in weights):
@@ -140,6 +150,7 @@ class Inputs:
             taken = {*map(plain, self.columns.names)}
             inputs = {name: cells for name, cells in x.items() if plain(str(name)) in taken}
             _refuse_labels(where, inputs, y)
+            # Columns that the task declares were chosen on purpose, and so are not checked for clocks.
             for name, cells in inputs.items() if columns_of(self.task) is None else ():
                 if cells.dtype.kind in "fiu" and is_clock(str(name), cells.to_numpy(np.float64), is_strict=True):
                     raise DataFileInvalid(
@@ -161,6 +172,7 @@ class MemorySource(ArraySource):
         arrays = {name: inputs.example(f"client {name}", *part) for name, part in clients.items()}
         columns = inputs.columns
         task = inputs.task
+        # The columns describe the examples only if each example is a flat row with their number of inputs.
         is_table = columns is not None and all(x.shape[1:] == (columns.width,) for x, *_ in arrays.values())
         self._inputs = inputs
         self._columns = columns if is_table else None
@@ -171,6 +183,7 @@ class MemorySource(ArraySource):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, and afterwards note how the clients' columns differ."""
         task = self._inputs.task
+        # These are the names by which the notes call what the model predicts.
         learned = ("the labels",) if task.kind == "classification" else task.labels
         differences = Differences(task, self._columns, learned, are_owners=self.has_owners)
         yield from differences.watch(super().__iter__())

@@ -8,6 +8,7 @@ from typing import Final, Generic, TypeVar
 #: Seconds since 1970.
 Clock = Callable[[], float]
 
+#: The random bytes in a name. The name is the secret that a client presents, such as an authorization code.
 NAME_BYTES: Final = 32
 
 T = TypeVar("T")
@@ -17,6 +18,7 @@ class Vault(Generic[T]):
     """Values under unguessable names, each with an expiry time."""
 
     def __init__(self, clock: Clock, seconds: int) -> None:
+        # `seconds` is the default lifetime of a value. `_kept` has each value by its name, after its time of expiry.
         self._clock = clock
         self._seconds = seconds
         self._kept: dict[str, tuple[float, T]] = {}
@@ -27,6 +29,7 @@ class Vault(Generic[T]):
         now = self._clock()
         name = secrets.token_urlsafe(NAME_BYTES)
         with self._lock:
+            # Expired values are removed here, so that no timer is needed.
             self._kept = {name: entry for name, entry in self._kept.items() if entry[0] > now}
             self._kept[name] = (now + (self._seconds if seconds is None else seconds), thing)
         return name

@@ -2,6 +2,8 @@
 
 A *record* is an instance of one of moto's classes or ours, such as a function or a role. `type_of` imports only from
 `PACKAGES`, so a stored name cannot load code from anywhere else.
+
+The cloud stores these records to restore its state after a restart. "The store" is where they are kept.
 """
 
 import re
@@ -25,8 +27,10 @@ from localcloud.errors import StoreUnreadable
 
 #: Packages that define the types of records.
 PACKAGES: Final = ("moto.", "localcloud.")
+#: The types that JSON has itself.
 PLAIN: Final[frozenset[type]] = frozenset({str, int, float, bool, type(None)})
-#: Immutable types.
+#: The types whose content `record_states.py` need not inspect to notice a change. An `mmap` stands for a long byte
+#: string that is read from a file.
 UNCHANGING: Final[tuple[type, ...]] = (*PLAIN, bytes, mmap, date, Enum)
 
 
@@ -34,6 +38,7 @@ def _by_name(*kinds: Any) -> dict[str, Any]:
     return {kind.__name__: kind for kind in kinds}
 
 
+#: The containers that can be stored, here and in `MAPPINGS`, by the names that are written for them.
 SEQUENCES: Final = _by_name(list, tuple, set, frozenset, deque)
 MAPPINGS: Final = _by_name(dict, OrderedDict, defaultdict, WeakValueDictionary)
 #: Default factories of `defaultdict`.
@@ -55,7 +60,8 @@ def _of_pem(text: str) -> Any:
 
 
 #: Types of other packages by serialised name, each with three functions: recognise a value, write it, and read it.
-#: A lock or a condition has no content to store, and is read back as a new one.
+#: A lock or a condition has no content to store, and is read back as a new one; a lock always as a reentrant one. The
+#: first entry that recognises a value applies, so `datetime` has to precede its base class `date`.
 VALUES: Final[dict[str, tuple[Callable[[Any], bool], Callable[[Any], Any], Callable[[Any], Any]]]] = {
     "datetime": (lambda v: isinstance(v, datetime), datetime.isoformat, datetime.fromisoformat),
     "date": (lambda v: isinstance(v, date), date.isoformat, date.fromisoformat),
@@ -73,7 +79,7 @@ VALUES: Final[dict[str, tuple[Callable[[Any], bool], Callable[[Any], Any], Calla
 
 
 def is_record(value: Any) -> bool:
-    """Return whether a value is serialised by its fields."""
+    """Return whether a value is serialised by its fields: it has a type of `PACKAGES`, and is not callable."""
     return type(value).__module__.startswith(PACKAGES) and hasattr(value, "__dict__") and not callable(value)
 
 
@@ -84,7 +90,7 @@ def new_record(name: str) -> Any:
 
 
 def base_of(kind: type) -> Any:
-    """Return the built-in base type of a type."""
+    """Return the built-in base of a type, through whose methods a record is created and filled without its own code."""
     # The subclasses of `dict` come first, so that the most specific base is found.
     return next(base for base in (defaultdict, OrderedDict, dict, object) if issubclass(kind, base))
 
@@ -104,7 +110,11 @@ def name_of(kind: Any) -> str:
 
 @cache
 def type_of(name: str, of: type = object) -> Any:
-    """Return a type of `PACKAGES` by its name. Raises `StoreUnreadable`."""
+    """Return a type of `PACKAGES` by its name, `module:Class`.
+
+    Raises:
+        StoreUnreadable: there is no such type, or it is not a subclass of `of`.
+    """
     module, _, path = name.partition(":")
     value: Any = None
     if module.startswith(PACKAGES):

@@ -1,4 +1,9 @@
-"""CopyObject and UploadPartCopy. A copy of a whole object ends up sharing its file: equal bodies are stored once."""
+"""CopyObject and UploadPartCopy. A copy of a whole object ends up sharing its file: equal bodies are stored once.
+
+A copy has two steps, so that the locks of two keys are never held together. `take` copies the body under the source's
+lock, and `copy_object` or `copy_part` stores it under the target's. A `version` or `source` is the record of one
+version of an object (`objects.StoredObject`), and a `Blob` is a body's file.
+"""
 
 import re
 from collections.abc import Mapping
@@ -17,6 +22,7 @@ from localcloud.wsgi import Reply, Request
 RANGE: Final = re.compile(r"bytes=(\d+)-(\d+)")
 #: Conditions of a read. With the prefix `x-amz-copy-source-`, they apply to the source of a copy.
 CONDITIONS: Final = ("if-match", "if-none-match", "if-modified-since", "if-unmodified-since")
+#: The standard headers that are stored with an object, and that a copy inherits along with the user's metadata.
 SYSTEM_METADATA: Final = (
     "content-type",
     "cache-control",
@@ -45,6 +51,7 @@ def take(request: Request, source: Address, version_id: str | None, store: BlobS
     encryption.require_key(request, encryption.of_version(version), encryption.READS, source.bucket, source.key)
     prefix = "x-amz-copy-source-"
     conditions = {name: request.header(prefix + name) for name in CONDITIONS}
+    # A `Request` wraps a WSGI environment, in which the header `if-match` is named `HTTP_IF_MATCH`.
     condition_headers = {f"HTTP_{name.upper().replace('-', '_')}": value for name, value in conditions.items() if value}
     # The conditions are evaluated as those of a GET. If that would be answered with 304, a copy fails with 412.
     if is_not_modified(Request({"REQUEST_METHOD": "GET", **condition_headers}), version):
@@ -54,6 +61,7 @@ def take(request: Request, source: Address, version_id: str | None, store: BlobS
 
 
 def _range(header: str, size: int) -> tuple[int, int]:
+    """Return start and length of the range in the header, whose end is inclusive. Without one it is the whole body."""
     if not header:
         return 0, size
     match = RANGE.fullmatch(header)
@@ -65,6 +73,7 @@ def _range(header: str, size: int) -> tuple[int, int]:
 def copy_object(request: Request, address: Address, taken: Taken, store: BlobStore) -> Reply:
     """Create a new version with the source's body, and with the source's metadata or new metadata."""
     bucket = objects.bucket_named(address.bucket)
+    # This applies the request's own conditions, such as `If-None-Match`, to the target.
     check_write(request, objects.current_object(bucket, address.key))
     source = taken.version
     replaces = request.header("x-amz-metadata-directive").upper() == "REPLACE"
@@ -97,6 +106,7 @@ def copy_part(request: Request, address: Address, taken: Taken, store: BlobStore
 
 
 def _described(request: Request, source: Any, *, replaces: bool) -> objects.Described:
+    """Return the copy's description. Metadata and tags are the source's, unless the request says to replace them."""
     description = writes.described(request)
     if not replaces:
         description = replace(description, metadata=_metadata(source.metadata))
@@ -123,6 +133,7 @@ def _checksum(request: Request, source: Any, blob: Blob) -> Checksum | None:
 
 
 def _result(name: str, version: Any, headers: Mapping[str, str]) -> Reply:
+    """Return the XML response with the root element `name`, for a new version or a new part."""
     moment = version.last_modified_ISO8601
     body = (
         f'<?xml version="1.0" encoding="UTF-8"?>\n<{name} xmlns="{writes.NAMESPACE}">'

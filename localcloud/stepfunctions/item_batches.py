@@ -21,6 +21,9 @@ class Batch:
 def batches(step: Step[Any], batcher: definition.ItemBatcher, data: Any, items: list[Any]) -> list[Batch]:
     """Group the items, in order, into as few batches as the limits allow.
 
+    `step` is the entered Map state, and `data` is its input, to which the batcher's paths refer. `batcher.common` is
+    the template of the field BatchInput, which every batch gets.
+
     Raises:
         StateFailed: a single item exceeds the maximum size of a batch.
         EvaluationFailed: a number or the common input is invalid.
@@ -48,6 +51,11 @@ def batches(step: Step[Any], batcher: definition.ItemBatcher, data: Any, items: 
 
 
 def _read_limit(step: Step[Any], field: str, value: Any, data: Any, limit: int = limits.STATE_SECONDS) -> int | None:
+    """Return a limit of the batcher, or None if it is not set.
+
+    `value` is an integer, a path into `data`, or None. A number from a path may be at most `limit`, and `field` names
+    that path in errors.
+    """
     # The default limit is not a duration here: it bounds every integer in a definition that has no limit of its own.
     most = step.whole(field, value, data, limit)
     if most is not None and most < 1:

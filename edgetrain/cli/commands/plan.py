@@ -1,4 +1,9 @@
-"""`edgetrain plan`: estimate the time, data transfer and cost of a federated run."""
+"""`edgetrain plan`: estimate the time, data transfer and cost of a federated run.
+
+Decorators complete the command's signature. `with_run_options` replaces `run_options` by the options of a run, and
+passes the given ones in that dict. `Layout` arranges the help, with the `usual` options first. `edgetrain.cli.groups`
+fills `cloud` and `as_json` from `--cloud` and `--json`, and `deployment` with the Python API for that cloud.
+"""
 
 from typing import TYPE_CHECKING, Any
 
@@ -34,7 +39,8 @@ def plan(
 
 
 def show(estimate: "PlanDocument", *, is_on_aws: bool) -> None:
-    """Print a plan and its assumptions."""
+    """Print a plan and its assumptions. `is_on_aws` only changes the word for the deployment."""
+    # Every start of the command line imports this module, so what only this command needs is imported here.
     from edgetrain.federated.privacy.conditions import describe_example_epsilon
     from edgetrain.server.reports import numbers
     from edgetrain.server.reports.work import describe_trainer_settings
@@ -59,6 +65,7 @@ def show(estimate: "PlanDocument", *, is_on_aws: bool) -> None:
     has_learner = "learner" in (estimate.trainer_settings or {})
     if (settings := describe_trainer_settings(estimate.trainer_settings)) is not None:
         console.result(f"Settings: {settings}." if has_learner else f"The trainer's settings: {settings}.")
+    # `privacy` protects whole clients. `example_privacy` protects single examples, by noise in each step of training.
     if estimate.privacy is not None:
         console.result(f"Privacy: {words_of(estimate.privacy)}.")
     if (examples := estimate.example_privacy) is not None:
@@ -72,9 +79,11 @@ def show(estimate: "PlanDocument", *, is_on_aws: bool) -> None:
     # If the task has changed since the base version, these say what is carried over from it, and what starts fresh.
     for sentence in estimate.carried:
         console.result(sentence)
+    # These are the requirements that sites have declared for a run.
     if estimate.site_needs is not None:
         for sentence in estimate.site_needs.sentences():
             console.result(sentence)
+    # `sent` counts the numbers in one update, and `frozen` the parameters that are not trained.
     if has_learner:
         console.note(f"An update contains {estimate.sent:,} sums over the client's examples.")
     elif estimate.frozen:

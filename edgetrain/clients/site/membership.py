@@ -2,6 +2,9 @@
 
 The site's private key is created in its own bucket or folder, and never leaves it. Joining and leaving are recorded in
 the audit log.
+
+The `policy` is the site's own configuration, with its name and the URL of the operator's API. `store` is the site's
+bucket or folder. A site enrols and signs its requests as a device does, so it uses the devices' code.
 """
 
 import time
@@ -26,7 +29,7 @@ def join(store: ObjectStore, http: Http, policy: SitePolicy, code: str, wake: st
     `wake` is the ARN of the function by which the operator wakes the site. It is None for a server, which polls.
 
     Raises:
-        SiteInvalid: the API refuses the code, or the code is for another name.
+        SiteInvalid: the API refuses the code, or is not the one that made it. `identity_of` checks the site's name.
         ApiUnavailable: the API does not answer.
     """
     if has_joined(store):
@@ -38,6 +41,7 @@ def join(store: ObjectStore, http: Http, policy: SitePolicy, code: str, wake: st
             http, check_api_url(policy.api or ""), code, read_private(store.get(layout.KEY_FILE)), wake, is_site=True
         )
     except ApiRefused as error:
+        # An API of an earlier release words its refusal for a device, so its advice is replaced by that for a site.
         raise SiteInvalid(advise_site_after_earlier_refusal(str(error))) from error
     AuditLog(store).append(
         AuditRecord(event="joined", policy=policy.sha256, reason=f"as {identity.name} at {identity.api}")
@@ -52,7 +56,7 @@ def has_joined(store: ObjectStore) -> bool:
 
 
 def identity_of(store: ObjectStore, policy: SitePolicy) -> Identity:
-    """Return the site's enrolment, with the policy's API.
+    """Return the site's enrolment, with the API's URL from the policy in place of the one at which it has joined.
 
     Raises:
         SiteInvalid: the site has not joined, or under another name.
@@ -82,7 +86,10 @@ def leave(store: ObjectStore, http: Http, policy: SitePolicy) -> None:
     reason = None
     try:
         api_of(store, http, policy).site_leave()
+    # The API no longer accepts the site's key, so only the site's own part of leaving remains.
     except DeviceRefused:
         reason = "the operator had removed the site"
     AuditLog(store).append(AuditRecord(event="left", policy=policy.sha256, reason=reason))
+    # `IDENTITY` is the folder with the site's keys and its enrolment. All versions of its objects are deleted, so that
+    # a versioned bucket keeps no copy of a key.
     store.delete(list(store.versions(layout.IDENTITY)))

@@ -1,8 +1,11 @@
 """Decide which version each device runs during a roll-out, and when a roll-out halts.
 
 A *roll-out* gives a new version to a percentage of a task's devices, while the others keep the previous one. No list of
-the chosen devices is stored: a hash of the device's id and the roll-out's number decides. If enough devices report that
-the version fails, the roll-out halts, and all return to the previous version.
+the chosen devices is stored: a hash of the task, the device's id and the sequence of the roll-out's first order
+decides. If enough devices report that the version fails, the roll-out halts, and all return to the previous version.
+
+An *order* is the signed part of a roll-out, which names both versions. Its *sequence* rises whenever it is signed
+again, as for another percentage. Operators see the roll-out's `number` instead, which stays the same.
 """
 
 import hashlib
@@ -28,7 +31,8 @@ from edgetrain.federated.fleet.software import (
 
 #: Number of equal parts into which devices are divided: a hundredth of a per cent each.
 PARTS = 10_000
-#: What is said about a version that a device cannot run before an upgrade. The braces stand for the device.
+#: What is said about a version that a device cannot run before an upgrade. The braces stand for the device. The lacks
+#: "onnxruntime" and "edgetrain" have no entry, because their messages have another form.
 LACKS: Mapping[Lack | None, str] = {
     "text_columns": "has a column of free text, which {} cannot read",
     "input_kind": "takes a kind of input that {} cannot read",
@@ -50,7 +54,7 @@ def is_chosen(order: RolloutOrder, percent: int, device: str) -> bool:
     """Return whether a device is among the first `percent` of a roll-out.
 
     The result is stable: a device selected at 10 per cent is also selected at 20.
-    Each roll-out begins with other devices.
+    Each roll-out begins with other devices. `order` has to be the roll-out's `first_order`.
     """
     return compute_first_percent(order, device) <= percent
 
@@ -88,7 +92,10 @@ def version_for(rollout: Rollout, device: str) -> int | None:
 
 
 def find_lack(rollout: Rollout, device: str, headers: Mapping[str, str]) -> Lack | None:
-    """Return what the device that sent these headers lacks to run its version, or None if it can run it."""
+    """Return what the device that sent these headers lacks to run its version, or None if it can run it.
+
+    The names in `headers` are in lower case.
+    """
     version = version_for(rollout, device)
     # The roll-out lists its versions that need some ability, and a device announces each of its abilities in a header
     # (`software.py`).
@@ -147,6 +154,7 @@ def stands_still(rollout: Rollout, device: str, report: DeviceReport, now: datet
     or if this device has not run its assigned version for a day and reports no failure of it.
     Devices update before they report, so a device that was offline does not count as stalled.
     """
+    # A halted roll-out is not meant to advance, and one with running stages advances by itself.
     if rollout.state == "HALTED" or rollout.is_staged:
         return False
     age = (now - datetime.fromisoformat(rollout.changed_at)).total_seconds()

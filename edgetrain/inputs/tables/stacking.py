@@ -1,4 +1,8 @@
-"""Put the rows of several tables below each other, and make columns that have one text in every row."""
+"""Put the rows of several tables below each other, and make columns that have one text in every row.
+
+A column is a NumPy array, or a `PackedColumn`, which keeps its cells compactly in consecutive `Piece`s. Names are
+compared by `plain`, which ignores letter case and spacing. A *gap* is a cell without a value.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -28,7 +32,9 @@ def set_column(table: Table, name: str, text: str) -> Table:
 def stack_tables(tables: Sequence[Table]) -> Table:
     """Return all rows, with their own line numbers.
 
-    Columns are matched by name, and are empty where a table lacks them.
+    Columns are matched by name, and are empty where a table lacks them. Columns without a name are dropped. The result
+    has the first table's name and settings, and the notes of all. The fields that go by position are reset, as in
+    `set_column`.
     """
     names: dict[str, str] = {}
     for table in tables:
@@ -47,6 +53,7 @@ def stack_tables(tables: Sequence[Table]) -> Table:
 
 
 def _stack_column(tables: Sequence[Table], name: str) -> Cells:
+    """Return one column's cells from all tables that have rows. The result is packed if all its parts are."""
     parts: list[Cells] = []
     for table in filter(len, tables):
         place = table.find(name)
@@ -54,13 +61,16 @@ def _stack_column(tables: Sequence[Table], name: str) -> Cells:
     packed = [part for part in parts if isinstance(part, PackedColumn)]
     if parts and len(packed) == len(parts):
         return PackedColumn.join(packed)
+    # "T" is NumPy's type for strings of any length. Cells of mixed types have to stay Python objects.
     are_texts = all(part.dtype.kind == "T" for part in parts)
     return np.array([cell for part in parts for cell in part.tolist()], "T" if are_texts else object)
 
 
 def _repeat_text(text: str, rows: int) -> PackedColumn:
+    """Return a column with this text in each row. Packed cells are UTF-8, so a lone surrogate becomes `?`."""
     cells = np.full(rows, text.encode(errors="replace"))
     if text:
         return PackedColumn([Piece(cells)])
-    # An empty column is marked as one of numbers, all gaps, so that stacking it on numbers keeps their fast path.
+    # An empty column is declared as numbers without a decimal mark ("unmarked"), whose parsed values are all gaps. If
+    # it is stacked on a column of numbers, the result then need not be parsed again.
     return PackedColumn([Piece(cells, "unmarked", np.broadcast_to(np.nan, rows))])

@@ -5,6 +5,10 @@ A Keras task is measured with its `model.tflite`, and a task with its own traine
 
 `Deployment.evaluate` also compares two versions here, which may have different classes. The examples are then labelled
 by a merged spec, and each version's answers are matched with the labels by the names of the classes.
+
+A *trainer* is a task's own training code, and a `Program` runs either that or a compiled Keras model. In this module,
+a spec named `labelled` is that by whose classes the examples are numbered, and `quality` is a model's detailed results,
+such as those by class. A *caveat* is a sentence that says why a result may not hold.
 """
 
 import glob
@@ -85,6 +89,7 @@ from edgetrain.tasks.files.trainer_file import code_of
 Results = tuple[dict[str, float], ModelResults, int]
 #: The client to whom all files belong.
 OWNER: Final = "local"
+#: A test share of 0, so that the readers split no test set off the files.
 NO_HOLD_OUT: Final = HoldOut(0, 0)
 
 
@@ -116,6 +121,7 @@ def evaluate(
     buckets = folder / "data", folder / BUCKET
     trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None
     labelled = attach_options(data, options)
+    # This wraps the one evaluation in a document. The check of `model.onnx` is already among its caveats.
     return join_evaluations(evaluate_folder(version, labelled, folder, trained=trained, thresholds=thresholds)[0])
 
 
@@ -162,15 +168,18 @@ def evaluate_folder(
     if thresholds is not None:
         rare = None if manifest is None else find_rare_class(manifest)
         spec = spec.with_thresholds(choose_thresholds(spec, thresholds, rare))
-        published = None  # other thresholds have given that result
+        published = None  # it was measured with the version's own thresholds, and so is not comparable
     onnx_check = None
     # The readers below append what they have read, for the search for trained examples at the end.
     parts = list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
+        # For windows of logs, the histograms of the version's test examples can reveal a wrong unit or sign.
         if find_kind(spec) is LOGS and (folder / keys.REFERENCE_FILE).is_file():
             notes += _note_outliers(spec, parse_record(read(keys.REFERENCE_FILE), keys.REFERENCE_FILE, Reference), x)
         with quiet(), _refuse_other_labels(version):
+            # `measure_by_names` matches the model's classes with those of the examples, and calls `measure` with that
+            # mapping as its last argument.
             measured = measure_by_names(
                 partial(measure, folder, labelled, x, y, _number_clients(clients), owners=clients),
                 version,
@@ -179,19 +188,23 @@ def evaluate_folder(
             )
         metrics, quality, examples = _summarize(measured, labelled, y, clients)
     else:
+        # A delivery provides the further files that a trainer names, by their checksums.
         delivery = exported.delivery if isinstance(exported, Exporter) else _deliver_task_files(folder, spec)
         program: Program | None = _load_changed_trainer(spec, trainer_file, exported)
         with quiet():  # LiteRT prints a greeting
             program = program or load_program(read(spec.program_file), spec, delivery)
-        program.spec = program.spec.with_thresholds(spec.thresholds)  # a changed trainer's file has the task's
+        # A program from a changed trainer's file has the task's thresholds, but those chosen above have to apply.
+        program.spec = program.spec.with_thresholds(spec.thresholds)
         weights = decode_as_views(read(keys.WEIGHTS_FILE))
         labelled, tested, notes, clients = _read_for_program(program, related, data, parts)
+        # The score from which a detection counts. Other kinds of tasks ignore it.
         min_score = (manifest and manifest.trainer_min_score) or MIN_SCORE
         # With the version's own classes, the program measures itself. Otherwise only its answers are taken, and are
         # matched with the labels by name.
         if match_classes(spec, labelled).is_same:
             metrics, quality, examples = _measure_program(program, weights, tested, min_score, clients)
             quality = add_caveats(quality, _describe_own_labels(spec, version, related))
+            # A trainer's exported `model.onnx` is compared with the trainer itself on these examples.
             if isinstance(trainer := program, TrainerProgram):
                 onnx_check = measure_onnx(
                     partial(_read_onnx, exported, weights), lambda: trainer, weights, [tested], notes.append
@@ -208,7 +221,8 @@ def evaluate_folder(
             metrics, quality, examples = _summarize(measured, labelled, y, clients)
     overlap = trained.describe_overlap(manifest, parts) if trained and manifest and parts else None
     quality = add_caveats(quality, overlap or ()).model_copy(update={"tested_by": "files"})
-    notes = [note for note in notes if not has_code(note, "trained_on_test_names")]  # nothing trains here
+    # The readers also serve imports. Their note that files with a test set's name are trained on does not apply here.
+    notes = [note for note in notes if not has_code(note, "trained_on_test_names")]
     learner = None if manifest is None else manifest.lineage.get("learner")
     evaluation = describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes, learner=learner
@@ -312,7 +326,10 @@ def _measure_other_labels(
     clients: list[str],
     classes: Mapping[str, int | None] | None,
 ) -> Measured:
-    """Measure a program's answers on examples with the labels of `spec`, as `measure` does for a `model.tflite`."""
+    """Measure a program's answers on examples with the labels of `spec`, as `measure` does for a `model.tflite`.
+
+    `classes` has each of the model's classes with its position among those of `spec`, or None if `spec` lacks it.
+    """
     answers = infer_answers(program, weights, x)
     if spec.kind == "detection":
         return measure_detections(spec, detections_in(program.spec, answers), y, min_score, classes)
@@ -387,6 +404,8 @@ def _read_examples(
     Only one split is used: the test part if the files have one, or else their validation part, or else all. Its parts
     are appended to `read`. `clients` has the client of each example, and is empty if there is only one.
     """
+    # The readers need a task, so `make_reader_task` builds one without a model from the spec. With a `validation_share`
+    # of 0, they set none of a detector's images aside.
     folder = _open(data, make_reader_task(spec))
     with _explain_new_classes(folder, make_reader_task(spec)):
         source = folder.source(make_reader_task(spec).changed(validation_share=0.0))
@@ -437,7 +456,10 @@ def _name_unused(examples: int) -> str:
 
 
 def _open(data: LabelledLike, task: Task) -> Folder:
-    """Open files or DataFrames so that nothing is held out of them."""
+    """Open files or DataFrames so that nothing is held out of them.
+
+    `validates=False` draws no validation images, and `trains=False` adds no altered copies of examples.
+    """
     if isinstance(data, str | PathLike):
         return open_folder(
             from_home(data), FolderOptions(owner=OWNER, hold_out=NO_HOLD_OUT, validates=False, trains=False)
@@ -473,9 +495,10 @@ def _load_changed_trainer(spec: TaskSpec, file: Path | None, exported: Path | Ex
     if found.is_file() and code_of(found).sha256 == spec.trainer.code:
         return None
     if file is not None and file.is_file() and isinstance(exported, Exporter):
-        with suppress(NoExport):  # the refusal follows
+        with suppress(NoExport):  # if the file has changed too much, the `UsageError` below is raised
             return exported.load_trainer()
-    earlier = found.parent.glob(f"*/{glob.escape(found.name)}")  # two versions cannot both have the current file
+    # Two compared versions may have different code, so a file of the same name in a subfolder counts too.
+    earlier = found.parent.glob(f"*/{glob.escape(found.name)}")
     if any(code_of(one).sha256 == spec.trainer.code for one in earlier):
         return None
     state = "has changed since the version was trained" if found.is_file() else "is not in this folder"

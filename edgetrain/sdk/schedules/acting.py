@@ -1,7 +1,12 @@
 """Run, pause and remove schedules, for `Deployment.schedules`.
 
 A schedule is a row in the state table. Functions in the cloud look at these rows each minute (a *tick*), and start and
-advance the *attempts*. This module only changes rows. It also invokes a tick, which saves waiting for the next minute.
+advance the *attempts*, each of which is one retraining or one evaluation. This module starts no attempt itself: it
+changes the row, and invokes a tick, which saves waiting for the next minute.
+
+A schedule's `purpose` is to retrain or only to evaluate. The one named "deployed" comes from the deployment's setting
+`-c retrain`. `update_attention` refreshes the task's entry under *Needs attention* after a schedule has changed.
+*Stages* are the growing percentages of devices to which a new version is rolled out before it is promoted.
 """
 
 import time
@@ -26,6 +31,7 @@ from edgetrain.storage.rows import TableRows
 # For each way to train: the function that advances its schedules, and the stack's output with its state machine.
 TICKS: Final = {"federated": "RunSchedules", "central": "RunCentralSchedules"}
 MACHINES: Final = {"federated": "StateMachineArn", "central": "CentralTrainingArn"}
+#: The shortest time between two ticks that `run_now` invokes while it waits.
 MIN_PAUSE_SECONDS: Final = 1
 
 
@@ -35,7 +41,10 @@ def connect_schedules(session: Session) -> ScheduleStore:
 
 
 def pause_schedules(connection: Connection) -> None:
-    """Pause all schedules of a restored cloud, whose erasures and budgets may be out of date."""
+    """Pause all schedules of a cloud that was restored from a backup.
+
+    The backup may still have data that were erased since, and may not know of budgets that were spent since.
+    """
     if (table := read_outputs(connection).get("LedgerTable")) is not None:
         store = ScheduleStore(TableRows(connection.client("dynamodb"), table))
         for schedule in store.schedules():
@@ -48,6 +57,7 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     An attempt is recognised by the time for which it was due. A paused schedule is resumed. `is_evaluation` chooses the
     schedule that only measures.
     """
+    # Starting the embedded cloud imports this module for `pause_schedules`, and does not need these two.
     from edgetrain.sdk.schedules.progress import describe_progress
     from edgetrain.server.operations.schedules.planning import make_attempt
 
@@ -57,7 +67,9 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     # `asked_at` is a further due time. It is not set if an attempt is in progress, or has been asked for already.
     schedule = change_schedule(store, task, name, lambda row: {} if row.current or row.asked_at else {"asked_at": now})
     for one in store.schedules(task):
-        if one.is_paused and one.purpose == schedule.purpose:  # also that of `-c retrain`, which cannot be set again
+        # This includes the schedule of `-c retrain`. Setting a schedule again ends its pause, but that one cannot be
+        # set by a command.
+        if one.is_paused and one.purpose == schedule.purpose:
             # Pausing with None ends the pause.
             update_attention(store, MonitoringStore(store.rows), store.set_paused(one, None))
     due_at = schedule.asked_at if schedule.current is None else schedule.current.due_at
@@ -109,6 +121,7 @@ def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None
         store.delete(schedule)
     elif (machine := outputs.get(MACHINES[attempt.architecture])) is not None:
         executions = StepFunctionsExecutions(session.connection.client("stepfunctions"), machine)
+        # The attempt's own execution has its id as the name, and `evaluations` names its further executions.
         for name in (attempt.id, *attempt.evaluations):
             if (execution := executions.named(name)) is not None and execution.status == "RUNNING":
                 executions.stop(execution.arn, "the schedule was removed")
@@ -130,5 +143,7 @@ def _hand_over_release(session: Session, store: ScheduleStore, release: Attempt 
         store.ended.revise(release, release.end("skipped", "the schedule was removed during its stages"))
         session.reporter.note(f"Version {release.version} is not promoted: if it passes its stages, run `{command}`.")
     rollout = DynamoDevices(store.rows).rollout(release.task)
+    # If devices have rejected the version that the API serves, the removed schedule will not withdraw it. So no
+    # schedules are passed, and the warning leaves that to the user.
     if (warning := warn_if_still_served(session.federation.models, (), rollout)) is not None:
         session.reporter.note(warning)

@@ -1,6 +1,9 @@
 """RejectModel and FailTraining: record why a central training ended without a new live version.
 
 Every training ends with one outcome record, which `end_training` writes once; PromoteModel uses it too.
+
+All three are states of the state machine for central training. To *promote* a version is to make it the live one, which
+the API serves. `stores.measures` collects CloudWatch metrics.
 """
 
 import time
@@ -63,18 +66,20 @@ def end_training(
 
 
 def reject_model(stores: RoundStores, request: RejectModelRequest, *, clock: Clock = time.time) -> TrainingRequest:
-    """Reject a version: it stays in the registry, and the live version stays live."""
+    """Reject a version: it stays in the registry, and the live version stays live. The result is the state's output."""
     # PromoteModel writes this record before its self-test. If it exists, the rejection comes from that step.
     has_tried_promotion = stores.runs.find(keys.training_file(request.training_id, keys.PROMOTION_FILE)) is not None
     end_training(stores, request.training_id, "REJECTED", request.why, clock, version=request.version)
-    if not _awaits_stages(request):  # such a version is only postponed
+    # A version that awaits its stages is only postponed, and so does not count in the metric of rejections.
+    if not _awaits_stages(request):
         stores.measures.add("RejectModelRejected", reason="EndpointFailed" if has_tried_promotion else "WorseThanLive")
     return TrainingRequest(training_id=request.training_id)
 
 
 def _awaits_stages(request: RejectModelRequest) -> bool:
     """Return whether the version is only held back until its roll-out has passed all stages."""
-    if request.decision is None:  # the execution began before an upgrade
+    # An execution that began before an upgrade passes no `decision`, so only the wording of its reason shows this.
+    if request.decision is None:
         return is_earlier_postponement(request.why)
     return isinstance(request.decision, RegisteredModel) and request.decision.awaits_stages
 
@@ -87,6 +92,7 @@ def fail_training(stores: RoundStores, request: FailTrainingRequest, *, clock: C
     """
     failure = failure_of(request.error, request.cause)
     training_id = training_id_of(request.execution_name, request.input)
+    # The input is unchecked, and may be the cause of the failure, so the id may not be valid in a key.
     if is_id(training_id) and _is_its_own(stores, training_id, request.execution_arn):
         end_training(stores, training_id, "FAILED", failure.cause, clock, error=failure.error)
     stores.measures.add("FailTrainingFailed", reason=failure.error)
@@ -94,5 +100,6 @@ def fail_training(stores: RoundStores, request: FailTrainingRequest, *, clock: C
 
 
 def _is_its_own(stores: RoundStores, training_id: str, execution_arn: str) -> bool:
+    """Return whether the training is this execution's. It counts as such if it failed before its record was written."""
     record = find_record(stores.runs, keys.training_file(training_id, keys.TRAINING_FILE), TrainingRecord)
     return record is None or record.execution_arn == execution_arn

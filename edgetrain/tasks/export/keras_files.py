@@ -1,6 +1,9 @@
 """Export a published version for Keras, and compare exports with its `model.tflite`.
 
 Importing this module imports TensorFlow.
+
+To *freeze* a model is to convert it, with its weights as constants, into a file for inference. A parameter `frozen` has
+the bytes of that file, `model.tflite`. `spec` is the version's `task.json`, and `model` is a Keras model.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -42,14 +45,14 @@ from edgetrain.tasks.tensorflow_internals import ConverterError
 from edgetrain.tasks.tuning import unfreeze
 
 Weights = Mapping[str, npt.NDArray[np.float32]]
-#: A comparison takes this many examples from 0 to 1, and as many from 0 to LARGE.
+#: A comparison takes this many random examples with values from 0 to 1, and as many with values from 0 to `LARGE`.
 EXAMPLES: Final = 2
 LARGE: Final = 100
 SEED: Final = 29
 SAVING_REMEDY: Final = (
     "give your layers a get_config that returns all their arguments, and replace Lambda layers by such layers"
 )
-#: Copies of the application import it by this name.
+#: This name has to stay: the applications that earlier releases have copied for users import it from here.
 written = stage_file
 
 
@@ -65,7 +68,10 @@ def freeze_and_compare(model: Any, spec: TaskSpec) -> Frozen:
         frozen = freeze(model, spec.model_copy(update={"features": None, "weighted": False}))
     except ConverterError as error:
         raise lacking(model, str(error)) from error
-    published = shrink_file(frozen.program)  # in full: this file is part of no program's id
+    # A training program may have to keep its bytes, because its id is their hash. This file is part of no such id, so
+    # it is shrunk as far as possible.
+    published = shrink_file(frozen.program)
+    # The model returns logits. `ending` is the final activation that was removed from it, and that the file applies.
     whole = append_activation(model, model.loss.ending)
     compare_outputs("the Keras model", lambda x: whole(x, training=False), whole, spec, published)
     return replace(frozen, program=published)
@@ -77,10 +83,13 @@ def write_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | Non
     Raises:
         ProgramInvalid: Keras cannot save the model, or the file would give other results.
     """
+    # `fresh` is a temporary path, whose file replaces `path` only if the block succeeds.
     with (
         stage_file(path) as fresh,
         explain_saving_errors(SAVING_REMEDY),
     ):
+        # The file has to load without Edgetrain, so Edgetrain's layers are replaced. A model with several outputs
+        # (heads) is trained with these joined, and is saved with them separated again.
         model = inline_our_layers(model)
         save_keras_model(separate_outputs(model, spec.heads), fresh)
         check_keras_file(fresh, model, spec, frozen)
@@ -91,6 +100,7 @@ def explain_saving_errors(remedy: str) -> Iterator[None]:
     """Convert an error from saving a model into `ProgramInvalid`, with its first paragraph and `remedy`."""
     try:
         yield
+    # A full disk or a missing folder is not the model's fault, so the remedy would mislead.
     except OSError:
         raise
     except Exception as error:  # a user's layer may raise anything
@@ -105,9 +115,11 @@ def check_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | Non
         ProgramInvalid: it does not.
     """
     try:
+        # Safe mode would refuse `Lambda` layers. It is not needed for a file that this process has just written.
         loaded = keras.models.load_model(path, custom_objects=own_classes(model), compile=False, safe_mode=False)
     except (NameError, NotImplementedError, TypeError, ValueError):
-        # The model has functions of the user's own, which whoever loads the file has to provide.
+        # The model has functions of the user's own, which whoever loads the file has to provide. The model in memory is
+        # then checked in place of the file.
         loaded = model
     compare_outputs(path.name, lambda x: join_outputs(loaded(x, training=False)), model, spec, frozen)
 
@@ -125,6 +137,7 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
     Raises:
         UsageError: the task no longer has this model, or now builds it differently.
     """
+    # `task` may be a stand-in that only remembers the attributes of a task's file. This executes the file.
     task = real_task(task)
     builders = (task.with_labels(spec.labels) if spec.labels != task.labels else task).models()
     if spec.model not in builders:
@@ -132,12 +145,15 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
             f"task {task.name} no longer has the model {spec.model!r}: expected one of {', '.join(builders)}"
         )
     build = builders[spec.model]
-    # The builder is a function that the user wrote, which may return layers that the user still holds. These must not
-    # get the version's weights.
+    # A `ShortTask` comes from a file with only a model. If that is not an object (`original`), and the file is not a
+    # generated one (`task_origin`), the builder is a function that the user wrote. It may return layers that the user
+    # still holds, and these must not get the version's weights.
     if isinstance(task, ShortTask) and task.original is None and task.task_origin is None:
         build = partial(build_unshared, build, spec.x.shape)
+    # Frozen layers are not among the version's weights, so they must be initialised with the same seed as in the build.
     model: Any = seeded(lambda: adapt_to_examples(build(), spec.x), INITIAL_SEED)
-    if weight_specs(model) != spec.weights:  # as after a training that tuned the backbone
+    # A training that has tuned the backbone has more trained weights than the task's model, in which it is frozen.
+    if weight_specs(model) != spec.weights:
         unfreeze(model)
     changed = f"model {spec.model} of task {task.name} has changed since the version was trained"
     if weight_specs(model) != spec.weights:
@@ -163,7 +179,8 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
     """
     x = random_examples(np.random.default_rng(SEED), model, spec, 2 * EXAMPLES)
     large = x[EXAMPLES:]
-    large[large != np.rint(large)] *= LARGE  # ids and padding stay
+    # `large` is a view, so this changes `x`. Whole numbers may be ids or padding, and keep their values.
+    large[large != np.rint(large)] *= LARGE
     answers = np.asarray(run(x))
     # A detector's `model.tflite` returns boxes and logits in place of the map, and only the boxes are compared.
     if frozen is not None and spec.kind == "detection":
@@ -178,6 +195,8 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
     for rows in (slice(EXAMPLES), slice(EXAMPLES, None)):
         distance = np.linalg.norm(answers[rows] - wanted[rows])
         size = np.linalg.norm(wanted[rows])
+        # `TOLERANCE` is relative, and `FLOOR` absolute. With `not`, a NaN in the export's answers fails too. If the
+        # source's own answers are not finite, there is nothing to compare with.
         if np.isfinite(size) and not distance <= TOLERANCE * size + FLOOR:
             if distance <= TOLERANCE * size + TIMES * _measure_rounding(run_reference, x[rows], wanted[rows]):
                 continue
@@ -188,7 +207,8 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
 def _measure_rounding(run: Callable[[Array], Array], x: Array, answers: Array) -> float:
     """Return how far the `answers` move if the inputs change in their last digits.
 
-    A deep network magnifies that on large inputs.
+    A deep network magnifies that on large inputs. The result is the largest of `TRIALS` random changes, each by about
+    the fraction `NUDGE`.
     """
     rng = np.random.default_rng(SEED)
     is_fraction = x != np.rint(x)

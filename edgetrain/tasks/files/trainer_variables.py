@@ -3,6 +3,9 @@
 A variable such as `frozen` or `statistics` may be a setting for Edgetrain, or just a name that the trainer's code uses
 for something else. Its type, and whether the code reads it, decide which. A setting that has no effect gets a remark.
 Throughout, `defined` holds the file's variables by name, and `used` the global names that its code reads.
+
+`frozen` has the names or patterns of weights that are never trained, and so never sent in an update. `statistics` names
+weights that are measured rather than learned, such as moving averages. `path` names the file in errors.
 """
 
 import ast
@@ -30,7 +33,8 @@ class Mentions:
     """The names and strings that a trainer's sources use.
 
     `names` are the global names that they read. `words` are their strings and the names of their keyword arguments,
-    except those in `metrics = ...`.
+    except those in `metrics = ...`. `trainer_measuring.py` looks for the metrics' names among the words, to guess
+    whether the trainer's `evaluate` returns them, so their declaration must not count.
     """
 
     names: frozenset[str]
@@ -38,7 +42,7 @@ class Mentions:
 
     @classmethod
     def of(cls, sources: Collection[bytes]) -> Self:
-        """Parse the sources."""
+        """Parse the sources, which are the contents of the trainer's Python files."""
         trees = map(tree_of, sources)
         nodes = [node for tree in trees for one in tree.body if not _assigns_metrics(one) for node in ast.walk(one)]
         texts = (node.value for node in nodes if isinstance(node, ast.Constant))
@@ -61,7 +65,10 @@ def _assigns_metrics(node: ast.stmt) -> bool:
 
 
 def remarks_on_unused(defined: Mapping[str, Any], mentions: Mentions, *, takes_weights: bool) -> Iterator[str]:
-    """Yield a sentence for each variable that only Keras tasks have, and that the file's code does not use either."""
+    """Yield a sentence for each variable that only Keras tasks have, and that the file's code does not use either.
+
+    `takes_weights` is whether the trainer's `train` has the parameter `sample_weight`, which `weighted` needs.
+    """
     remedies = {name: remedy for name, (types, remedy) in OF_KERAS.items() if isinstance(defined.get(name), types)}
     if defined.get("weighted") is True and not takes_weights:
         remedies["weighted"] = "give train the parameter sample_weight"
@@ -73,7 +80,8 @@ def remarks_on_unused(defined: Mapping[str, Any], mentions: Mentions, *, takes_w
 def frozen_of(defined: Mapping[str, Any], used: Collection[str], path: Path) -> tuple[str, ...]:
     """Return the patterns in a file's `frozen`.
 
-    The variable is the code's own if that has `used` it, or if it is neither text nor a list.
+    The variable belongs to the trainer's code, and is ignored, if the code reads it, or if it is neither a string nor a
+    collection. A single string is taken for a mistaken setting, and is refused.
 
     Raises:
         TaskInvalid: it is not a list of strings.
@@ -117,9 +125,16 @@ def statistics_of(defined: Mapping[str, Any], used: Collection[str]) -> tuple[st
 
 
 def shapes_of(defined: Mapping[str, Any], x: TensorSpec, labels: Any, path: Path, *, reads: bool) -> dict[str, Any]:
-    """Return the attribute `y`, if a file declares a class for each step or pixel.
+    """Return the task's attribute `y` in a dict, if the file declares its labels' shape, as for a class for each pixel.
 
-    Variables named `x` or `y` are ignored unless they hold a `TensorSpec`.
+    Variables named `x` or `y` are ignored unless they hold a `TensorSpec`. A declared `x` is only checked.
+
+    Args:
+        defined: The file's variables.
+        x: The input that follows from the file's other settings, such as `example_shape`.
+        labels: The names of the task's classes or numbers.
+        path: The file.
+        reads: Whether the file has a function `read`, with which it loads data of any shape itself.
 
     Raises:
         TaskInvalid: the task cannot have the declared shapes.
@@ -144,5 +159,6 @@ def shapes_of(defined: Mapping[str, Any], x: TensorSpec, labels: Any, path: Path
 
 
 def _tensors(value: Any) -> tuple[TensorSpec, ...]:
+    """Return a variable's `TensorSpec`s, of which it may hold one or a sequence. For any other value there are none."""
     listed = tuple(value) if isinstance(value, tuple | list) else (value,)
     return listed if all(isinstance(one, TensorSpec) for one in listed) else ()

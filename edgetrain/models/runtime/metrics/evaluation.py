@@ -4,6 +4,10 @@
 loss and the task's metrics from these. A *trainer*, the user's own training code, may instead return metrics from its
 `evaluate`, or answers from its `predict`. `tallies.py` builds on the same parts to compute counts that can be summed
 over clients.
+
+A `Program` is a compiled Keras model (`TrainingProgram`) or a trainer (`SelfTrainingProgram`), and its `spec` is the
+task's `task.json`. Labels are [examples, ...]. A detector's are [images, objects, numbers], with the class first, which
+is negative in the rows that only pad an image. `spec.rate_advice` is a hint about the learning rate.
 """
 
 import math
@@ -32,7 +36,8 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 
 #: Returns a task's own metrics for labels, answers, and which of them are counted.
 Measure = Callable[[Array, Float32, Array | None], dict[str, float]]
-#: Average precision also needs detections with low scores.
+#: The lowest score of a detection that is measured. It is far below a served threshold, because average precision also
+#: needs detections with low scores.
 MIN_SCORE: Final = 0.01
 
 
@@ -94,6 +99,8 @@ def _evaluate_trainer(
 ) -> dict[str, float]:
     """Return a trainer's metrics. All its answers are held at once, which a tally avoids."""
     spec = program.spec
+    # `evaluated` has what the trainer's `evaluate` returns, and `predicted` the answers of its `predict`. A trainer may
+    # lack either function.
     metrics = evaluated(program, weights, x, y)
     result = join_pieces([*predicted(program, weights, x, y, for_loss="loss" not in metrics)])
     if result is not None:  # the trainer's own values take precedence over those from its answers
@@ -128,9 +135,10 @@ def evaluated(
 def predicted(
     program: SelfTrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
 ) -> Generator[Tested, None, None]:
-    """Yield the answers of a trainer's `predict`, if it has one, in pieces with the usual loss.
+    """Yield the answers of a trainer's `predict`, if it has one, in pieces.
 
-    For the errors see `evaluate`.
+    Each piece has the default loss of its kind of task, or NaN if that cannot be computed here. With `for_loss`, the
+    caller needs that loss, so a `predict` that returns only class numbers is refused. For the errors see `evaluate`.
     """
     spec = program.spec
     if not spec.predicts:
@@ -154,8 +162,10 @@ def tested(
     labels = y.get(tensor.name)
     if labels is None or labels.shape != (len(x), *tensor.shape) or not len(x):
         raise DataInvalid(f"{len(x)} examples: expected at least one, each with a label in {tensor.name}")
+    # This raises an error if the labels are not valid for the kind of task.
     CHECKS[program.spec.kind](tensor.name, labels, program.classes)
     answers = program.infer(weights, x)
+    # The model's own mask marks the padding, such as the unused steps of a short sequence.
     counted = program.counted(x)
     if counted is not None and not counted.any():
         return None
@@ -163,6 +173,7 @@ def tested(
         loss = compute_loss(program.spec.kind, program.spec.loss, answers, labels)
     else:
         loss = compute_loss(program.spec.kind, program.spec.loss, answers[counted], labels[counted])
+    # Only the program can compute some losses, such as the task's own function, which takes another pass.
     if loss is None:
         loss = program.loss(weights, x, {tensor.name: labels})
     _check_loss(program.spec, loss, len(x))
@@ -217,12 +228,17 @@ def infer_answers(program: Program, weights: Mapping[str, Float32], x: Array) ->
     """Return a model's answers; a detector's as `detections_in` takes them. For the errors see `evaluate`."""
     if not isinstance(program, SelfTrainingProgram):
         return program.infer(weights, x)
-    labels = {one.name: np.zeros((len(x), *one.shape), np.float32) for one in program.spec.y}  # `predict` gets none
+    # `predicted` pairs the answers with labels. The trainer's `predict` never sees them, so zeros are enough.
+    labels = {one.name: np.zeros((len(x), *one.shape), np.float32) for one in program.spec.y}
     return np.concatenate([piece.answers for piece in predicted(program, weights, x, labels, for_loss=False)])
 
 
 def detections_in(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...]]:
-    """Return the detections in each image, down to low scores. A trainer's `answers` are padded rows of detections."""
+    """Return the detections in each image, down to `MIN_SCORE`.
+
+    A trainer's `answers` are [images, detections, 6], in the format of `Detection.row` and padded with rows of -1. A
+    Keras detector's are [images, height, width, classes + 4]: the logits and a box for each cell of a grid.
+    """
     if spec.trainer is not None:
         return [
             tuple(Detection(int(label), score, *box) for label, score, *box in rows.tolist() if score >= MIN_SCORE)
@@ -239,6 +255,7 @@ def compute_loss(kind: Kind, loss: str, answers: Float32, labels: Array) -> floa
     """Return the mean loss, or None if only the program can compute it."""
     if loss == "softmax_cross_entropy":
         return cross_entropy(answers.reshape(-1, answers.shape[-1]), labels.reshape(-1))
+    # A loss such as the mean squared error is also a metric, so that metric's code computes it.
     if loss in METRICS and METRICS[loss].is_error and can_measure(kind, loss):
         return measured(kind, [loss], labels, answers)[loss]
     return None

@@ -1,4 +1,10 @@
-"""Remember the findings that WatchFleet has announced, so that it can tell a new one from one that lasts (ADR 86)."""
+"""Remember the findings that WatchFleet has announced, so that it can tell a new one from one that lasts (ADR 86).
+
+WatchFleet is the function that checks devices and versions in a *tick* each minute. A *finding* is something that needs
+an operator's attention, and its *cause* is a text that stays the same for as long as the finding lasts. WatchFleet
+publishes the number of new causes as a metric, on which an alarm is set. Its pass over all devices, the *sweep*, may
+take several ticks.
+"""
 
 import zlib
 from collections.abc import Iterable, Mapping
@@ -20,7 +26,7 @@ class FindingStore:
     rows: TableRows
 
     def record(self, causes: Iterable[str]) -> int:
-        """Replace the causes of all that needs attention, and return how many are new."""
+        """Replace the causes of all alarming entries under *Needs attention*, and return how many are new."""
         known = self.rows.get(*row_keys.DYNAMO_ANNOUNCED, KnownFindings)
         return self._replace(*row_keys.DYNAMO_ANNOUNCED, known, causes)
 
@@ -34,6 +40,8 @@ class FindingStore:
             return 0
         partition = row_keys.DYNAMO_DEVICE_FINDINGS
         last = max(causes)
+        # The rows are read lazily, in the order of their ids. One more than the page's devices usually reaches beyond
+        # the last of them, so a single request is enough.
         stored = self.rows.by_key(partition, KnownFindings, after=after or "", page_rows=len(causes) + 1)
         known = dict(takewhile(lambda one: one[0] <= last, stored))
         return sum(
