@@ -1,6 +1,9 @@
 """The stack that authenticates the API's users: a Cognito user pool, its scopes, and its sign-in page.
 
 It is a separate stack, because accounts have to outlive the API and the other stacks.
+
+People get their permissions from the pool's *groups*, which are their roles. *Machine users* are for scripts, and get
+theirs from the *scopes* of the API, which Cognito calls a resource server.
 """
 
 import re
@@ -39,6 +42,7 @@ PLAN_REASON: Final = (
     "the feature plan is LITE on purpose: PLUS would only add threat protection, and its other features (branding, "
     "passkeys, customised tokens) are not used here"
 )
+#: The cdk-nag rules from which the user pool is exempt, each with its reason.
 REASONS: Final = {
     "AwsSolutions-COG2": MFA_REASON,
     "AwsSolutions-COG3": THREAT_PROTECTION_REASON,
@@ -49,7 +53,8 @@ REASONS: Final = {
 @dataclass(frozen=True, kw_only=True)
 class Identity:
     """The user pool and its parts, for stacks that authenticate people.
-    `scopes` are keyed by their short names, such as `detect`.
+
+    `domain` is that of the sign-in page. `scopes` are keyed by their short names, such as `detect`.
     """
 
     pool: cognito.IUserPool
@@ -59,7 +64,11 @@ class Identity:
 
 
 class IdentityStack(Stack):
-    """The user pool, its resource server and its domain. Outputs: `UserPoolId`, `SignInUrl`."""
+    """The user pool, its resource server and its domain. Outputs: `UserPoolId`, `SignInUrl`.
+
+    `domain_prefix` is the first label of the sign-in page's host, by default that of `make_default_domain_prefix`. With
+    `requires_second_factor`, everybody needs a TOTP code to sign in.
+    """
 
     def __init__(
         self,
@@ -89,6 +98,7 @@ class IdentityStack(Stack):
             managed_login_version=cognito.ManagedLoginVersion.CLASSIC_HOSTED_UI,
         )
         self.identity = Identity(pool=pool, domain=domain, resource_server=server, scopes=scopes)
+        # An output's name is its logical id, which is fixed here because commands look these up by name.
         CfnOutput(self, "UserPoolIdOutput", value=pool.user_pool_id).override_logical_id("UserPoolId")
         CfnOutput(self, "SignInUrlOutput", value=domain.base_url()).override_logical_id("SignInUrl")
 

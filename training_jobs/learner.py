@@ -3,6 +3,14 @@
 `fitting.py` decides how many epochs to run. A model that begins with frozen layers is split in two: the *front* has
 those layers and runs under LiteRT, and the *head* is the rest, which Keras trains on the front's output, the
 *features*.
+
+*Rounded* features are stored in one byte each, and come from a backbone that is slow to run. A *view* is an augmented
+copy of a detector's image with its boxes, and a *mosaic* is a view that combines four images. *Fixed* views are made
+once, so that their features can be cached. A *spec* (`TaskSpec`) describes a model's inputs, labels and weights. An
+example has *steps* if each of its positions has its own label; these are not training steps.
+
+TensorFlow and the modules that need it are imported inside functions, so that importing this module does not load it.
+This `Learner` has nothing to do with the learners of federated runs, such as boosted trees.
 """
 
 import math
@@ -96,6 +104,7 @@ class Learner:
         # `-(-a // b)` rounds up, because the last batch of an epoch is filled up.
         steps = hyperparameters.epochs * -(-len(rows) // self._batch_size)
         warm_up = min(WARM_UP_STEPS, steps // 10)
+        # Each GPU adds a batch to the step, so the rate grows with their number.
         peak_rate = hyperparameters.learning_rate * replicas
         # The rate rises linearly to its peak in `warm_up` steps, and then falls to zero along a half cosine.
         rate = keras.optimizers.schedules.CosineDecay(
@@ -103,9 +112,9 @@ class Learner:
         )
 
         def loss(labels: Any, answers: Any) -> Any:
-            """Compute the loss of a batch.
+            """Return the loss of each example of a batch, or of each of its steps. Keras weights and averages them.
 
-            The losses need its size; if Keras does not know it, it is one device's batch.
+            The task's loss needs a fixed batch size. If Keras does not know it, it is that of one device.
             """
             size = answers.shape[0] or hyperparameters.batch_size
             shape = self.model.output_shape[1:]  # Keras drops the axis of a single column
@@ -137,7 +146,8 @@ class Learner:
         #: The steps of an example if each has its own weight or mask, which Keras applies.
         self._steps = self.spec.steps if self.spec.weighted else ()
         self._weights = self.compute_label_weights(y, sample_weight)
-        # One image is enough work for a call, and fills a batch of any size without a remainder.
+        # The front is exported for a fixed batch size, `program_batch`. One image is enough work for a call, and fills
+        # a batch of any size without a remainder.
         front_spec = self.spec.model_copy(update={"program_batch": 1}) if self.spec.kind == "detection" else self.spec
         self.features = _open_features(None if halves is None else halves.front, front_spec)
         self._infer = tf.function(partial(self._head, training=False))
@@ -146,6 +156,8 @@ class Learner:
 
     def load_base_weights(self, base: BaseVersion) -> tuple[str, ...]:
         """Start from the weights of an earlier training, and return what the user should know about that.
+
+        `plan_carry` adapts the weights if the classes, the columns or the network have changed since then.
 
         Raises:
             TrainingJobInvalid: they cannot be carried over to this model.
@@ -161,6 +173,7 @@ class Learner:
         places = {name: place for place, name in enumerate(variables)}
         tensors.sort(key=lambda tensor: places.get(tensor.name, -1))
         # Weights without a description are taken to belong to this very task and model.
+        # Their `plan`, the list of the model's operators, is unknown.
         old = base.spec or new.model_copy(update={"weights": tuple(tensors), "plan": ()})
         # Functions that run the old and the new frozen layers, so that `plan_carry` can compare their output.
         fronts = None
@@ -238,8 +251,11 @@ class Learner:
         if self._fixed is None:
             seed = self._hyperparameters.seed
             mirror = self._hyperparameters.mirror
+            # None asks for the default views, which are mild random changes.
             wanted = getattr(self.task, "fixed_views", PLAIN_VIEWS if self.spec.has_rounded_features else None)
             x, y, starts = add_fixed_views(self._x, self._y, seed, mirror=mirror, wanted=wanted)
+            # Flipped images are not stored: with `mirror`, row `len(x) + i` means image `i` flipped, and
+            # `with_mirrored` appends the boxes for these rows.
             self._fixed = self.features.of(x, mirrored=mirror), with_mirrored(y) if mirror else y, starts
         return self._fixed
 
@@ -251,7 +267,7 @@ class Learner:
     def evaluate(self, part: str, x: Array, y: Array, weights: Array | None = None) -> dict[str, float]:
         """Return the loss and the task's metrics on `x` and `y`, prefixed with `part`.
 
-        `weights` are those of the labels in the loss.
+        `part` names the examples, such as "validation". `weights` are those of the labels in the loss.
         """
         size = self._hyperparameters.batch_size
         answers = self.predict(x)

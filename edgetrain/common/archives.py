@@ -1,4 +1,7 @@
-"""Pack and unpack archives such as SageMaker's `model.tar.gz`: regular files and folders, whoever packed them."""
+"""Pack and unpack archives such as SageMaker's `model.tar.gz`.
+
+An archive that is read may come from anyone, so only regular files and folders are accepted from it.
+"""
 
 import gzip
 import io
@@ -14,7 +17,7 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     Equal files give equal bytes everywhere: it has no times and no owner.
     """
     packed = io.BytesIO()
-    with (  # uncompressed, because weights would shrink only by a tenth
+    with (  # level 0 keeps gzip's format without compressing, because weights would shrink only by a tenth
         gzip.GzipFile(filename="", mode="wb", compresslevel=0, fileobj=packed, mtime=0) as compressed,
         tarfile.open(fileobj=compressed, mode="w", format=tarfile.PAX_FORMAT) as archive,
     ):
@@ -27,7 +30,7 @@ def pack(files: Mapping[str, bytes]) -> bytes:
 
 
 def read_members(body: bytes) -> dict[str, bytes]:
-    """Return the files of a `.tar.gz`, by their paths. Nothing is written.
+    """Return the regular files of a `.tar.gz`, by their paths. Other members are skipped, and nothing is written.
 
     Raises:
         tarfile.TarError, OSError, EOFError: it is not a gzip-compressed tar archive.
@@ -38,11 +41,14 @@ def read_members(body: bytes) -> dict[str, bytes]:
 
 
 def unpack(body: bytes, folder: Path) -> None:
-    """Write the archive's files below `folder`. (Not every Python 3.11 has `tarfile`'s own filters.)
+    """Write the archive's files below `folder`.
+
+    Each member is checked here, because early releases of Python 3.11 lack `tarfile`'s extraction filters. After an
+    error, the files before it stay.
 
     Raises:
-        tarfile.TarError, OSError, EOFError: it is not a gzip-compressed tar archive,
-            or contains something other than files and folders.
+        tarfile.TarError, OSError, EOFError: it is not a gzip-compressed tar archive, a path leads outside `folder`, or
+            a member is neither a file nor a folder.
     """
     root = folder.resolve()
     with tarfile.open(fileobj=io.BytesIO(body), mode="r:gz") as archive:

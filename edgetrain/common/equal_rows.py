@@ -17,7 +17,8 @@ from edgetrain.common.array_types import Array, Rows
 #: A number for each example, which its copies share.
 Keys = npt.NDArray[np.uint64]
 Mask = npt.NDArray[np.bool_]
-#: An input is common if it occurs this often, and in this fraction of the examples.
+#: An input is *common*, and its occurrences are not taken for copies, if it occurs at least this often and in at least
+#: this fraction of the examples. The modules that look for copies apply these two limits.
 MIN_COMMON_COUNT: Final = 20
 MIN_COMMON_SHARE: Final = 0.05
 #: All inputs are common if their values allow at most this many combinations for each example.
@@ -44,6 +45,10 @@ def hash_rows(x: Rows) -> Keys:
 
 @lru_cache(maxsize=4)
 def _make_factors(width: int) -> Keys:
+    """Return `width` fixed pseudo-random factors.
+
+    They are odd, so that multiplying modulo 2^64 maps different numbers to different products.
+    """
     return np.frombuffer(hashlib.shake_128(b"rows").digest(8 * width), "<u8") | np.uint64(1)
 
 
@@ -53,14 +58,19 @@ def has_few_combinations(x: Array, examples: int) -> bool:
     That is so if the columns allow at most `MAX_COMBINATIONS` combinations of values for each example. A group of
     one-hot columns counts as one category: it allows one value for each column, and one more if some row has none of
     them set.
+
+    `x` is [rows, ...], and callers pass each distinct input once. Only its columns' values are used, so `examples` may
+    differ from its number of rows.
     """
     combinations = 1
     is_set = np.zeros(len(x), np.bool_)  # the rows that have a 1 in the current group of one-hot columns
     group_size = 0
     for column in x.reshape(len(x), -1).T:
         values = np.unique(column)
+        # Continuous values have more possibilities than these rows show, so they are not equal by chance.
         if len(values) == len(x) and (values % 1).any():  # all differ, and some are fractions: measurements
             return False
+        # The values are sorted, and the first three are enough to show whether there are exactly these two.
         if values[:3].tolist() != [0, 1]:  # not a column of zeros and ones
             combinations *= len(values)
         elif is_set[column == 1].any():  # the one-hot columns of the next category begin

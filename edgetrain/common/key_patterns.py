@@ -2,6 +2,9 @@
 
 All stacks build their grants (`edgetrain.common.grants`) from this table. A pattern has to match the keys that
 `edgetrain.keys` or `edgetrain.common.row_keys` builds. As in IAM, `*` matches any characters, including slashes.
+
+A pattern grants nothing by itself, but widening one widens every grant that uses it. docs/reference/objects.md says
+which step reads and writes each object.
 """
 
 from typing import Final
@@ -11,25 +14,33 @@ from edgetrain.common import row_keys
 
 # RunsBucket, by kind of object (edgetrain/keys.py makes the keys).
 RUN_FILES: Final = "runs/*"
+# The record with which a run begins.
 RUN: Final = "runs/*/run.json"
+# The global model after each round, and before the first.
 GLOBALS: Final = "runs/*/globals/*.safetensors"
 INITIAL: Final = "runs/*/globals/00000.safetensors"
+# A round's selected clients with their settings; and for a private run, its noise, epsilon and drawn clients.
 COHORT: Final = "runs/*/rounds/*/cohort.json"
 PRIVACY: Final = "runs/*/rounds/*/privacy.json"
 # How a round's clients are divided among the invocations of TrainClient.
 BATCHES: Final = "runs/*/rounds/*/batches.json"
 UPDATES: Final = "runs/*/rounds/*/updates/*.safetensors"
+# Parts of updates that devices and sites are still uploading.
 UPDATE_PARTS: Final = "uploads/*"
+# The counts and sums from devices' own test sets.
 TALLIES: Final = "runs/*/rounds/*/tallies/*.json"
+# The list of the updates that count in a round.
 SEALED: Final = "runs/*/rounds/*/sealed.json"
 # The sums of a round's tiles.
 PARTIALS: Final = "runs/*/rounds/*/partials/*"
 # The arrays of a strategy's state after a round.
 STATE: Final = "runs/*/rounds/*/state/*.f64"
-# The mask keeper's answer, which unmasks a round's sum.
+# For secure aggregation: the sum of the counted clients' masks, which the mask keeper sends to unmask a round's sum.
 MASKS: Final = "runs/*/rounds/*/masks.bin"
 # The last counted update of each client, if clients keep state.
 COUNTED: Final = "runs/*/rounds/*/counted.json"
+# The record that ends a round; its model's metrics from EvaluateModel; those that sites or devices have reported; and
+# the detailed results of the model that is published.
 CLOSED: Final = "runs/*/rounds/*/closed.json"
 EVALUATED: Final = "runs/*/rounds/*/evaluated.json"
 REPORTED: Final = "runs/*/rounds/*/reported.json"
@@ -39,8 +50,11 @@ TRAINING_COUNTS: Final = "runs/*/rounds/*/training_counts.json"
 RUN_REFERENCES: Final = "runs/*/rounds/*/reference.json"
 # The statistics of layers such as BatchNormalization, computed on the test set.
 STATISTICS: Final = "runs/*/rounds/*/statistics.safetensors"
+# The secret from which a private run's noise and selection of clients are drawn.
 NOISE_SEEDS: Final = "runs/*/noise/seed"
+# The records of updates that were erased or have expired.
 DELETIONS: Final = "runs/*/deletions/*"
+# The reports of runs. An interim one is written on request, and `REPORTS` matches it, too.
 REPORTS: Final = "runs/*/reports/*.html"
 INTERIM_REPORTS: Final = keys.interim_report("*", "*")
 # The records of central trainings.
@@ -53,30 +67,40 @@ TRAINING_REPORT: Final = keys.training_file("*", keys.TRAINING_REPORT_FILE)
 TRAINING_RECORDS: Final = (TRAINING, SCORED, OUTCOME, keys.training_file("*", keys.DELETED_FILE))
 # DataBucket.
 DATA_SETS: Final = "datasets/*"
+# The record that names a task's current data set, and the one that describes each data set.
 DATA_POINTER: Final = "datasets/*/current.json"
 DATA_INDEX: Final = "datasets/*/index.json"
 TEST_DATA: Final = "datasets/*/test.safetensors"
 VALIDATION_DATA: Final = "datasets/*/validation.safetensors"
+# A detector's COCO files, and its images.
 ANNOTATIONS: Final = "datasets/*/instances_*.json"
 IMAGES: Final = "datasets/*/pictures/*"
 #: SageMaker's lists of the images that a job reads.
 IMAGE_LISTS: Final = "datasets/*.manifest"
+# Images that were sent for detection, and those that were sent as feedback.
 INCOMING: Final = f"{keys.INCOMING_PREFIX}*"
 FEEDBACK: Final = f"{keys.FEEDBACK_PREFIX}*"
-# The state table, by kind of row.
+# The state table, by kind of row. These patterns match partition keys, because IAM cannot restrict by sort key.
 SEALS: Final = "RUN#*#ROUND#*"
+# A client's receipts and refusals in a run.
 CLIENT_ROWS: Final = "RUN#*#CLIENT#*"
+# The numbers that a task's versions have taken.
 VERSION_ROWS: Final = "MODEL#*"
+# The rounds that devices may join, with their secrets.
 OPEN_ROUNDS: Final = "OPEN#*"
 TICKETS: Final = "TICKETS#*"
+# The devices and browsers that ask for work, and the index of private rounds.
 CHECK_INS: Final = "CHECK-INS#*"
+# The devices that report on a task; a site's latest work in each run; the changes of a device's version and health.
 REPORTERS: Final = row_keys.dynamo_reporters("*")
 SITE_WORK: Final = row_keys.dynamo_site_work("*")
 DEVICE_STATES: Final = row_keys.dynamo_device_states("*")
+# For each version: the counts that monitoring has received, its judgements of drift, and the evaluations.
 WATCHES: Final = row_keys.dynamo_watches("*", "*")
 DRIFT: Final = row_keys.dynamo_drift("*", "*")
 EVALUATIONS: Final = row_keys.dynamo_evaluations("*", "*")
 # ModelsBucket.
+# Training programs, published versions, and the sources of users' strategies.
 PROGRAMS: Final = "programs/*"
 MODELS: Final = "models/*"
 STRATEGIES: Final = "strategies/*"
@@ -89,15 +113,23 @@ ONNX_SPECS: Final = f"models/*/{keys.ONNX_SPEC_FILE}"
 INTERFACES: Final = (MANIFESTS, ONNX_SPECS, VERSION_SPECS, DETECTORS)
 VERSION_WEIGHTS: Final = f"models/*/{keys.WEIGHTS_FILE}"
 VERSION_PROGRAMS: Final = f"models/*/{keys.PROGRAM_FILE}"
+# The histograms with which monitoring compares a version's use.
 VERSION_REFERENCES: Final = f"models/*/{keys.REFERENCE_FILE}"
+#: The files that are read to continue training from a version.
 BASE_VERSIONS: Final = (MANIFESTS, VERSION_SPECS, VERSION_WEIGHTS, VERSION_PROGRAMS)
+# A version's model for inference, which has its weights inside.
 FROZEN_MODELS: Final = f"models/*/{keys.MODEL_FILE}"
+# The record that names a task's current program.
 PROGRAM_POINTERS: Final = keys.program_pointer("*")
 PROGRAM_SPECS: Final = f"{keys.PROGRAMS_PREFIX}*/{keys.SPEC_FILE}"
+# The record that names a task's live version.
 SERVED: Final = keys.served_pointer("*")
+# The results of two versions on the same examples.
 COMPARISONS: Final = f"models/*/{keys.COMPARISON_FILE}"
+# The stages in which a task's schedule may roll out.
 ALLOWED_ROLLOUTS: Final = keys.allowed_rollout("*")
 SIGNATURES: Final = f"models/*/{keys.SIGNATURE_FILE}"
+# The files of tasks that training jobs download, and below `jobs/` what these jobs write.
 TASK_ARCHIVES: Final = f"{keys.TASKS_PREFIX}*"
 JOBS: Final = "jobs/*"
 #: SageMaker deletes in S3 what a job deletes in its folder.

@@ -4,6 +4,11 @@ A new folder appears by one rename.
 An existing one is not replaced, because it may be a mount point or a shell's current folder, or have other files.
 Its old files move out before the new ones move in, so that it never has files of two results.
 A journal undoes an unfinished exchange: at once after an error, and after `kill -9` when the folder is written next.
+
+The *exchange* is this moving of files. New files are first *staged*: written into a hidden scratch folder on the same
+file system. `stage_file` does that for a single file, and replaces it at the end of its block. `sync_names` waits until
+a folder's entries are on the disk, and `explain_write_errors` turns an `OSError` into a `UsageError`. A `handle` is the
+file descriptor that holds a scratch folder's lock.
 """
 
 import errno
@@ -55,7 +60,7 @@ def update_folder(
 ) -> Iterator[FolderUpdate]:
     """Yield an update to fill, which is applied to `folder` if the block ends without an error.
 
-    The folder's other files stay. Each new file is treated as by `stage_file`.
+    The folder's other files stay. As with `stage_file`, a replaced file keeps its permissions, and a link is followed.
 
     Args:
         folder: The folder to create or to change.
@@ -101,6 +106,7 @@ def check_folder(folder: Path) -> None:
     Raises:
         UsageError: it cannot be written.
     """
+    # Creating a scratch folder is the test. It is removed again at once.
     with explain_write_errors(folder), open_scratch(_find_existing(_resolve_folder(folder))):
         pass
 
@@ -152,6 +158,7 @@ def _open_update(folder: Path) -> Iterator[Path]:
     An unfinished exchange is undone afterwards.
     """
     scratch = folder / UPDATE
+    # Another process may create the scratch folder between the two calls, and this one then waits again.
     while True:
         recover_folder(folder)
         if (handle := create_locked(scratch)) is not None:
@@ -177,6 +184,7 @@ def _close_update(folder: Path, handle: int) -> None:
 
 
 def _sync_tree(folder: Path) -> None:
+    """Wait until a folder and everything below it is on the disk."""
     for path in (*folder.rglob("*"), folder):
         if not path.is_symlink():
             sync_to_disk(path)
@@ -202,7 +210,8 @@ def _exchange(update: FolderUpdate, folder: Path, scratch: Path) -> None:
 
     The removal of the journal makes that final.
     """
-    # Readers take a manifest as the sign that a folder is complete, so it is the first to go and the last to come.
+    # Readers take a model's `manifest.json` as the sign that its folder is complete, so it is the first to go and the
+    # last to come. False sorts before True.
     names = sorted(list_files(update.staged), key=_is_manifest)
     elsewhere = {name for name in names if _leads_elsewhere(folder, name)}
     # Most files are put in place by a rename. Those behind a link or a mount point are copied, and the journal does not
@@ -219,6 +228,7 @@ def _exchange(update: FolderUpdate, folder: Path, scratch: Path) -> None:
             journal.write_text(json.dumps({name: _identify(update.staged / name) for name in renamed}))
         obsolete = {name for name in update.obsolete if _is_inside(name)} - elsewhere
         for name in sorted({*renamed, *obsolete}, key=_is_manifest, reverse=True):
+            # A file whose folder is behind a link or a mount point is not removed.
             if _is_file_or_link(folder / name) and not _leads_elsewhere(folder, str(Path(name).parent)):
                 _move(folder / name, scratch / OLD / name)
         _remove_empty_parents(folder, sorted(obsolete - {*renamed}))
@@ -239,6 +249,7 @@ def _undo_exchange(folder: Path, scratch: Path) -> None:
     if not journal.exists():
         return
     identities = json.loads(journal.read_bytes())
+    # The journal has the manifest last, so in reverse it is removed first.
     present = [name for name in reversed(identities) if _is_inside(name) and _is_file_or_link(folder / name)]
     # A file counts as one of the new ones only if it still has the size and the time that the journal has recorded.
     added = [name for name in present if _identify(folder / name) == identities[name]]
@@ -277,6 +288,7 @@ def _is_manifest(name: str) -> bool:
 
 
 def _is_inside(name: str) -> bool:
+    """Return whether a relative path stays in its folder, as names from callers or from a journal have to."""
     return not Path(name).is_absolute() and ".." not in Path(name).parts
 
 

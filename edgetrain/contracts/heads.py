@@ -12,7 +12,8 @@ from pydantic import Field
 
 from edgetrain.contracts.base import Contract
 
-#: The entry of a version's lineage with the results of its heads. Earlier releases would refuse them in its assessment.
+#: The key of the heads' results in a version's lineage, which is the dict in its manifest that says how it was made.
+#: They must stay outside its entry for the assessment, because earlier releases refuse unknown fields there.
 HEAD_RESULTS: Final = "heads"
 #: The first metric of a model with heads: the weighted sum of their losses.
 TOTAL_LOSS: Final = "total_loss"
@@ -31,6 +32,7 @@ class Head(Contract):
     is_sparse: bool = Field(default=False, description="Whether its loss takes class numbers.")
     is_in_dict: bool = Field(default=False, description="Whether the Keras model returns its outputs in a dict.")
     has_loss: bool = Field(default=True, description="Without a loss, it needs no labels and is not judged.")
+    # It maps a metric's name in the task, such as "colour_accuracy_share", to Edgetrain's, such as "accuracy".
     metrics: dict[str, str] = Field(
         default={}, description="The task's metrics that are computed from its answers, each with its plain name."
     )
@@ -42,12 +44,18 @@ class Head(Contract):
 
     @property
     def steps(self) -> tuple[int, ...]:
-        """Return the shape of an example's steps if each has its own class, otherwise ()."""
+        """Return the shape of an example's steps if each has its own class, otherwise ().
+
+        Steps are the positions of a sequence, or the pixels of an image.
+        """
         return self.shape[:-1] if self.kind == "classification" else ()
 
     @property
     def is_one_hot(self) -> bool:
-        """Return whether it has a number for each class. Two classes may have only that of the second."""
+        """Return whether it is a classifier with a number for each class.
+
+        A head for two classes may instead have a single number, which is for the second class.
+        """
         return self.kind == "classification" and self.shape[-1] > 1
 
 
@@ -56,6 +64,7 @@ def are_alike(kind: str, heads: Sequence[Head]) -> bool:
 
     That needs a loss for each head, and either numbers in all of them or binary labels in all.
     """
+    # A task with heads has the kind "multilabel" if all of them are binary.
     return all(head.has_loss and (kind == "multilabel" or head.kind == "regression") for head in heads)
 
 

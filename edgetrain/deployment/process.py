@@ -36,7 +36,8 @@ __all__ = [
 
 #: The cache of the assemblies for additional accounts, in the application's folder.
 ACCOUNT_ASSEMBLIES: Final = "build/account-assemblies"
-#: Folders with cloud assemblies, from the CDK's command line and from Edgetrain.
+#: Folders with cloud assemblies, from the CDK's command line and from Edgetrain. An assembly is the output of a
+#: synthesis. The cloud looks there for the sources of the container images that it runs.
 ASSEMBLIES: Final = ("cdk.out", "build/assembly/*", f"{ACCOUNT_ASSEMBLIES}/*")
 #: The environment variable with the cloud's quota of concurrent Lambda executions.
 CONCURRENCY_VARIABLE: Final = "EDGETRAIN_LAMBDA_CONCURRENCY"
@@ -105,6 +106,8 @@ def additional_accounts(data_dir: Path) -> dict[str, RunningCloud | None]:
 def settings(decisions: Path | None = None, lambda_concurrency: int = DEFAULTS.lambda_concurrency) -> Settings:
     """Return the settings of a cloud for the application.
 
+    The arguments are as in `start`.
+
     Raises:
         VersionNotSupported: the cloud cannot run with the installed moto or psutil.
     """
@@ -112,6 +115,7 @@ def settings(decisions: Path | None = None, lambda_concurrency: int = DEFAULTS.l
     application = application_dir()
     return Settings(
         assemblies=tuple(str(application / pattern) for pattern in ASSEMBLIES),
+        # The cloud imports these modules once, and forks the functions' processes from there, so they start faster.
         preloaded=(*PRELOADED, "edgetrain.deployment.handlers.preloaded"),
         decisions=None if decisions is None else str(decisions),
         lambda_concurrency=lambda_concurrency,

@@ -6,6 +6,10 @@ tensors' bytes. Files are read by ranges through a `ByteSource`. A length that t
 file's size and a limit before any memory is allocated for it.
 
 This module does not import NumPy, so that steps that only read headers start faster.
+
+`client` names the sender of an update, and is only passed on to the errors. Their names refer to updates even if the
+file is a global model. Most messages shorten the texts that come from the file, because its writer chooses their
+length.
 """
 
 import json
@@ -27,11 +31,11 @@ from edgetrain.errors import (
 )
 
 LENGTH_BYTES: Final = 8
-#: Bytes of the first read: most headers end before.
+#: The size of the first read. Most headers fit into it, which saves a second request.
 FIRST_READ_BYTES: Final = 4096
 METADATA: Final = "__metadata__"
-#: safetensors' names of the dtypes that our models and data sets may have,
-#: and of those that are recognised in order to refuse them.
+#: The bytes of one number, by safetensors' name of its dtype. Those that no model has are listed, too, so that
+#: `check_tensors` can refuse them with a clear message.
 DTYPE_BYTES: Final = {
     "BOOL": 1, "U8": 1, "I8": 1, "U16": 2, "I16": 2, "F16": 2, "BF16": 2,
     "U32": 4, "I32": 4, "F32": 4, "U64": 8, "I64": 8, "F64": 8, "C64": 8,
@@ -66,7 +70,10 @@ class MemorySource:
 
 
 class CachedSource:
-    """A small `ByteSource` that is read whole at the first request, and then kept in memory."""
+    """A small `ByteSource` that is read whole at the first request, and then kept in memory.
+
+    For a remote object, this replaces many requests for ranges by one.
+    """
 
     def __init__(self, source: ByteSource) -> None:
         self._source = source
@@ -149,6 +156,8 @@ def check_tensors(header: Header, expected: Sequence[TensorSpec], *, client: str
 def check_metadata(header: Header, expected: Mapping[str, str], *, client: str = "") -> None:
     """Check that an update's metadata have the `expected` values, which come from its receipt.
 
+    The receipt is the row in the state table by which the update counts.
+
     Raises:
         WrongNumExamples: the number of examples differs.
         UpdateForAnotherRound: run, round, client or the global model that it was trained from differ.
@@ -168,8 +177,8 @@ def _parse_header(text: bytes, data_begin: int, size: int, client: str) -> Heade
             raise ValueError("it does not start with {")
         document = _DECODER.decode(text.decode())
         if b"\\u" in text:
-            # JSON can escape half a surrogate pair, which UTF-8 cannot encode:
-            # neither a state table row nor a log could store the name.
+            # JSON can escape half a surrogate pair, which UTF-8 cannot encode, so neither a row of the state table nor
+            # a log could store the name. This line only checks: it raises a `ValueError` for such a text.
             json.dumps(document, ensure_ascii=False).encode()
         metadata = _parse_metadata(document.pop(METADATA, {}))
         if len(document) > limits.MAX_TENSORS:
@@ -227,4 +236,5 @@ def _refuse_json_constant(name: str) -> Any:
     raise ValueError(f"{name} is not JSON")
 
 
+# It is defined last, because it needs the two functions above.
 _DECODER: Final = json.JSONDecoder(object_pairs_hook=_parse_json_object, parse_constant=_refuse_json_constant)

@@ -4,8 +4,14 @@ CloseRound calls `make_next_model`. To bound its memory, it works on one chunk o
 tiles' sums for that chunk, passes them to the strategy with the same chunk of the model and of the strategy's state,
 and writes out the results.
 
-Moving means and variances are too large for the int64 sums. They arrive in two parts, as *rests* in their usual places
-and as *wholes* at the end of each partial sum, and are joined here (`sums/large_numbers.py`).
+A *tile* is the part of a round's updates that one function has added up. Its *partial sum* is a raw array with an int64
+for each parameter: the clients' weighted changes, in fixed point. A *strategy*, such as FedAvg or FedAdam, is the
+server's optimiser. *Auxiliary tensors*, such as SCAFFOLD's control variates, travel like weights but belong to the
+strategy.
+
+Moving means and variances are too large for the int64 sums, so each is divided by a power of two. The remainders arrive
+as *rests* in their usual places, and the quotients as *wholes* at the end of each partial sum. They are joined here
+(`sums/large_numbers.py`).
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -93,7 +99,9 @@ def make_next_model(
     longest = max((stop - start for start, stop in chunks), default=0)
     state_arrays = StateArrays(strategy, parameters, longest, state, write_state or {})
     wholes = np.zeros(count_wanted_parameters(specs, statistics), np.int64)
-    sizes = {8 * parameters, 8 * (parameters + len(wholes))}  # partial sums of earlier versions have no wholes
+    # Each number has 8 bytes. A robust rule's result has no wholes, and neither have the partial sums that earlier
+    # releases have stored. Their wholes count as zero.
+    sizes = {8 * parameters, 8 * (parameters + len(wholes))}
     if weight <= 0 or not partials or any(partial.size not in sizes for partial in partials):
         raise ValueError(f"expected partial sums of {max(sizes)} bytes and a positive weight, not {weight}")
     for partial in partials:
@@ -118,16 +126,18 @@ def make_next_model(
         )
     }
 
+    # Only a strategy that gets each tensor in one piece is told its shape.
     shapes = {spec.name: spec.shape for spec in specs if takes_whole_tensors(strategy)}
 
     def get_wholes(name: str, first: int, count: int) -> Int64:
+        """Return the wholes of `count` numbers of a statistic, from the position `first` among all parameters."""
         return wholes[first + shifts[name] : first + shifts[name] + count]
 
     @cache
     def compute_group_mean(group: str) -> npt.NDArray[np.float64]:
         """Return the mean of what the clients sent in an auxiliary tensor, which any chunk may need whole."""
-        # `AUXILIARY` separates a group's name from a tensor's. A group that was declared with a shape has only one
-        # tensor.
+        # A strategy declares its auxiliary tensors in named groups. `AUXILIARY` separates a group's name from a
+        # tensor's. A group that was declared with a shape has only one tensor, which is called `ONLY`.
         name = group + AUXILIARY + ONLY
         place = dict(locate_tensors(specs, 0, parameters))[name]
         shape = next(spec.shape for spec in specs if spec.name == name)
@@ -137,6 +147,7 @@ def make_next_model(
         return Sums(exact, divisor, fraction_bits).mean().reshape(shape)
 
     def make_sums(name: str, values: npt.NDArray[Any]) -> Sums:
+        """Wrap a block's sums with what a strategy needs to turn them into the mean change."""
         return Sums(values, divisor, fraction_bits, name, round_number, share, compute_group_mean, shapes.get(name, ()))
 
     for start, stop in chunks:

@@ -2,6 +2,11 @@
 
 Records and models are written once, with `If-None-Match: *`. If the key is taken, S3 answers 412, and the caller gets
 the object that is there. A large object is written in parts by `S3Writer`, and read in ranges by `RangedObject`.
+
+`translated(what)` turns boto3's errors into `ObjectNotFound` or `TransientError`, with `what` in the message, and lets
+all others pass. `is_precondition` recognises the 412. `NO_VERSION` is the version id of objects in a bucket without
+versioning. A body is either bytes, or an object that gives them part by part (`Parted`), so that they need not all be
+in memory.
 """
 
 import base64
@@ -55,6 +60,7 @@ class RangedObject:
         what = f"s3://{self.bucket}/{self.key}"
         span = f"{offset}-{offset + want - 1}"
         with translated(what):
+            # `NO_VERSION` reads the current version, without naming one.
             version = _version(None if self.version_id == NO_VERSION else self.version_id)
             reply = self.client.get_object(Bucket=self.bucket, Key=self.key, Range=f"bytes={span}", **version)
             got = 0
@@ -67,7 +73,8 @@ class RangedObject:
                         f"{what}: asked for bytes {span}, and got {sent}: "
                         "expected a server or proxy that supports ranges"
                     )
-                while got < want and (count := body.readinto(buffer[got : got + limits.MIB])):  # urllib3 makes a copy
+                # urllib3 copies what it reads, so reading in small pieces bounds the extra memory.
+                while got < want and (count := body.readinto(buffer[got : got + limits.MIB])):
                     got += count
         if got != want:
             raise TransientError(f"{what}: got {got} of {want} bytes")
@@ -76,7 +83,8 @@ class RangedObject:
 class S3ObjectStore:
     """One bucket of S3."""
 
-    #: Concurrent requests for updates while one is summed. Each needs at most 8 MiB of memory.
+    #: How many reads a caller should start before it needs their content, such as of further updates while one is
+    #: summed. Each needs at most 8 MiB of memory.
     ahead: Final = 3
 
     def __init__(self, client: "S3Client", bucket: str) -> None:
@@ -100,6 +108,7 @@ class S3ObjectStore:
         """Return the object under `key`, or None."""
         try:
             with translated(f"s3://{self.bucket}/{key}"):
+                # S3 returns the object's SHA-256 only with `ChecksumMode`.
                 head = self.client.head_object(
                     Bucket=self.bucket, Key=key, ChecksumMode="ENABLED", **_version(version_id)
                 )
@@ -122,7 +131,11 @@ class S3ObjectStore:
         return RangedObject(self.client, self.bucket, key, version_id, size)
 
     def put_once(self, key: str, body: Body, *, content_type: str = BINARY) -> Written:
-        """Store an object unless the key has one; S3 checks the SHA-256 that is sent with it."""
+        """Store an object unless the key has one; S3 checks the SHA-256 that is sent with it.
+
+        The result has the object that is now there, and whether this call has created it. An existing object is not
+        compared with `body`.
+        """
         return self.put_hashed_once(key, body, digest_of(body), content_type=content_type)
 
     def put_hashed_once(self, key: str, body: bytes | Parted, sha256: bytes, *, content_type: str = BINARY) -> Written:
@@ -172,7 +185,9 @@ class S3ObjectStore:
         with translated(f"s3://{self.bucket}/{prefix}"):
             # `after` has the markers at which the next page begins, and is None after the last page.
             after: Any = {}
-            while after is not None:  # without a paginator, which a client's session lacks
+            # No paginator is used, because a boto3 client that signs with the rights of one federated client has none
+            # (`server/state/sessions.py`).
+            while after is not None:
                 page = self.client.list_object_versions(Bucket=self.bucket, Prefix=prefix, **after)
                 markers = {"KeyMarker": page.get("NextKeyMarker"), "VersionIdMarker": page.get("NextVersionIdMarker")}
                 after = {name: value for name, value in markers.items() if value} if page.get("IsTruncated") else None
@@ -217,6 +232,7 @@ class S3ObjectStore:
         return self.client.generate_presigned_url("put_object", Params=params, ExpiresIn=seconds), headers
 
     def _put(self, key: str, body: bytes | Parted, sha256: bytes, content_type: str, **condition: Any) -> StoredObject:
+        """Send one PUT, with `condition` as further arguments. `PiecesFile` lets boto3 read parts like a file."""
         with translated(f"s3://{self.bucket}/{key}"):
             reply = self.client.put_object(
                 Bucket=self.bucket,
@@ -237,13 +253,17 @@ class S3ObjectStore:
 
 
 class S3Writer:
-    """Writes an object in pieces: parts are sent as soon as they are full; a small object is one PUT."""
+    """Writes an object in pieces: parts are sent as soon as they are full; a small object is one PUT.
+
+    The object is write-once. If a retried step finds it already there, `finish` succeeds only if the bytes are equal.
+    """
 
     PART_BYTES = limits.PART_BYTES
 
     def __init__(self, store: S3ObjectStore, key: str) -> None:
         self._store = store
         self._key = key
+        # The id of the multipart upload, once the first part is sent. `restart` sets the other attributes.
         self._upload: str | None = None
         self.restart()
 
@@ -363,6 +383,7 @@ def delete_objects(s3: "S3Client", bucket: str, objects: Sequence[Mapping[str, s
 
 
 def _version(version_id: str | None) -> Any:
+    """Return the keyword arguments that select a version, because boto3 refuses a `VersionId` of None."""
     return {} if version_id is None else {"VersionId": version_id}
 
 

@@ -26,7 +26,7 @@ FOLDER: Final = "regions"
 class Regions:
     """Answers EnableRegion, DisableRegion and GetRegionOptStatus.
 
-    A change takes effect at once. The account's own region is always enabled.
+    A change takes effect at once. `REGION`, in which this account's services run, is always enabled.
     """
 
     def __init__(self, data_dir: Path) -> None:
@@ -37,6 +37,7 @@ class Regions:
         return region in ENABLED_BY_DEFAULT or region == REGION or (self._folder / region).is_file()
 
     def answer(self, request: Request) -> Reply:
+        """Answer a request of the service's REST API, whose path names the operation. An error becomes a reply, too."""
         try:
             return self._answer(request.path, str(json_of(request).get("RegionName")))
         except UsageError as error:
@@ -45,8 +46,10 @@ class Regions:
             return refused.reply(JSON)
 
     def _answer(self, path: str, region: str) -> Reply:
+        """Do the operation of this path. Raises `Refused`, or `UsageError` if AWS has no such region."""
         if path not in {"/getRegionOptStatus", "/enableRegion", "/disableRegion"}:
             raise Refused("UnknownOperationException", f"{path} is not part of the embedded cloud", 404)
+        # The name is used as a file's name below, which is safe only after this check.
         check_region(region)
         if path == "/getRegionOptStatus":
             chosen = "ENABLED" if self.is_enabled(region) else "DISABLED"

@@ -12,7 +12,7 @@ from typing import Final
 from localcloud.functions.interface import DEFAULT_RETRIES, EventRetries, InvocationError, Result
 
 LOGGER: Final = logging.getLogger(__name__)
-#: A function that fails is retried after one minute, and again after two.
+#: A function that fails is retried after one minute, and again after two more.
 RETRY_SECONDS: Final = (60.0, 120.0)
 #: If a function cannot be started, Lambda retries for hours with exponential backoff.
 FIRST_BACKOFF_SECONDS: Final = 1.0
@@ -21,8 +21,16 @@ LAST_BACKOFF_SECONDS: Final = 300.0
 
 @dataclass(frozen=True, kw_only=True)
 class Event:
-    """An asynchronous invocation. `failures` counts errors of the function, `refusals` those of Lambda.
-    `arrived` is monotonic time.
+    """An asynchronous invocation.
+
+    Attributes:
+        function: The function to invoke.
+        payload: Its input.
+        request_id: The invocation's id, which all retries share.
+        arrived: When it was queued, by the queue's monotonic clock.
+        retries: Its limits. `attempts` counts only the retries after a failure, without the first try.
+        failures: How often the function has run and ended with an error.
+        refusals: How often Lambda could not run it. Only the event's age limits these.
     """
 
     function: str
@@ -53,6 +61,7 @@ class EventQueue:
         self._retry_seconds = retry_seconds
         self._clock = clock
         self._changed = threading.Condition()
+        # A heap of the time at which an event is due, a sequence number, and the event.
         self._due: list[tuple[float, int, Event]] = []
         self._sequence = itertools.count()
         self._threads: list[threading.Thread] = []
@@ -76,6 +85,7 @@ class EventQueue:
             thread.join()
 
     def _push(self, due: float, event: Event) -> None:
+        """Queue an event for the time `due`. Threads start only on demand, one with each event, up to `workers`."""
         with self._changed:
             if self._closed:
                 return
@@ -88,6 +98,7 @@ class EventQueue:
             self._changed.notify()
 
     def _next(self) -> Event | None:
+        """Wait until an event is due, and return it. Return None once the queue is closed."""
         with self._changed:
             while not self._closed:
                 wait = self._due[0][0] - self._clock() if self._due else None

@@ -2,6 +2,9 @@
 
 It has the standard library, the runtime client (`awslambdaric`) and boto3 with their dependencies.
 It is a virtual environment of links to the interpreter and the packages of this process.
+
+The *portable* runtime is used on systems other than Linux, or if `LOCALCLOUD_PORTABLE` asks for it. awslambdaric
+compiles its client of Lambda's runtime API only on Linux, so that runtime has one in pure Python.
 """
 
 import hashlib
@@ -65,18 +68,22 @@ def make_runtime(folder: Path) -> Runtime:
     if system.PORTABLE:
         # awslambdaric's compiled `runtime_client` is left out, because Python would prefer it to ours.
         files = {path for path in files if not path.name.startswith(f"{CLIENT.stem}.")} | {CLIENT}
+    # The folder's name has a hash of the interpreter, the copied bootstrap and the linked paths, so a change of these
+    # gives a new folder. A package that is changed in place is seen through its link.
     what = [sys.prefix, sys.base_prefix, platform.python_version(), BOOTSTRAP.read_text()]
     key = hashlib.sha256(repr((what, sorted(map(str, files)))).encode()).hexdigest()[:16]
     root = folder / f"{name_of_this_python()}-{key}"
     with _creating:
         if not root.exists():
             folder.mkdir(parents=True, exist_ok=True)
+            # `new` is renamed to `root` at the end of the block, so other processes never see half an environment.
             with appearing_whole(root) as new:
                 _fill(new, files)
     return Runtime(root)
 
 
 def _fill(root: Path, files: set[Path]) -> None:
+    """Create a virtual environment in `root`, with a link to each of the `files` and a copy of `BOOTSTRAP`."""
     venv.EnvBuilder(symlinks=True, with_pip=False).create(root)
     for path in files:
         (Runtime(root).packages / path.name).symlink_to(path)

@@ -1,4 +1,8 @@
-"""A dictionary that reports which of its records may have changed."""
+"""A dictionary that reports which of its records may have changed.
+
+`kept_backend.py` puts it in place of moto's dictionaries of records, such as users or log groups. After a request, only
+the reported records then have to be saved again.
+"""
 
 from collections import UserDict
 from collections.abc import Callable, ItemsView, Iterator, ValuesView
@@ -31,6 +35,7 @@ class Followed(UserDict[str, Any]):
         self._note(name)
 
     def __iter__(self) -> Iterator[str]:
+        # This iterates over a copy, because of other threads. Names give no access to records, so none is reported.
         return iter(list(self.data))
 
     def values(self) -> ValuesView[Any]:
@@ -40,6 +45,7 @@ class Followed(UserDict[str, Any]):
         return self._all().items()
 
     def _all(self) -> dict[str, Any]:
+        """Return a copy of the dictionary, and report every name, because the caller gets all records."""
         records = self.data.copy()
         for name in records:
             self._note(name)

@@ -3,6 +3,11 @@
 A *flow* is a whole state machine, a branch, or a map's processor. Each kind of state has a function that runs it, which
 `@plays` registers. The simple kinds are here. Task, Parallel and Map register themselves from their own modules, which
 in turn call `run_flow`.
+
+A *lane* is one flow's sequence of events in the execution's history. It also stores the flow's position, and *notes*
+about the current state, so that the flow can resume after a restart of the cloud. A `Document` is a JSON value with its
+text. A `Step` is one entered state: `raw` is its input, `effective_input` applies InputPath, and `output` applies
+ResultSelector, ResultPath and OutputPath.
 """
 
 import asyncio
@@ -47,8 +52,14 @@ def plays(kind: type[State]) -> Callable[[Played], Played]:
 
 
 async def run_flow(run: Run, flow: Flow, lane: Lane, data: Document, context: dict[str, Any]) -> Document:
-    """Run a flow from its first state, or from the position of its lane with the data recorded there.
-    Return the last state's output.
+    """Run a flow from its first state, or from the position of its lane, and return the last state's output.
+
+    Args:
+        run: The execution.
+        flow: The states to run.
+        lane: Records the flow's events and its position.
+        data: The flow's input. A resumed flow uses the data that its lane has recorded instead.
+        context: The context object (`$$`), to which each state adds its own entry.
 
     Raises:
         StateFailed: a state failed.
@@ -72,8 +83,10 @@ async def run_flow(run: Run, flow: Flow, lane: Lane, data: Document, context: di
         step: Step[State] = Step(
             run=run, state=state, lane=lane, raw=data, context={**context, "State": state_context}, entered=entered
         )
+        # This turns `EvaluationFailed` into a `StateFailed` that names the state.
         with step.explained():
             data, next_state = await _PLAYERS[type(state)](step)
+        # A Fail state has no event for its exit. Its function always raises, so this check is only a safeguard.
         if not isinstance(state, definition.Fail):
             lane.leave({"name": state.name, **output_details(data)})
     lane.finish(data)
@@ -84,6 +97,7 @@ async def run_flow(run: Run, flow: Flow, lane: Lane, data: Document, context: di
 async def _pass(step: Step[definition.Pass]) -> Outcome:
     state = step.state
     await asyncio.sleep(0)  # lets other tasks run, even in a loop of states that never wait
+    # `result` is a tuple of one value, which distinguishes a Result of null from none.
     if state.result is not None:
         return step.output(state.result[0]), state.next
     data = step.effective_input()
@@ -102,6 +116,10 @@ async def _fail(step: Step[definition.Fail]) -> Outcome:
 
 
 def _evaluate_text(step: Step[State], field: str, value: str | Expression | None) -> str | None:
+    """Return a Fail state's error or cause: a constant, or the string that a path or an intrinsic function gives.
+
+    `field` names it in errors.
+    """
     if value is None or isinstance(value, str):
         return value
     try:
@@ -119,6 +137,7 @@ async def _choice(step: Step[definition.Choice]) -> Outcome:
     state = step.state
     await asyncio.sleep(0)  # as in `_pass`
     data = step.effective_input()
+    # Each rule is a function that tests the input, and the name of the state that follows if it holds.
     next_state = next((target for holds, target in state.rules if holds(data, step.context)), state.default)
     if next_state is None:
         raise EvaluationFailed(NO_CHOICE_MATCHED, "No choice rule matched, and the state has no Default.")
@@ -129,6 +148,8 @@ async def _choice(step: Step[definition.Choice]) -> Outcome:
 async def _wait(step: Step[definition.Wait]) -> Outcome:
     state = step.state
     data = step.effective_input()
+    # `around` has what all executions share, such as the clock. Its `wait` takes a future to wait for, here none, and a
+    # time limit.
     around = step.run.around
     # The note `until` exists after a restart, so that the wait ends at its original time.
     until = step.lane.notes.get("until")
@@ -143,11 +164,13 @@ async def _wait(step: Step[definition.Wait]) -> Outcome:
 
 
 def _seconds(step: Step[definition.Wait], data: Any) -> float:
+    """Return how long a Wait state has to wait from now on."""
     # A definition has exactly one of seconds and timestamp. A timestamp in the past gives a negative result.
     state = step.state
     if isinstance(state.seconds, Path):
         value = step.found(state.seconds, data)
         path = state.seconds.text
+        # `isinstance` would also accept true and false.
         if type(value) is not int:
             raise EvaluationFailed(
                 RUNTIME, f"The SecondsPath parameter cannot be parsed as a long value: {path} == {to_text(value)}"
@@ -168,4 +191,5 @@ def _seconds(step: Step[definition.Wait], data: Any) -> float:
                 f"string: {timestamp.text} == {value if isinstance(value, str) else to_text(value)}",
             )
         timestamp = parsed
+    # `timestamp` is in seconds since 1970. It cannot be None here, and `or` only satisfies the type checker.
     return (timestamp or 0.0) - step.run.around.clock()

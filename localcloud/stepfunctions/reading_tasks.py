@@ -1,4 +1,11 @@
-"""Read a Task state, and validate its resource and parameters."""
+"""Read a Task state, and validate its resource and parameters.
+
+`Fields` wraps one JSON object of a state machine's definition. Its checks, such as `required` and `wrong`, record a
+problem and do not raise, so that all problems of a definition are reported together.
+
+A resource is a Lambda function, an activity, or a service's action. That action belongs to one of Step Functions'
+*optimised* integrations, or has the prefix `aws-sdk:`. Its *pattern*, such as `.sync`, says what the task waits for.
+"""
 
 import re
 from typing import Any, Final
@@ -24,7 +31,7 @@ _EXPECTED: Final = (
 
 
 def read_task(fields: Fields, working: dict[str, Any]) -> Task:
-    """Read a Task. `working` has the fields common to states with a result."""
+    """Read a Task. `working` has the parsed fields that all states with a result share, such as ResultPath."""
     fields.required("Resource")
     resource = _resource(fields)
     # A function or an activity that is named by its ARN accepts any parameters.
@@ -32,9 +39,10 @@ def read_task(fields: Fields, working: dict[str, Any]) -> Task:
         _check_parameters(fields, resource)
     timeout = fields.whole_or_path("TimeoutSeconds", least=1)
     heartbeat = fields.whole_or_path("HeartbeatSeconds", least=1)
+    # A resource is `answered` if its result comes from SendTaskSuccess or SendTaskFailure.
     if heartbeat is not None and resource is not None and not resource.answered:
         fields.wrong("HeartbeatSeconds", "Only supported with .waitForTaskToken and activities", "NOT_SUPPORTED")
-    # Values at paths are known only at run time, and `Attempt` checks them then.
+    # Values at paths are known only at run time, and `attempts.py` checks them then.
     if isinstance(heartbeat, int) and isinstance(timeout, int) and heartbeat >= timeout:
         fields.wrong("HeartbeatSeconds", "HeartbeatSeconds must be smaller than TimeoutSeconds")
     return Task(
@@ -48,6 +56,7 @@ def read_task(fields: Fields, working: dict[str, Any]) -> Task:
 
 
 def _resource(fields: Fields) -> Resource | None:
+    """Parse the field Resource. Return None if it is missing or not supported, and record the latter."""
     text = fields.text("Resource") or ""
     if _FUNCTION_ARN.fullmatch(text):
         return Resource("lambda", "invoke", arn=text)
@@ -56,6 +65,7 @@ def _resource(fields: Fields) -> Resource | None:
     match = _RESOURCE.fullmatch(text)
     resource = Resource(match[1], match[2], match[3] or "") if match else None
     if resource is None or not _supported(resource):
+        # `read_task` has already recorded a missing one.
         if "Resource" in fields:
             fields.wrong("Resource", f"The resource '{text}' is not supported: expected {_EXPECTED}", "NOT_SUPPORTED")
         return None
@@ -77,6 +87,7 @@ def _supported(resource: Resource) -> bool:
 
 def _check_parameters(fields: Fields, resource: Resource) -> None:
     """Report parameters that the action does not have, and required ones that are missing."""
+    # Among parameters, "Comment" has no special meaning. A name that ends in ".$" gets its value at run time.
     parameters = fields.inner("Parameters", commented=False)
     names = {name.removesuffix(".$") for name in parameters.names()}
     needed, known = _parameters_of(resource)
@@ -101,5 +112,6 @@ def _parameters_of(resource: Resource) -> tuple[set[str], set[str]]:
         return set(), set()
     # Parameters that botocore generates if they are missing.
     filled = {name for name, member in shape.members.items() if member.metadata.get("idempotencyToken")}
+    # Step Functions writes each parameter with a capital first letter, whatever the service's API does.
     required = {upper(name) for name in shape.required_members if name not in filled}
     return required, {upper(name) for name in shape.members}

@@ -1,6 +1,9 @@
 """`edgetrain users`: manage the accounts of people and of machine users.
 
 People sign in to the web app, and have *roles*. Machine users are for scripts: they get API tokens with *scopes*.
+
+The group (`cli/groups.py`) fills in two parameters of each command: `deployment` is the Python API for the chosen
+cloud, and `as_json` is the option `--json`. A command's docstring is its help text.
 """
 
 import re
@@ -146,6 +149,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
         (person.name, _kind(person), person.email, person.status if person.enabled else "disabled")
         for person in users.people
     ]
+    # A machine user is `admitted` if the API's authoriser accepts its tokens. A deployment can reset that.
     machines = [
         (machine.name, "machine", ", ".join(machine.scopes), "active" if machine.admitted else "rejected by the API")
         for machine in users.machines
@@ -177,6 +181,7 @@ def changes(
     scripts = {machine.client_id: machine.name for machine in deployment.users.list().machines} if has_scripts else {}
     rows = [
         (
+            # `at` is in ISO 8601, and is cut after the seconds.
             change.at[:19].replace("T", " "),
             f"{scripts.get(change.who, change.who)} ({change.kind})",
             change.action,
@@ -228,6 +233,7 @@ def _read_password() -> str:
     Raises:
         UsageError: the line is empty or too long.
     """
+    # One character more than the limit is read, which shows whether the line is too long.
     password = sys.stdin.readline(MAX_PASSWORD_CHARACTERS + 1).rstrip("\r\n")
     if len(password) > MAX_PASSWORD_CHARACTERS:
         raise UsageError(

@@ -18,7 +18,9 @@ from edgetrain.errors import RunFailed
 if TYPE_CHECKING:
     from edgetrain.sdk.documents import TrainDocument
 
+#: How long the process may take to end after each signal.
 GRACE_SECONDS = 10
+#: The name that the demo gives the training's log file.
 LOG = "central.log"
 
 
@@ -35,8 +37,10 @@ class CentralTraining:
         Raises:
             RunFailed: the training failed; the message names the log file.
         """
+        # With the import here, the training is already running while the documents' module loads.
         from edgetrain.sdk.documents import TrainDocument
 
+        # With `--json`, standard output has only the result. The progress goes to the log.
         printed, _ = self.process.communicate()
         if self.process.returncode != 0:
             raise RunFailed(f"central training ended with exit code {self.process.returncode}: see {self.log}")
@@ -45,7 +49,10 @@ class CentralTraining:
 
 @contextmanager
 def central_training(task: str, folder: Path, log: Path) -> Iterator[CentralTraining]:
-    """Train `task` centrally in the background. The process and its children are stopped at the end of the block."""
+    """Train `task` centrally in the background. The process and its children are stopped at the end of the block.
+
+    The model is written into `folder`, and the command's standard error into the file `log`.
+    """
     command = [
         sys.executable,
         "-m",
@@ -69,7 +76,11 @@ def central_training(task: str, folder: Path, log: Path) -> Iterator[CentralTrai
 
 
 def _end(process: "subprocess.Popen[bytes]") -> None:
-    """Stop the process and its children: first by SIGTERM, and after a grace period by SIGKILL."""
+    """Stop the process and its children: first by SIGTERM, and then by SIGKILL.
+
+    The second signal follows once the process has ended, or after `GRACE_SECONDS`. It is sent in both cases, because
+    children may have outlived the process.
+    """
     for number in (signal.SIGTERM, signal.SIGKILL):
         try:
             # The process leads its own session, so its id is also that of the group with its children.

@@ -8,6 +8,15 @@
 4. It stores the result, charges it to the privacy ledger if there is one, and only then sends it.
 
 Meanwhile, heartbeats tell the API that the device is still working.
+
+A ticket's work is to train, or in an *evaluation* only to measure a model. The *owner* runs the device, and may
+restrict its work by a *policy*, from a policy's file or from options. The *ledger* is the owner's audit log, and counts
+the spent privacy if there is a budget. A *tally* has the counts and sums from the device's test set. *Masked* numbers
+can be read only as a sum over many devices (secure aggregation). The shared code takes work in the form that a site
+gets, as `SiteTerms` and a `SiteOrder`, so a ticket is converted into these.
+
+The class `Trainer` is this module's. A task's *trainer*, in lower case, is a user's own training code, which may read
+and count the data itself. A *learner*, such as boosted trees, learns from sums over the examples.
 """
 
 import hashlib
@@ -163,6 +172,8 @@ class Trainer:
         self._home = terms.home or folder
         self._store = DurableFolder(self._folder)
         self._files = KeptFiles(self._folder / "files", Disk(), api.transfers.download)
+        # A personal model is one that the device has adapted to its own data. This only asks whether the device uses
+        # such models, so the store's messages are dropped.
         self._personal = PersonalStore(folder / "tasks" / terms.task, Disk(), lambda _: None)
         self._trained = TrainedExamples(self._folder, Disk())
         #: The files of the current ticket, by their SHA-256.
@@ -187,6 +198,8 @@ class Trainer:
         self._ledger = self._budgets or (None if terms.home is None else Ledger(DurableFolder(terms.home)))
         if self._budgets is not None and terms.policy.max_example_epsilon is not None:
             with usable(self._home):
+                # Earlier releases charged steps of DP-SGD only in the audit log. This adds them to the device's own
+                # count. `usable` turns the ledger's errors into `DeviceLedgerUnusable`.
                 self._budgets.adopt_log()
 
     def describe_spending(self) -> str | None:
@@ -213,6 +226,7 @@ class Trainer:
         except BaseException:  # also an interruption
             self.hand_back(ticket)
             raise
+        # For a refused evaluation, `_take_part` has already sent an answer without a tally.
         if done.state == "refused" and not done.is_evaluation:
             self.hand_back(ticket)
         return done
@@ -235,6 +249,7 @@ class Trainer:
             self._check(ticket, terms)
             with (
                 Heartbeats(lambda: self._api.heartbeat(ticket), ticket.heartbeat_seconds) as beats,
+                # This holds a file lock, by which other threads and processes see that a round is running.
                 mark_round(self._folder),
                 libraries_limited_to(usable_cores(self._cores, self.terms.policy.cores)),
             ):
@@ -262,8 +277,9 @@ class Trainer:
             done.reason = (
                 f"{error.filename or self._folder} cannot be used ({error.strerror}), so nothing was sent: {remedy}"
             )
+        # An answer without a tally lets the run continue without this device.
         if done.is_evaluation and done.state == "refused":
-            with suppress(ApiUnavailable, ApiRefused):  # the run then waits for this device until its deadline
+            with suppress(ApiUnavailable, ApiRefused):  # if this fails, the run waits until its deadline
                 self._api.send_evaluation(ticket, None)
         # A late result is kept: the network may have failed, and the same ticket may come again.
         if done.state != "late":
@@ -329,7 +345,11 @@ class Trainer:
         )
         asked = ticket.measuring if self.terms.shares_metrics else None
         self._data.refresh()  # the download may have taken long
+        # This refuses a trainer that makes its own batches, if the policy has rules about their order or number.
         rules.check_own_order(allowed, spec)
+        # The smallest test set that is worth holding out, or None if none is needed. `min_group` is the fewest examples
+        # about which the owner shares a figure. `find_personal_obstacle` returns why the task cannot have personal
+        # models, or None.
         least_tests = None if asked is None else max(asked.least_examples, allowed.min_group)
         if least_tests is None and self._personal.is_in_use and find_personal_obstacle(spec) is None:
             least_tests = 0  # the test set chooses the personal model, so it is held out without metrics, too
@@ -339,7 +359,8 @@ class Trainer:
             examples = self._data.examples(spec, least_tests)
         if asked is not None and allowed.test_recent is not None:
             examples = examples.keep_recent_tests(allowed.test_recent, allowed.min_group)
-        # If the trainer counts its own data, their number is known only afterwards, so any test set is worth a try.
+        # `test_people` counts the test examples, or their persons if the policy groups them. If the trainer counts its
+        # own data, their number is known only afterwards, so any test set is worth a try.
         can_measure = asked is not None and examples.test_people >= (1 if spec.counts_own_data else allowed.min_group)
         if ticket.is_evaluation and not can_measure:
             raise TicketDeclined("this device has no test set whose metrics it shares")
@@ -363,6 +384,7 @@ class Trainer:
                 base,
                 examples,
                 allowed,
+                # A failure would reveal something about the data, so with a budget it gives an update of only noise.
                 hides_failures=self.terms.policy.max_epsilon is not None,
                 deadline=until,
                 # Once the heartbeats have stopped, the deadline counts as passed, which ends the training.
@@ -370,6 +392,7 @@ class Trainer:
                 note=done.notes.append,
                 has_budget=self._budgets is not None,
             )
+            # If clients keep some of the weights to themselves, the model with these is saved for the owner.
             state_files = self._turns.state_of(order, model)
             if (personal := state_files.own_model(spec, base, state)) is not None:
                 file = self._folder / state_files.save(personal)
@@ -385,7 +408,9 @@ class Trainer:
         finally:
             with usable(self._home):
                 done.is_last = self._budgets is not None and self._budgets.is_spent_for(ticket, spec)
-        if not spec.counts_own_data:  # also for a stored result
+        # `take_turn` has not run if the result was stored, so the number of tested examples is derived from the result.
+        # For a trainer that counts its own data, only a missing tally shows that it could not measure.
+        if not spec.counts_own_data:
             done.tested = 0 if output.result.tally is None else len(examples.test_x)
         elif terms.wants_metrics and output.result.tally is None:
             can_measure = False
@@ -444,6 +469,8 @@ class Trainer:
         files = [file for file in (ticket.program, ticket.spec, ticket.weights, ticket.strategy) if file is not None]
         files += ticket.files
         self._named = {file.sha256: file for file in files}
+        # This deletes the cached files that the ticket does not name. The others are downloaded when they are first
+        # read.
         self._files.sweep(files)
         spec = self._turns.program_of(model).spec
         base = weights.decode_as_views(self._files.read(ticket.weights))

@@ -3,6 +3,9 @@
 Sites and devices store a result under a hash of the work, and send it again if the work is repeated. The functions here
 add the policy and the data to that hash. So after the owner has tightened a rule or deleted a file, the old result is
 no longer found, and cannot be sent.
+
+An *order* describes one piece of work, and its field `result` is that hash. A *policy* has the rules of the data's
+owner. A file's *version* is its size and time, by which a change is noticed without reading it.
 """
 
 import hashlib
@@ -15,7 +18,8 @@ from edgetrain.common.text.folders import files_below
 from edgetrain.contracts import SiteOrder, SitePolicy
 from edgetrain.errors import WorkRefused
 
-#: A task's settings that say only whether work is allowed, and not what its result has.
+#: The rules that say only whether work is allowed, and do not affect what its result contains. They are checked again
+#: whenever work arrives, so they are left out of the hash.
 CHECKED_FOR_EACH_TICKET: Final = {"programs", "strategies", "trainers", "mask_keeper", "min_sites", "rounds_per_day"}
 
 
@@ -31,6 +35,7 @@ Versions = Mapping[Path, FileVersion]
 
 def bind_to_policy(order: SiteOrder, policy: SitePolicy) -> SiteOrder:
     """Return the order with a name for its result that changes with each rule about the result's content."""
+    # With `exclude_defaults`, a rule that is added to the model does not change the hash while it has its default.
     rules = policy.tasks[order.terms.task].model_dump_json(exclude=CHECKED_FOR_EACH_TICKET, exclude_defaults=True)
     # The noise of metrics follows from the budget, which is not among the task's rules.
     return _rename_result(order, rules, repr(choose_metrics_noise(policy, order.terms)))
@@ -74,4 +79,5 @@ def check_nothing_removed(before: Versions, now: Versions) -> None:
 
 
 def _rename_result(order: SiteOrder, *parts: str) -> SiteOrder:
+    """Return the order with a hash of its result's name and the `parts` as the new name."""
     return order.model_copy(update={"result": hashlib.sha256("\n".join([order.result, *parts]).encode()).hexdigest()})

@@ -1,5 +1,9 @@
 """The sources of each artifact that is built from our files, as patterns for `edgetrain.common.application.sources`.
 
+An *artifact* is something that is built and cached: a training program, the functions' code layer, a container image,
+or the CDK's cloud assembly. A pattern is a file, a folder with everything below it, or a glob, relative to the root of
+the repository. A module that an artifact imports has to be covered, except for the packages' `__init__.py`.
+
 Name whole packages here. Their data files and new modules are then included without a change.
 """
 

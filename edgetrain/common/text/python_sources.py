@@ -22,12 +22,14 @@ from edgetrain.common.text.static_values import ParsedModule, resolve_import
 from edgetrain.contracts.trainers import TrainerFile
 
 INIT: Final = "__init__.py"
-#: Extensions of files that affect a program, unlike data.
+#: The extensions of files with models or settings, which count as sources if the code names them. Data files do not,
+#: because they do not change the training program that is built from the task.
 READ: Final = (".keras", ".h5", ".hdf5", ".safetensors", ".json", ".toml", ".txt", ".yaml", ".yml")
-#: A program's id covers the versions of these modules separately (`edgetrain.tasks.compiler.built_programs`).
+#: Imports of this package are not followed. Its version is part of a program's id in another way
+#: (`edgetrain.tasks.compiler.built_programs`).
 OURS: Final = "edgetrain"
-#: From this size on, a file's hash is cached. A smaller file could be written twice within one tick of the file
-#: system's clock.
+#: From this size on, a file's hash is cached under its size and times. A smaller file could be written twice within one
+#: tick of the file system's clock, and the cache would then miss the change.
 REMEMBERED_BYTES: Final = 64 * limits.MIB
 
 
@@ -56,16 +58,20 @@ def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Pat
         name, full_name, path = waiting.pop()
         if name not in sources:
             source = sources[name] = _recoded(path.read_bytes())
+            # The package from which the module's relative imports start.
             parent = full_name if path.name == INIT else full_name.rpartition(".")[0]
             modules[name] = ParsedModule(tree_of(source), parent)
             folders[name] = path.parent
             for imported in _imported(ast.walk(modules[name].tree), parent):
                 top = imported.partition(".")[0]
+                # This is None for a module that is not below `root`, such as a library.
                 beside = file_of_module(root, imported)
                 if beside is not None and beside != file and top != OURS and package in (None, top):
                     waiting.append((imported, imported, beside))
     # Most sources have no such ending anywhere, and analysing those of a wide table takes a second.
     if any(ending.encode() in content_of(source) for source in sources.values() for ending in READ):
+        # `texts` are the strings in a module that may be paths. Those that are data, such as names of classes, are left
+        # out, so that they cannot cause a file to be uploaded.
         for name, texts in list_possible_paths(modules).items():
             sources |= _named_files(texts, folders[name])
     return sources
@@ -120,7 +126,7 @@ def content_of(source: bytes | Path) -> bytes:
 
 
 def digest_of(sources: Mapping[str, bytes | Path]) -> str:
-    """Return the SHA-256 of a task's sources, in hex; if there is only one file, that of the file."""
+    """Return the SHA-256 of a result of `read_sources`, in hex; if there is only one file, that of the file."""
     digests = {
         name: hashlib.sha256(source).hexdigest() if isinstance(source, bytes) else entry_of(source).sha256
         for name, source in sources.items()
@@ -137,7 +143,7 @@ def _recoded(source: bytes) -> bytes:
 
 
 def tree_of(source: bytes) -> ast.Module:
-    """Parse a source. One with a mistake is empty, because executing it gives a better message."""
+    """Parse a source. Return an empty module for a syntax error, because executing the file reports it better."""
     try:
         return ast.parse(source)
     except (SyntaxError, ValueError):
@@ -147,15 +153,18 @@ def tree_of(source: bytes) -> ast.Module:
 def globals_read(source: bytes) -> frozenset[str]:
     """Return the global names whose values a source uses anywhere, without executing it.
 
-    One with a mistake has none.
+    A source with a syntax error has none.
     """
     try:
+        # The compiler knows which names are local. It can refuse what the parser accepts, such as a `return` outside a
+        # function. `dont_inherit` keeps this module's `__future__` settings out of it.
         return frozenset(_loaded(compile(tree_of(source), "", "exec", dont_inherit=True)))
     except SyntaxError:
         return frozenset()
 
 
 def _loaded(code: CodeType) -> Iterator[str]:
+    """Yield the global names that compiled code reads, also in the functions and classes that it defines."""
     yield from (step.argval for step in dis.get_instructions(code) if step.opname in ("LOAD_GLOBAL", "LOAD_NAME"))
     for inner in code.co_consts:
         if isinstance(inner, CodeType):
@@ -184,7 +193,7 @@ def _remembered(file: Path, *_status: int) -> TrainerFile:
 def _named_files(texts: Iterable[str], folder: Path) -> dict[str, Path]:
     """Find the files that a source's strings name, from its folder or the current one: `load_model("net.keras")`."""
     places = {text: (folder / text, Path(text)) for text in sorted(texts) if text.endswith(READ)}
-    # Unlike `Path.is_file`, this takes a text that is too long for a path.
+    # For a text that is too long for a path, `os.path.isfile` returns False, whereas `Path.is_file` would raise.
     files = {text: next(filter(os.path.isfile, both), None) for text, both in places.items()}
     return {text: place for text, place in files.items() if place is not None}
 

@@ -19,7 +19,7 @@ EXPECTED: Final = "expected [x, y, width, height] in pixels"
 #: If a larger fraction of the boxes extends beyond the images, and all would fit as corners or with their centres
 #: first, they are refused as being in that form.
 OUTSIDE: Final = 0.2
-#: A row of `Boxes`.
+#: A row of `Boxes`, with the fields of `Box`. Its "box" is (xmin, ymin, width, height).
 BOX: Final = np.dtype([("id", "i8"), ("label", "i4"), ("box", "f8", 4), ("crowd", "?")])
 
 
@@ -27,7 +27,8 @@ BOX: Final = np.dtype([("id", "i8"), ("label", "i4"), ("box", "f8", 4), ("crowd"
 class Box:
     """An object in an image, in pixels of the upright image.
 
-    `label` is its class's number. A `crowd` is a region that is ignored in training, as COCO's `iscrowd` marks it.
+    `id` is that of its annotation, and `label` is its class's number. A `crowd` is a region that is ignored in
+    training, as COCO's `iscrowd` marks it.
     """
 
     id: int
@@ -83,6 +84,7 @@ def check_boxes(boxes: Numbers, sizes: Numbers) -> None:
         DataFileInvalid: they seem to be fractions of the image, corners, or to begin with their centres.
     """
     ends = boxes[:, :2] + boxes[:, 2:]
+    # `ends` [n, 2] are the right and lower edges. This needs at least one box.
     if (ends <= 1).all():
         raise DataFileInvalid(
             f"all boxes are smaller than one pixel, such as {boxes[0].tolist()}: {EXPECTED}, not fractions of the image"
@@ -106,11 +108,13 @@ def encode_objects(boxes: Iterable[Box], width: int, height: int, most: int) -> 
     """Return an image's boxes as a detector's label, which has `most` rows, with the largest box first.
 
     A row is (class, xmin, ymin, xmax, ymax, crowd), with the edges as fractions of the image's `width` and `height`.
-    Unused rows have the class -1, and zeros. `edgetrain.models.detection.centres` reads this form.
+    Unused rows have the class -1, and zeros. If there are more than `most` boxes, the smallest are left out.
+    `edgetrain.models.detection.centres` reads this form.
     """
     rows: list[tuple[Any, ...]] = []
     for box in sorted(boxes, key=lambda box: -box.width * box.height)[:most]:
         edges = (box.xmin / width, box.ymin / height, (box.xmin + box.width) / width, (box.ymin + box.height) / height)
+        # Only the upper limit is applied: the boxes are expected to be clipped already (see `cut`).
         rows.append((box.label, *(min(edge, 1.0) for edge in edges), box.crowd))
     objects = np.zeros((most, OBJECT_NUMBERS), np.float32)
     objects[:, 0] = -1

@@ -23,7 +23,8 @@ from edgetrain.deployment.constructs.nag import acknowledge
 
 #: The attribute with the expiry time of temporary rows, such as enrolment codes and used tokens.
 TTL_ATTRIBUTE: Final = "expires_at"
-#: Incomplete multipart uploads cost money until they are aborted.
+#: Incomplete multipart uploads cost money until they are aborted. The parts of updates that clients have stored as
+#: separate objects below `uploads/` expire after the same time.
 ABANDONED_UPLOAD: Final = Duration.days(1)
 #: RunsBucket's rounds are read during a run, and afterwards only if somebody recomputes them.
 COLD_AFTER: Final = Duration.days(30)
@@ -31,7 +32,8 @@ COLD_AFTER: Final = Duration.days(30)
 INCOMING_LIFETIME: Final = Duration.days(1)
 #: Lifetime of training jobs' output. The resulting models are stored as versions.
 JOB_OUTPUT_LIFETIME: Final = Duration.days(30)
-#: Non-current versions of write-once objects were replaced by an administrator. The sealed round may refer to them.
+#: How long RunsBucket keeps non-current versions. Its objects are write-once, so such a version was usually replaced or
+#: deleted by an administrator, and a round's seal may still refer to it.
 NONCURRENT_LIFETIME: Final = Duration.days(90)
 
 #: The path of the only role with access to the secrets of private runs (edgetrain/deployment/constructs/noise_role.py).
@@ -54,6 +56,7 @@ UPLOAD_CORS_RULE: Final = {
     "allowed_methods": [*DOWNLOAD_CORS_RULE["allowed_methods"], s3.HttpMethods.PUT],
 }
 
+#: Why the buckets are exempt from the cdk-nag rule that demands access logs.
 NO_ACCESS_LOGS_REASON: Final = (
     "the bucket is private, and only this application's roles and administrators write to it. S3 access logs would "
     "need a fourth bucket that grows forever. If you need an audit trail, enable CloudTrail's data events for the "
@@ -85,7 +88,8 @@ class Storage:
 
 class StorageResources(Construct):
     """DataBucket, RunsBucket, ModelsBucket and LedgerTable, encrypted with `key` if there is one.
-    `data` replaces DataBucket.
+
+    If an existing bucket is given as `data`, it is used as it is, and no DataBucket is created.
 
     With `recovery_days`, DataBucket and ModelsBucket have versioning,
     and keep deleted and replaced objects for this time.
@@ -141,7 +145,8 @@ class StorageResources(Construct):
         partial sums) are below `runs/<run>/rounds/<round>/`, where no prefix distinguishes them from its records.
         Unless they are set to expire (`edgetrain.deployment.constructs.update_expiry`) they stay,
         so that published rounds can be recomputed. But they become cheaper:
-        after 30 days without access S3 moves them to colder tiers, and back when they are read.
+        after `COLD_AFTER` they move to Intelligent-Tiering, in which S3 moves objects to colder tiers after 30 days
+        without access, and back when they are read.
         """
         bucket = create_private_bucket(
             self,
@@ -183,6 +188,7 @@ def _build_rules(name: str, prefix: str, lifetime: Duration, recovery_days: int 
     if recovery_days is None:
         return (s3.LifecycleRule(id=name, prefix=prefix, expiration=lifetime),)
     return (
+        # With versioning, expiry only makes an object non-current, so temporary ones are removed a day later.
         s3.LifecycleRule(id=name, prefix=prefix, expiration=lifetime, noncurrent_version_expiration=Duration.days(1)),
         s3.LifecycleRule(
             id="NoncurrentVersions",
@@ -242,7 +248,8 @@ def deny_overwrites(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStateme
 def deny_seed_access(bucket: s3.Bucket) -> iam.PolicyStatement:
     """Return a policy statement that denies the seeds of private runs to every principal except the noise role.
 
-    That role belongs to another stack, which is deployed later, so it is identified by its path.
+    Anyone with a run's seed could compute its noise, and subtract it. The role belongs to another stack, which is
+    deployed later, so it is identified by its path.
     """
     stack = Stack.of(bucket)
     role = stack.format_arn(service="iam", region="", resource="role", resource_name=f"{NOISE_ROLE_PATH.strip('/')}/*")

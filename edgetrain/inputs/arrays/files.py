@@ -29,12 +29,15 @@ OTHER_FORMAT: Final = "it has another format"
 LENGTH_BYTES: Final = {b"\1\0": 2, b"\2\0": 4, b"\3\0": 4}
 #: NumPy's own limit.
 MAX_HEADER_BYTES: Final = 10_000
-#: The letter `a` is no longer a type.
+#: Finds the dtype in a header, such as '<f4' or '<M8[ns]'. It matches no list of named fields, and no code that begins
+#: with `a`, which NumPy has deprecated as another name for `S`.
 TYPE: Final = re.compile(r"""['"]descr['"]\s*:\s*['"]([<>|=]?[b-zA-Z?]\w*(?:\[\w+\])?)['"]""", re.ASCII)
 ORDER: Final = re.compile(r"""['"]fortran_order['"]\s*:\s*(True|False)""")
-#: Python 2 wrote an L after long numbers.
+#: Finds the shape: at most 32 sides, each of at most 18 digits, so that it fits into int64. Python 2 wrote an L after
+#: long numbers. The possessive `*+` keeps a damaged header from causing slow backtracking.
 SHAPE: Final = re.compile(r"""['"]shape['"]\s*:\s*\(\s*+((?:\d{1,18}L?\s*+(?:,\s*+|(?=\)))){0,32})\)""", re.ASCII)
-#: An empty array needs no bytes, so nothing else limits the product of its other sides.
+#: The largest product of an empty array's other sides. Such an array needs no bytes, so the file's size does not limit
+#: them, and NumPy refuses a shape that is too large.
 MAX_EMPTY_SIDES: Final = 2**27
 PIECE_BYTES: Final = 2**20
 #: What `zipfile` raises for a damaged or encrypted archive, or an unknown compression.
@@ -67,6 +70,7 @@ def read_npy_header(file: IO[bytes]) -> ArrayHeader:
     length = int.from_bytes(file.read(LENGTH_BYTES[version]), "little")
     if length > MAX_HEADER_BYTES:
         raise ArrayInvalid("its header is too long")
+    # Latin-1 decodes any bytes, and the patterns need only ASCII.
     text = file.read(length).decode("latin-1")
     kind, order, shape = (pattern.search(text) for pattern in (TYPE, ORDER, SHAPE))
     if order is None or shape is None:
@@ -126,6 +130,7 @@ def open_npz(file: IO[bytes]) -> Iterator[Npz]:
 
 @contextmanager
 def _explain_archive_errors() -> Iterator[None]:
+    """Turn `ARCHIVE_ERRORS` into `ArrayInvalid`, with the first line of their message. An `EOFError` may have none."""
     try:
         yield
     except ARCHIVE_ERRORS as error:

@@ -13,7 +13,8 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.notes import Note
 
-#: After so many low readings in a row, the total counts as reset, even if it has not risen again.
+#: At most this many low readings in a row are skipped. With one more, the total counts as reset, even if it has not
+#: risen again.
 MAX_DIP_READINGS: Final = 3
 
 DIPS: Final = Note(
@@ -22,16 +23,20 @@ DIPS: Final = Note(
 
 
 class DipFinder:
-    """Follows the readings of one running total. A reading is low if it is below this `share` of the last good one."""
+    """Follows the readings of one running total. A reading is low if it is below this `share` of the last good one.
+
+    With the default of 1, every fall is low. A smaller share finds only deep falls.
+    """
 
     def __init__(self, share: float = 1) -> None:
         self._share = share
+        #: The last good reading. Nothing is below the initial value, so the first reading is always good.
         self._level = -math.inf
         #: The low readings since the last good one.
         self._low: list[float] = []
 
     def mark(self, readings: Array) -> Array:
-        """Add readings, with NaN for missing ones, and return which of them are skipped."""
+        """Add further readings [n], with NaN for missing ones, and return [n] flags that are true for the dips."""
         is_dip = np.zeros(len(readings), np.bool_)
         for row, reading in enumerate(readings.tolist()):
             if math.isnan(reading):

@@ -3,6 +3,11 @@
 `LogReader` connects three stages. `RowParser` turns cells into seconds and values, `StrayFilter` drops rows with a
 wrong time stamp, and a cutter makes the windows. All three add to one counter of *irregularities*, such as gaps and
 late rows, whose keys are the remarks that the user reads.
+
+A *log* is a table of readings in time, and its measured columns are *channels*. A *window* is one example: `length`
+evenly spaced samples of all channels, at `rate` samples a second. A *forecast* predicts the first channel `ahead`
+samples after its window. Rows pass between the stages as `seconds` [rows] and `values` [rows, channels]. The result is
+a `Cut`: windows [n, length, channels], with the seconds at which each starts and ends.
 """
 
 from collections import Counter
@@ -28,14 +33,15 @@ from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
 from edgetrain.notes import Note
 
-#: About as many numbers of windows are cut at once from a whole table.
+#: The windows that are cut at once have about this many numbers in all, which bounds the memory.
 BATCH_NUMBERS: Final = 2**19
 
 
 def make_reading(settings: Windows, given: Reading) -> Reading:
     """Return how to read the file of a log that wants predictions.
 
-    Channels that are called by numbers mean that it has no header.
+    `given` is what the user says about the file. The columns of a file without a header are called 1, 2 and so on. So
+    if all channels have such names, no header is expected, unless the user says otherwise.
     """
     is_numbered = all(name.isdigit() and int(name) for name in settings.channels)
     return replace(
@@ -43,6 +49,7 @@ def make_reading(settings: Windows, given: Reading) -> Reading:
         names=(*given.names, *settings.list_columns()),
         header=False if given.header is None and is_numbered else given.header,
         missing=(*given.missing, *settings.missing),
+        # With `measured`, the table's reader leaves out no row because of the other rows, as it might a row of totals.
         measured=settings.channels,
         is_log=True,
     )
@@ -62,6 +69,7 @@ class LogReader:
         self._parser = RowParser(settings, self._cutter.counts, rate, time_column)
         self._strays = StrayFilter(settings, self._cutter.counts)
         # The rows that give about `BATCH_NUMBERS` numbers: a window has length * channels, and one follows every hop.
+        # `answer_hop` is that hop: the samples from one prediction to the next.
         self._batch_rows = settings.answer_hop * BATCH_NUMBERS // (settings.length * len(settings.channels))
 
     @property
@@ -72,7 +80,7 @@ class LogReader:
 
     @property
     def places(self) -> Places:
-        """The single rows that a whole log has lost."""
+        """The lines of the first few rows that each remark is about. Only `read` records them."""
         return self._parser.places
 
     def continue_with(self, settings: Windows) -> None:
@@ -130,7 +138,10 @@ class LogReader:
         """
         settings = self._settings
         windows = 0
+        # If each row has the readings of only one sensor, this gives each channel its own column.
         table = self._parser.spread_sensors(table)
+        # `rows` are the positions of the usable rows, in the order of time. This already drops wrong time stamps, so
+        # the rows bypass `StrayFilter`.
         seconds, rows = self._parser.order_whole(table)
 
         def cut_all() -> Iterator[Cut]:
@@ -157,8 +168,10 @@ class LogReader:
         """Return the times of each window as the log writes them."""
         settings = self._settings
         dates = self._parser.dates
-        # A span has a start, an end, and for a forecast the time that it is for. With `steps`, the cutter's seconds are
-        # positions on an even axis, which only `dates` can turn back into dates.
+        # A span has a start, an end, and for a forecast the time that it is for. `dates` exists only for a forecast
+        # from dates. With `steps`, its samples are whole days or months apart, and the cutter's seconds are positions
+        # on an even axis, which only `dates` can turn back into dates. `format_times` counts steps from a window's last
+        # sample.
         if dates is not None and settings.steps:
             columns = [dates.format_times(cut.ends, steps) for steps in (1 - settings.length, 0)]
         else:
@@ -177,6 +190,7 @@ class LogReader:
         try:
             return self._cutter.feed(seconds, values)
         except DataFileInvalid as error:
+            # The cutter gets only numbers, so the name of the log is added here.
             raise DataFileInvalid(f"{table.where}: {error}") from None
 
 
@@ -202,6 +216,7 @@ def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Cou
         counts: Its irregularities.
         further: Text for the end of the message. It is left out if the cause is one channel.
     """
+    # The channel whose missing readings have cost the most windows. A slow channel has its own longest step.
     channel = max(settings.channels, key=lambda name: counts[INCOMPLETE.format(name)])
     if counts[INCOMPLETE.format(channel)]:
         step = settings.slow_channels.get(channel, settings.max_gap / settings.rate)
@@ -215,6 +230,7 @@ def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Cou
             f"expected {settings.describe_samples(settings.length)} in which no readings are more than "
             f"{settings.describe_samples(settings.max_gap)} apart{further}"
         )
+    # The beginning of the log is enough to estimate the usual time between rows.
     steps = measure_steps(seconds[:BATCH_NUMBERS])
     pace = f", about {_describe_roughly(float(np.median(steps)))} apart" if len(steps) else ""
     return (

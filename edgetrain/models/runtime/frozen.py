@@ -3,6 +3,10 @@
 A *frozen* model is the version's `model.tflite`: it has its weights inside, and can only infer. The version may have
 other classes than the examples' task, for example when it is compared with its successor. Its answers are then moved to
 the task's classes before they are scored.
+
+*Answers* are logits or predicted numbers, [examples, ..., classes or labels]. A classifier's *thresholds* are one
+number for each class: it predicts the class with the largest probability / threshold. The *training program* is the
+version's other file, which can also compute the task's own metrics.
 """
 
 import math
@@ -32,7 +36,8 @@ from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
 from edgetrain.models.runtime.training_program import TrainingProgram
 
-#: Average precision also needs detections with low scores.
+#: The lowest score of a detection that is measured. It is low because average precision ranks all detections, also
+#: those below the detector's own threshold.
 MIN_SCORE: Final = 0.01
 
 
@@ -47,7 +52,7 @@ class Measured:
     min_score: float = 0.0
     #: The figures for a verdict on a model that is not a detector.
     assessment: Assessment | None = None
-    #: How a version was measured on examples of another one.
+    #: Sentences on how a version was measured on examples of another one. Callers add them.
     caveats: tuple[str, ...] = ()
 
 
@@ -97,6 +102,7 @@ def measure(
     if answers is None:
         answers = answers_of(model, _yield_until(x, deadline), LOGITS)
     class_count = len(classes or spec.labels)
+    # A classifier with two classes may have a single logit.
     if answers.shape[-1] != class_count and not is_single_logit(spec.kind, class_count, answers.shape[-1]):
         raise ProgramInvalid(f"the model answers with {list(answers.shape[1:])} numbers: expected {class_count}")
     measure_custom = None
@@ -113,6 +119,7 @@ def measure(
 
 
 def _yield_until(x: Array, deadline: float) -> Iterator[Array]:
+    """Yield the examples one by one, and raise `TimeoutError` if some are left at `deadline`."""
     for done, example in enumerate(x):
         if time.monotonic() > deadline:
             raise TimeoutError(f"it answered only {done:,} of {len(x):,} test examples in time")
@@ -155,7 +162,8 @@ def measure_answers(
     """Measure logits or predicted numbers.
 
     `own` computes the metrics that the task defines as functions, and `counted` marks the labels that are not padding.
-    `x` gives a regression's naive answers. The other arguments are as in `measure`.
+    `x` gives a regression's naive answers: those that need no model, such as a forecast's last reading. The other
+    arguments are as in `measure`.
     """
     # Classes that only the model has are placed after those of the task.
     extra_classes = [name for name, place in (classes or {}).items() if place is None]
@@ -163,6 +171,7 @@ def measure_answers(
         len(spec.labels) + extra_classes.index(name) if place is None else place
         for name, place in (classes or {}).items()
     ]
+    # `places` now has the new position of each of the model's classes, and `kept` selects what is not padding.
     kept = slice(None) if counted is None else counted
     is_binary = spec.kind == "classification" and len(spec.labels) == 2
     if classes:
@@ -177,10 +186,13 @@ def measure_answers(
     scored_spec = spec
     scored = answers
     if is_binary and extra_classes:
-        # The metrics of a binary task need exactly two classes.
+        # The metrics of a binary task need exactly two classes, so an answer of an extra class becomes the wrong one of
+        # these two. Thresholds that are None stay None.
         scored_spec = spec.with_thresholds(spec.thresholds and spec.thresholds[:2])
         scored = reduce_to_two(answers, y, spec.thresholds)
     metrics = scores_of(scored_spec, scored, y, own, counted)
+    # `score` is the metric by which versions are compared. `compute_loss` returns None for a loss that only the
+    # training program can compute.
     if spec.score == "loss" and (loss := compute_loss(spec.kind, spec.loss, scored[kept], y[kept])) is not None:
         metrics = {"loss": loss, **metrics}
     by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept], spec.thresholds)
@@ -191,6 +203,9 @@ def measure_answers(
 
 def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None) -> Array:
     """Return a `model.tflite`'s output for each example: the `preferred` one if it exists, else the Keras model's.
+
+    The file has the output of the Keras model from which it was made, and may also have one with the logits before that
+    model's final activation, which is named `LOGITS`.
 
     Raises:
         ProgramInvalid: it is not a model for such examples.

@@ -17,8 +17,14 @@ from edgetrain.models.runtime.features import Features, Rows
 class Viewed:
     """A new view for each row of the planned batches, in their order.
 
-    Frozen layers cost the same for a part of their batch as for all of it,
-    so the batch of each thread is filled with the views of later steps.
+    The frozen layers have a fixed batch size, and a partly filled batch takes as long as a full one. So their batches
+    are filled up with the views of later steps.
+
+    Args:
+        views: Makes a view of the training image with a given row number.
+        planned: The row numbers of each coming step's batch. It is read ahead of the steps.
+        features: Runs the frozen layers, on one batch in each of its threads: `at_once` images in all.
+        rng: Draws the random changes.
     """
 
     def __init__(self, views: Views, planned: Iterable[Rows], features: Features, rng: np.random.Generator) -> None:
@@ -29,7 +35,11 @@ class Viewed:
         self._examples = self._all()
 
     def take(self, count: int) -> tuple[Array, Array]:
-        """Return the inputs and the objects of the next `count` rows."""
+        """Return the features [count, ...] and the objects [count, most objects, numbers] of the next `count` rows.
+
+        An object is a class with its box, and the class -1 marks an unused row. Call this once for each planned batch,
+        in their order, with that batch's size.
+        """
         x, objects = zip(*islice(self._examples, count), strict=True)
         return np.stack(x), np.stack(objects)
 

@@ -4,8 +4,17 @@ The weights of a version expect its own columns, in their order, and standardise
 the first trained layer is linear, its kernel and bias can make up for changes of all these (ADR 65).
 
 A *scaling* (`layers.py`) says for each number that this layer reads which input it comes from, with which factor and
-offset. An `InputMatch` says how each old input follows from the new ones. If the spec has no plan of the model's
-operators, the weights' shapes have to identify the layer, and only the order of the inputs can change.
+offset. It is an array [height, width, channels, 3], whose last axis is indexed by `PLACE`, `SCALE` and `OFFSET`.
+
+An `InputMatch` says how each old input follows from the new ones: it is an `offset` plus the new inputs at the keys of
+`factors`, each times its factor. A removed input has no factors, and its mean as the offset.
+
+A spec's *plan* lists the model's operators as steps. Without one, the weights' shapes have to identify the layer, and
+inputs can only be added, removed or reordered. `spec.x` is the model's input, `spec.features` the output of its frozen
+first layers, and `spec.seen` whichever of these the trainable part gets.
+
+The functions that plan do not touch any weights. They return a `Change`: a function that later replaces them in place,
+and whose second argument has the new model's initial weights.
 """
 
 from collections.abc import Mapping
@@ -36,6 +45,7 @@ from edgetrain.models.warm_start.layers import (
     trace_inputs,
 )
 
+#: The remedy in most of this module's errors.
 RESTORE: Final = "restore its columns and their scales, which are in its task.json"
 #: A shift of a standardised input up to this is rounding.
 NO_SHIFT: Final = 1e-5
@@ -46,9 +56,17 @@ def plan_inputs(
 ) -> Change | None:
     """Return the change of the first layer, if it needs one, and record its new `shapes`.
 
+    Args:
+        old: The spec of the version.
+        new: The spec of the task's current model.
+        match: How their inputs correspond, or None if these have no names.
+        fronts: Functions that run the frozen layers of the old and of the new model, if they can be run.
+        shapes: The shape of each old weight. It is updated to the shapes after the change.
+
     Raises:
         CannotCarry: that layer, or the scaling before it, is not known.
     """
+    # These scalings change nothing: each number keeps its place, with the factor 1 and the offset 0.
     starts = make_scaling(old.seen.shape), make_scaling(new.seen.shape)
     # With frozen layers there are three cases. If they only normalise, they count as part of the scaling. If they
     # cannot be run or compared, they are taken to be unchanged. Otherwise their features are compared, and these take
@@ -92,6 +110,7 @@ def _plan_first_layer(
             get_layer(old, old_step), match, old_scaling.reshape(-1, 3), new_scaling.reshape(-1, 3), shapes
         )
     if match is None or match.keeps_places:
+        # Both models read the same scalings. Their bytes serve as keys, because arrays cannot be in a set.
         if {one.tobytes() for _, one in before} == {one.tobytes() for _, one in after}:
             return None
         if (
@@ -115,6 +134,7 @@ def _plan_dense(layer: Layer, match: InputMatch, old: Array, new: Array, shapes:
     Each number that the old layer read is a linear function of those that the new layer reads. Its row of the kernel is
     therefore added to their rows, with these factors, and the constant goes into the bias.
     """
+    # Nothing has changed: the scalings are equal, and each old input is the new one at the same position.
     if np.array_equal(old, new) and match.inputs == tuple(OldInput({at: 1.0}) for at in range(match.new.width)):
         return None
     # The row of the new kernel that reads each new input.
@@ -158,12 +178,14 @@ def _plan_rescaling(layer: Layer, step: PlanStep, old: Array, new: Array) -> Cha
     new = new.reshape(-1, rows, 3)
     if not (new[..., SCALE].all() and all(np.allclose(one[..., SCALE:], one[0, :, SCALE:]) for one in (old, new))):
         raise CannotCarry(f"{layer.kernel} cannot make up for the new scales of its inputs", "restore the scales")
+    # For each row of the kernel, the old number is `factors` times the new one, plus `shifts`.
     factors = old[0, :, SCALE] / new[0, :, SCALE]
     shifts = old[0, :, OFFSET] - factors * new[0, :, OFFSET]
     _check_shifts(layer, shifts, is_padded=step.padding == "same")
 
     def change(weights: Weights, _: Mapping[str, Array]) -> None:
         kernel = weights[layer.kernel]
+        # The kernel is [..., rows, outputs].
         weights[layer.kernel] = factors[:, None] * kernel
         if layer.bias is not None:
             weights[layer.bias] = weights[layer.bias] + (shifts[:, None] * kernel).reshape(-1, kernel.shape[-1]).sum(0)
@@ -173,6 +195,7 @@ def _plan_rescaling(layer: Layer, step: PlanStep, old: Array, new: Array) -> Cha
 
 def _plan_by_shape(old: TaskSpec, new: TaskSpec, match: InputMatch, shapes: Shapes) -> Change:
     """Move the rows of the first matrix, and of the vectors before it, if no other axis has the size of the inputs."""
+    # Each weight and axis that has the number of inputs in both models. In a Keras kernel, the inputs are on axis -2.
     axes = find_axes(old, new, (match.old.width, match.new.width), -2)
     pairs = _pair_inputs(match)
     names = [name for name, _ in axes]

@@ -5,6 +5,15 @@ removed column is replaced by the child that the column's mean would reach, and 
 
 A *feature* is what a split tests: a number, or a category that spans several one-hot inputs. `places` always has the
 new position of each old input, or -1 if it was removed.
+
+A *gap* is a missing value. A *code* numbers the values of a category feature: 0 is an unknown word, the categories
+count from 1, and the code after the last is a gap. A forest is a set of arrays with one entry for each node. A split on
+a category has a row of `subsets`, with a flag for each code that sends it to the right. A *score* is a logit or a
+predicted number.
+
+Trees of version 2 add the scores of a *linear part*, which is a weighted sum of *terms*. Each term has a feature and a
+code. Besides a category's, that may be `CONSTANT` for the intercept, `NUMBER` for a number's value, or `GAP` for a
+number's gaps.
 """
 
 from collections.abc import Mapping, Sequence
@@ -27,7 +36,20 @@ from edgetrain.models.warm_start.outputs import move_outputs
 def plan_trees(
     old: TaskSpec, new: TaskSpec, classes: NameMatch, inputs: InputMatch | None, *, only_old: bool
 ) -> Change | None:
-    """Return the change of a forest, if it needs one. For the arguments and errors see `plan_carry`."""
+    """Return the function that changes a forest's weights in place, or None if they can stay.
+
+    That function gets the old weights, and the new model's initial ones as `fresh`.
+
+    Args:
+        old: The spec of the version.
+        new: The spec of the task's current model. `is_standalone` says whether a model is a forest.
+        classes: How the old labels match the new ones.
+        inputs: How the old inputs follow from the new ones, or None if they have no names to match them by.
+        only_old: Whether the weights are for measuring the old model. They then never predict a new class.
+
+    Raises:
+        CannotCarry: the message has the cause and the remedy.
+    """
     if old.is_standalone != new.is_standalone:
         was, now = ("trees", "a network") if old.is_standalone else ("a network", "trees")
         raise CannotCarry(f"it has {was}, and the task now has {now}", f"choose a version with {now}")
@@ -50,6 +72,8 @@ def plan_trees(
     def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
         forest = Forest.read(weights, before, Objective(old).outputs)
         weights.update({name: tensor.copy() for name, tensor in forest.to_tensors().items()})
+        # These have one number for each score on their last axis: the leaves' values, the starting scores, and the unit
+        # in which the residuals are measured. Only a regression keeps its units.
         for name in ("value", "bias", "deviation"):
             weights[name] = move_outputs(weights[name], fresh["bias"], classes, new)
         if new.kind != "regression":
@@ -58,7 +82,9 @@ def plan_trees(
             weights["bias"][[classes.new.index(name) for name in classes.added]] += NEVER_LOGIT
         linear = forest.linear
         if inputs is not None:
+            # The first key of `factors` is the new input from which an old one is copied. A removed one has none.
             places = [next(iter(one.factors), -1) for one in inputs.inputs]
+            # This is only the empty row 0, in the width for the new codes. `_move_splits` adds the other rows.
             weights["subsets"] = fresh["subsets"]
             _skip_splits(weights, _move_splits(weights, forest, before, after, places))
             linear = linear and _move_terms(linear, before, after, places)
@@ -82,6 +108,7 @@ def _move_terms(
         new_places = places[old.input : old.input + (old.categories or 1)]
         if max(new_places) < 0:
             continue
+        # All remaining inputs of a feature belong to the same new one, so any place that is not -1 finds it.
         feature[term] = owners[max(new_places)]
         new = after[feature[term]]
         # A term stands for the number itself, for its gaps, or for one category. Categories count from 1, and the code
@@ -129,6 +156,7 @@ def _move_splits(
             # The old code for each new one. Those that stay 0 are treated like unknown words.
             codes = np.zeros(new.categories + 2, np.intp)
             row = np.zeros_like(subsets[0])
+            # A gap keeps its turn if the old model marked gaps. Otherwise it looked like an unknown word.
             codes[-1] = (old.categories + 1) * (old.mark >= 0)
             for code, place in enumerate(new_places, 1):
                 if place >= 0:
@@ -150,6 +178,7 @@ def _skip_splits(weights: Weights, children: Mapping[int, int]) -> None:
     # resolves chains of skipped splits, and going forwards finds all nodes that are reached.
     for node in sorted(children, reverse=True):
         sources[node] = sources[children[node]]
+    # A leaf that takes the place of a split has to point to its new position.
     is_leaf = weights["left"][sources] == sources
     left = np.where(is_leaf, nodes, weights["left"][sources])
     is_reached = np.isin(nodes, weights["roots"])

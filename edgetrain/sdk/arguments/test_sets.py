@@ -1,4 +1,10 @@
-"""Add the argument `test` to a source of data."""
+"""Add the argument `test` of a call such as `edgetrain.simulate` to a source of data.
+
+A `ClientSource` yields each client's examples: a `TableSource` from tables, an `ArraySource` from arrays in memory, and
+a `PublicSource` from a public data set. A `Split` says how a task's own data are divided among clients. `Inputs`
+converts data in memory to a task's examples, and remembers the order of their columns. `test` is a DataFrame with the
+labels in it, or a pair `(x, y)`.
+"""
 
 from dataclasses import replace
 from typing import Any
@@ -50,12 +56,15 @@ def add_test_set(
     if weights:
         raise UsageError(f"test has a {SAMPLE_WEIGHT}, but metrics are not weighted: expected test=(x, y)")
     if isinstance(data, TableSource):
+        # For trees, `x` may have raw rows. `label` is then a column name for `y`, and the pair is read as one table.
+        # Any other pair is converted by `Inputs`, with the columns of the clients' tables.
         if label := name_pair_labels(replace(given, task=task), [(x, y)]):
             table = data.read_frame("test", join_columns("test", (x, y), label))
             return WithTestSet(task, data, data.encode_table(table))
         inputs = Inputs(task, columns=data.inputs.columns)
     elif isinstance(data, ArraySource) and data.columns:
         inputs = inputs or Inputs(task, data.columns)
+    # Neither the data nor the task have names for their inputs, so the DataFrame's columns cannot be matched.
     elif is_frame(x) and not (isinstance(data, ArraySource) or columns_of(task) or input_names(task)):
         raise UsageError(
             "test is a DataFrame, but the data are files: "
@@ -65,7 +74,11 @@ def add_test_set(
 
 
 def _read_test_recording(task: Task, given: Given) -> tuple[Any, Any]:
-    """Return the examples and labels that the task's kind of input cuts from the DataFrame `test`."""
+    """Return the examples and labels that the task's kind of input cuts from the DataFrame `test`.
+
+    The DataFrame is a log of readings in time. It is imported like the clients' data, but is not divided among made-up
+    clients (`clients`, `alpha`), and nothing is held out. If it has the clients' column, no window spans two clients.
+    """
     options = given.options
     column = options.client_column if options.client_column in given.test.columns else None
     options = replace(options, clients=None, alpha=None, client_column=column, test_share=0)
@@ -76,4 +89,5 @@ def _read_test_recording(task: Task, given: Given) -> tuple[Any, Any]:
     for note in source.notes:
         if given.note is not None:
             given.note(f"test: {note}")
+    # A part's inputs may be read on demand, and `[:]` makes them an array.
     return np.concatenate([part.x[:] for part in parts]), np.concatenate([part.y for part in parts])

@@ -2,6 +2,9 @@
 
 There are three cases: AWS, if the user asks for it; the endpoint in `AWS_ENDPOINT_URL`, if that is set; and otherwise
 the embedded cloud that runs on the *data directory*, the folder with all its state.
+
+Every command imports this module for its options, so the modules that need boto3 or the embedded cloud are imported
+inside functions, which keeps the start of a command short.
 """
 
 import os
@@ -22,6 +25,7 @@ DATA_DIR = ".edgetrain"
 #: Synthesised applications by the hash of their source, in the application's folder.
 ASSEMBLIES = Path("build", "assembly")
 ENDPOINT = "AWS_ENDPOINT_URL"
+#: The environment's defaults for `--cloud` and `--data-dir`.
 CLOUD_VARIABLE = "EDGETRAIN_CLOUD"
 DATA_DIR_VARIABLE = "EDGETRAIN_DATA_DIR"
 # Seconds between two polls.
@@ -30,7 +34,7 @@ AWS_PAUSE = 3.0
 
 
 def locate_data_dir(option: Path | None) -> Path:
-    """Return the data directory of the embedded cloud."""
+    """Return the absolute path of a command's `--data-dir`, or the default. The environment is not read here."""
     return (option or project_dir() / DATA_DIR).absolute()
 
 
@@ -64,6 +68,7 @@ def deploy_embedded(
     connection = Connection.embedded(endpoint)
     if (upgrade := plan_upgrade(connection)) is not None:
         progress(f"Upgrading {upgrade.description}.")
+        # An earlier release is deployed. This stores the upgrade, so that `edgetrain doctor` can name its steps.
         upgrade.record()
     application = application_dir()
     assembly = embedded.assembly(application / ASSEMBLIES, progress, application, context=context)
@@ -78,6 +83,9 @@ def deploy_embedded(
 
 def find_connection(cloud: str, data_dir: Path | None, stack: str | None) -> "Connection":
     """Connect to AWS, to the endpoint in the environment, or to the embedded cloud of a data directory.
+
+    Any `cloud` other than "aws" means a local one. `stack` names a user's own stack with Edgetrain's construct, if that
+    is deployed in place of the application.
 
     Raises:
         CloudNotRunning: no embedded cloud runs there.
@@ -123,7 +131,10 @@ def connect_to_embedded(data_dir: Path) -> "Connection":
 
 
 def no_cloud(data_dir: Path, *, should_start: bool = True) -> str:
-    """Return a message that no cloud uses a data directory, with the options for clouds that use others."""
+    """Return a message that no cloud uses a data directory, with the options for clouds that use others.
+
+    With `should_start`, it also says how to start one.
+    """
     from edgetrain.deployment import process
 
     others = [f"`--data-dir {shlex.quote(str(running.data_dir))}`" for running in process.running_clouds()]

@@ -1,4 +1,8 @@
-"""Reads the logs of the deployed Lambda functions from CloudWatch Logs."""
+"""Reads the logs of the deployed Lambda functions from CloudWatch Logs.
+
+A function is called by the name of the Step Functions state or the API route that it serves, such as `TrainClient`.
+`state` stands for that name here, and `groups` maps it to the function's log group.
+"""
 
 import re
 import time
@@ -21,12 +25,13 @@ if TYPE_CHECKING:
     from mypy_boto3_logs import CloudWatchLogsClient
     from mypy_boto3_logs.type_defs import FilteredLogEventTypeDef
 
-#: A stack also lists resources that it has not created yet, or has deleted in a rollback.
+#: The beginnings of the statuses of resources that exist. A stack also lists those that it has not created yet, or has
+#: deleted in a rollback.
 EXISTING = ("CREATE_COMPLETE", "UPDATE_", "IMPORT_", "DELETE_FAILED")
 #: Description of our functions (edgetrain/deployment/constructs/least_privilege_function.py),
 #: which ends with the name of their state or route.
 DESCRIPTION = re.compile(r"^Edgetrain: [a-z ]+ (?P<state>[A-Z]\w*)$")
-#: Lambda's own lines about a call. Those of a crash or a time-out have a status.
+#: Lambda's own lines about a call that went well. Those of a crash or a time-out have a status, and do not match.
 ROUTINE = re.compile(r"(START|END|REPORT) RequestId: (?!.*Status:)", re.DOTALL)
 
 
@@ -44,11 +49,14 @@ class DeployedFunction:
 def list_resources(connection: Connection, kind: str) -> Iterator[tuple[str, str]]:
     """Yield the stack and the physical id of each existing resource of a type, such as `AWS::Lambda::Function`."""
     cloudformation = connection.client("cloudformation")
+    # These are the application's stacks with the optional one of the mask keeper, which secure aggregation needs.
+    # `connection.stack` is set if a user's own stack with Edgetrain's construct replaces them all.
     for stack in (*stack_names(), prefix_of() + MASK_KEEPER) if connection.stack is None else (connection.stack,):
         try:
             pages = list(cloudformation.get_paginator("list_stack_resources").paginate(StackName=stack))
         except ClientError as error:
-            if code_of(error) != "ValidationError":  # the stack does not exist
+            # CloudFormation answers ValidationError for a stack that does not exist, which is skipped.
+            if code_of(error) != "ValidationError":
                 raise
             continue
         for resource in (summary for page in pages for summary in page["StackResourceSummaries"]):
@@ -62,7 +70,8 @@ def find_function(functions: Any, stack: str, name_or_arn: str) -> DeployedFunct
     named = DESCRIPTION.match(settings.get("Description", ""))
     if named is None:
         return None
-    # `TICKS` run each minute. The stack Edge has a function of the same name, so that of Central gets a prefix.
+    # `TICKS` names the functions that run each minute. The stacks EdgetrainEdge and EdgetrainCentral may each have one
+    # of the same name, so the latter's gets a prefix.
     prefix = "Central" if named["state"] in TICKS and stack.endswith("Central") else ""
     return DeployedFunction(
         name=prefix + named["state"],
@@ -124,6 +133,7 @@ class LogReader:
         return [
             LogLine(function=state, timestamp=_iso(timestamp), message=message.rstrip("\n"))
             for timestamp, state, message in sorted(events, key=lambda event: event[0])
+            # `endswith` also finds the names with the prefix "Central".
             if len(self._groups) == 1 or not (state.endswith(TICKS) and ROUTINE.match(message))
         ]
 
@@ -138,6 +148,7 @@ class LogReader:
         seen = self._seen[state]
         events: list[FilteredLogEventTypeDef] = []
         try:
+            # `translated` turns throttling and network failures into `TransientError`.
             with translated(f"log group {group}"):
                 pages = self._client.get_paginator("filter_log_events").paginate(logGroupName=group, startTime=since)
                 events = [event for page in pages for event in page["events"] if event["eventId"] not in seen]

@@ -1,4 +1,10 @@
-"""Check that an exported `model.onnx` answers as its trainer does."""
+"""Check that an exported `model.onnx` answers as its trainer does.
+
+A *trainer* is a user's own training code. Its `export` writes the ONNX graph, and its `predict` answers examples, here
+with the same weights. `files` are the exported files by name: the graph, its description `onnx.json`, and the
+*self-test*, which is a made-up input with the graph's answer. An example has *steps* if each of its positions or pixels
+has its own label.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Any, Final
@@ -17,7 +23,7 @@ from edgetrain.models.inference.predictor import load_onnx
 from edgetrain.models.runtime.trainers.answers import pieces_of
 from edgetrain.models.runtime.trainers.boxes import read_predictions
 
-#: The made-up examples of a comparison.
+#: The number of made-up examples in a comparison.
 EXAMPLES: Final = 4
 #: The share of the largest answer by which the two may differ, which leaves room for a quantised graph;
 #: and the least tolerance.
@@ -51,7 +57,7 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
         predicted = logits_to_probabilities(spec.kind, predicted)
     found, wanted = (one if spec.kind == "regression" else _to_log_odds(one) for one in (exported, predicted))
     differences = np.abs(found - wanted)
-    # With `not >`, a difference that is NaN counts as agreement.
+    # If any difference is NaN, so is the maximum, and with `not >` the whole comparison then counts as agreement.
     if not differences.max() > SHARE * np.abs(wanted).max() + MIN_TOLERANCE:
         return None
     row, label = divmod(int(differences.argmax()), differences.shape[1])
@@ -67,6 +73,7 @@ def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[
     model = load_onnx(files[keys.ONNX_FILE], OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE]))
     assert isinstance(model, OnnxDetector), "the task is a detector"  # noqa: S101
     x = _make_up_examples(files, spec).round().astype(np.uint8)
+    # The user's `predict` gets a copy, so that it cannot change the images that the graph gets afterwards.
     for example, predicted in zip(x, read_predictions(spec, predict(x.copy())), strict=True):
         exported = model.find_candidates(example)
         # This is the one box with the highest score, or none. `is_same` has an entry for each of the graph's
@@ -78,6 +85,8 @@ def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[
                 & (np.abs(exported.scores - score) <= SHARE * score + MIN_TOLERANCE)
                 & (np.abs(exported.boxes.clip(0, 1) - box) <= BOX_TOLERANCE).all(axis=1)
             )
+            # A missing box is excused only if its score is low and the graph has found nothing at all (see
+            # `SURE_SCORE`).
             if not is_same.any() and (score >= SURE_SCORE or exported.scores.any()):
                 return (
                     f"{keys.ONNX_FILE} does not answer as predict does: "
@@ -95,6 +104,8 @@ def _make_up_examples(files: Mapping[str, bytes], spec: TaskSpec) -> Array:
 
 def check_uses_weights(files: Mapping[str, bytes], with_other_weights: Mapping[str, bytes]) -> None:
     """Check that two exports of different weights answer differently.
+
+    This is the weaker check for a trainer whose `predict` cannot be compared with the graph.
 
     Raises:
         ProgramInvalid: they do not.

@@ -1,4 +1,8 @@
-"""Check a schedule as far as that is possible before its first attempt, and store it."""
+"""Check a schedule as far as that is possible before its first attempt, and store it.
+
+A *schedule* trains or measures a task's model at regular times. Each of these is an *attempt*: a federated run or a
+central training, which starts from the input that is stored with the schedule.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -37,7 +41,19 @@ from edgetrain.server.validation.run_options import name_option
 
 @dataclass(frozen=True, kw_only=True)
 class WantedSchedule:
-    """The arguments of `Schedules.set`, unchecked. `task` is a name or a file."""
+    """The arguments of `Schedules.set`, unchecked.
+
+    Attributes:
+        task: The task's name or file.
+        document: A whole input of a run or a central training, or an empty one.
+        options: The single options that the user has given. They override the document.
+        every: The time between two attempts.
+        at: The time of day of the first attempt, in UTC. With None, it comes after one interval.
+        monthly_dollars: The most that the attempts may cost in a month.
+        total_epsilon: The most that the epsilons of all private attempts may add up to.
+        rollout: The stages in which a promoted version is rolled out to devices. None: it is not rolled out.
+        is_central: Whether the attempts are central trainings, instead of federated runs.
+    """
 
     task: str
     document: Mapping[str, Any]
@@ -55,12 +71,15 @@ def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> Sch
 
     With the same interval and no `at`, a schedule that is replaced keeps its times.
     """
+    # `terms` are the schedule's checked times and budgets.
     terms = parse_terms(wanted.every, wanted.at, wanted.monthly_dollars, wanted.total_epsilon, now)
+    # This refuses fields such as `run_id`, for which each attempt gets its own value.
     refuse_own_fields({**wanted.document, **wanted.options})
     outputs = _check_deployment(session, wanted)
     attempt_input = _check_training(session, wanted, outputs) if wanted.is_central else _check_run(session, wanted)
     schedule = make_schedule(session.federation, terms, attempt_input, wanted.rollout, is_central=wanted.is_central)
-    # Whether the schedule may roll out is stored in ModelsBucket, because its row is not trusted for that.
+    # Whether the schedule may roll out is stored in ModelsBucket. If its row in the state table decided that, anything
+    # that can write the table could get roll-outs signed.
     allow_rollouts(session.federation.models, schedule)
     return store_schedule(connect_schedules(session), schedule, terms)
 
@@ -83,15 +102,19 @@ def _check_deployment(session: Session, wanted: WantedSchedule) -> Mapping[str, 
 
 def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[str, str]) -> dict[str, Any]:
     """Return the input of a central training, after uploading its task."""
+    # The loop raises for the first option that a central training does not have.
     for name in sorted(wanted.options.keys() - TrainingInput.model_fields.keys()):
         raise UsageError(f"{name_option(name)} is for federated runs: leave out that option, or --central")
     if wanted.total_epsilon is not None:
         raise UsageError("--total-epsilon: expected none with --central, which has no differential privacy")
+    # This is `session.federation`, after a check that the task exists. `prepare_job` takes a function because it
+    # connects only if it has to, and returns the task's name.
     federation = session.open_federation(wanted.task)
     task = prepare_job(lambda: federation, wanted.task, session.reporter.note)
     training_input = {**wanted.document, **wanted.options, "task": task}
     training = parse_as(TrainingInput, training_input)
     index = read_index(federation.data, task)
+    # A central training has no differential privacy, so it is refused if the task has a privacy budget.
     refuse_without_privacy(federation.state_table.privacy_budget(task), INSTEAD_OF_CENTRAL)
     # `pictures` is set only for a detector's data.
     if training.min_feedback is not None and index.pictures is None:
@@ -110,14 +133,19 @@ def _check_run(session: Session, wanted: WantedSchedule) -> dict[str, Any]:
     if "min_feedback" in wanted.options:
         raise UsageError("--min-feedback is for central training: add --central")
     federation = session.federation
-    # `consent` has `accept_interface_change`, if it was given. Each attempt decides on that and on `promote`, so both
-    # are left out of the checks.
+    # `consent` has `accept_interface_change`, if it was given: the user's permission to promote a version with other
+    # inputs or answers. Each attempt decides on that and on `promote`, so both are left out of the checks. The consent
+    # is added again at the end, to be stored.
     document, consent = split_consent(wanted.document, wanted.options, has_stages=wanted.rollout is not None)
     options = {name: value for name, value in wanted.options.items() if name not in DECIDED_BY_ATTEMPTS}
+    # `typed` is the run as the user gave it. `composed` also has a number of devices if the task has no imported data
+    # and the user named no clients. `check_attempts` does not store that number, so that each attempt counts anew.
     typed = compose(wanted.task, options, document)
     composed = use_task_devices(session, typed)
+    # This builds the task's program again if its file has changed.
     check_changes(session, composed)
     run_input = complete_input(federation, composed, lambda: session.task(wanted.task))
+    # Too few devices give only a note, because they may still enrol before the first attempt.
     check_reachable(session, run_input, require_enrolled=False)
     run_input, notes = check_attempts(
         make_run_checker(federation), run_input, wanted.total_epsilon, names_clients=typed.parsed.names_clients

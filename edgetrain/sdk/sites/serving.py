@@ -1,4 +1,9 @@
-"""Run a site on this server, and show its log as it grows."""
+"""Run a site on this server, and show its log as it grows.
+
+A *site* is an organisation that trains on its own data for an operator's runs, within its owner's *policy*. The
+`Courier` talks to the operator's API and reads no data. The `Worker` trains, and exchanges work and results with the
+courier through the site's store. The log is the audit log of what the site has done and sent.
+"""
 
 import time
 from collections.abc import Callable
@@ -37,7 +42,8 @@ def serve(
     Args:
         home: The site's folder on this server, with its store and its data.
         policy: The owner's rules at the start.
-        file: The policy's file. Changes of its peers and shares apply without a restart.
+        file: The policy's file. Changes of two settings apply without a restart: the peers, which are the other
+            sites with their public keys, and the shares, which say what may leave in addition to updates.
         once: Look for work only once, and return.
         cores: The limit on the processor cores that the work uses, if any.
         tell: Gets each new entry of the site's log.
@@ -48,7 +54,7 @@ def serve(
     courier = Courier(store, UrllibHttp(), say=say)
     # This only checks: it raises `SiteInvalid` unless the site has joined under the policy's name.
     membership.identity_of(store, policy)
-    # The number of the log's newest record. Only later ones are shown.
+    # The number of the log's newest record. Only later ones are shown. Joining has written one, so it is never empty.
     told = next(log.records()).number
     # `alone` takes a file lock, so a second process cannot serve the same site.
     with home.data() as open_data, alone(home.folder / "lock", f"site {policy.name} runs"):
@@ -59,6 +65,7 @@ def serve(
         read_current_policy = follow_policy(policy, file, say)
 
         def work() -> bool:
+            """Ask for work once, do it, and show the new log entries. Return whether there was work."""
             nonlocal told
             with limited_to(cores):
                 has_worked = work_once(store, courier, worker, read_current_policy())

@@ -1,4 +1,9 @@
-"""Builds a task's training program into a folder, and uploads it to a deployment."""
+"""Builds a task's training program into a folder, and uploads it to a deployment.
+
+A *training program* is the task's Keras model, compiled into a file that clients train without TensorFlow. A detector's
+program depends on its classes and on the most objects in one image. An import of data usually defines both. If only
+devices or sites have data, the user names them here instead.
+"""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -46,6 +51,9 @@ def build_task(
         classes: The classes of a detector that has no imported data.
         max_objects: The most objects in one image of such a detector.
 
+    Returns:
+        A description of the build, with the bucket to which it was uploaded, or the reason why it was not.
+
     Raises:
         UsageError: `classes` or `max_objects` are invalid, or the task or its imported data define them.
     """
@@ -59,7 +67,10 @@ def build_task(
                 f"the imported data of task {task.name!r} define its classes and objects: expected neither --classes "
                 "nor --max-objects, or a task with another name (docs/central.md#your-own-network)"
             )
-        if classes is not None and task.labels == declared.labels:  # they are named for the first time
+        # The classes are named for the first time: otherwise `task_in_use` would have taken them from the current
+        # program.
+        if classes is not None and task.labels == declared.labels:
+            # `model_for` gives the default model for real images. The note says that it was chosen without seeing any.
             if model is None and (model := declared.model_for(is_generated=False)) == PRETRAINED:
                 note(WITHOUT_IMAGES)
             # No import shows how many objects an image has, so the detector gets a default amount of room.
@@ -72,6 +83,8 @@ def build_task(
     not_uploaded: str | None = "no cloud is running (start one with `edgetrain up`, then build again)"
     if federation is not None:
         try:
+            # The returned build also has the names of the data's columns. `TaskChanged` means that it does not fit the
+            # data; its files are then still written.
             built = upload_build(federation, task, built, typed, note)
         except TaskChanged as error:
             not_uploaded = str(error)
@@ -79,6 +92,7 @@ def build_task(
             bucket = federation.outputs.models_bucket
             not_uploaded = None
     folder = folder or project_dir() / "build" / "tasks" / built.task / built.model
+    # The folder gets all of the staged files at the end of the block, or none.
     with update_folder(folder) as update:
         write_files(update.staged, built.files)
     return BuildDocument(
@@ -94,7 +108,7 @@ def build_task(
 
 
 def forget_task(typed: str) -> None:
-    """Make the next use of a task's file execute it, and build its model."""
+    """Delete what is cached about a task's file, so that its next use executes the file and builds its model again."""
     if (file := find_task_file(typed)) is not None:
         forget(file)
 

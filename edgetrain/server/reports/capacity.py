@@ -3,6 +3,10 @@
 `planning.py` estimates how long clients train, and gets the warnings of `edgetrain plan` from here. A round can be late
 in three ways: all clients together need longer than its deadline, the largest client does, or one invocation, which
 trains a *batch* of clients in turn, exceeds Lambda's time limit.
+
+`run.functions` is the number of a round's clients that Lambda functions train, as opposed to devices. At most
+`run.max_concurrency` invocations do that at a time. Elsewhere in this module, `functions` is such a number of
+concurrent invocations. `limits.MAX_BATCH_SECONDS` is Lambda's time limit, less a margin.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -39,14 +43,20 @@ UNLIMITED: Final = Capacity(quota=None, processors=None)
 
 @dataclass(frozen=True, kw_only=True)
 class Training:
-    """The seconds that the average and the largest client train. `seconds` predicts those of all clients of a round."""
+    """Estimates of how long clients train, in seconds.
+
+    Attributes:
+        average: The time of the average client.
+        largest: The time of the client with the most work.
+        seconds: Predicts the time until all clients of a round are done, for other settings and limits, too.
+    """
 
     average: float
     largest: float
     seconds: Callable[[RunInput, Capacity], float]
 
     def of_a_batch(self, run: RunInput) -> float:
-        """Return the seconds of a round's longest invocation."""
+        """Return the seconds of a round's longest invocation, if all its clients are average."""
         return self.average * ceil(run.functions / count_batches(run, run.functions))
 
     def fits(self, run: RunInput, capacity: Capacity, deadline: int) -> bool:
@@ -80,6 +90,7 @@ def capacity_warnings(run: RunInput, training: Training, capacity: Capacity) -> 
         )
     functions = min(run.max_concurrency, run.functions)
     needed = _describe_needed_quota(functions, capacity)
+    # If the quota is unknown, warn only above `DEFAULT_MAX_CONCURRENCY`, which is the quota of a new account.
     if capacity.quota is None and functions > limits.DEFAULT_MAX_CONCURRENCY:
         yield f"The run needs {needed}."
     elif capacity.quota is not None and functions > capacity.quota:
@@ -110,7 +121,8 @@ def _remedies(run: RunInput, training: Training, capacity: Capacity) -> str:
 def _enough_functions(run: RunInput, training: Training) -> int | None:
     """Return the least `max_concurrency` that meets the deadline, or None if no value does.
 
-    The default deadline depends on `max_concurrency`, so each value is tested against the shorter of the two.
+    The default deadline depends on `max_concurrency`, so each value has to meet both the run's present deadline and
+    the one that it would give. The quota is ignored, because the caller reports which one is needed.
     """
     counts = range(1, min(run.functions, limits.MAX_CONCURRENCY) + 1)
     for other in (with_concurrency(run, count) for count in counts):
@@ -120,7 +132,11 @@ def _enough_functions(run: RunInput, training: Training) -> int | None:
 
 
 def _enough_time(run: RunInput, training: Training, capacity: Capacity) -> int | None:
-    """Return a deadline that the round meets with its functions. A longer one also has smaller batches."""
+    """Return the shortest deadline, in whole minutes, that the round meets with its concurrency, or None.
+
+    Each candidate is tested again, because a deadline above Lambda's time limit divides the clients into more and
+    smaller batches (`count_batches`). No deadline helps a client that alone exceeds that limit.
+    """
     if training.largest > limits.MAX_BATCH_SECONDS:
         return None
     for seconds in _deadlines_from(HEADROOM * max(training.seconds(run, capacity), training.largest)):

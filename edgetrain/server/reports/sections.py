@@ -2,6 +2,11 @@
 
 Each is a pure function from the run's redacted facts to markup, and `page.py` puts them together. The helpers `section`
 and `shown_of` also serve the other modules of this package.
+
+The facts are *redacted* by `history/redaction.py`, which removes what a private run's epsilon does not cover. A
+*trainer* is a user's own training code, and its *figures* are further numbers that it reports while it trains. `means`
+always names the metrics that are only means of the clients' values, instead of being computed from all examples.
+`facts.last` is the last evaluated round, or the best one if the run has published that.
 """
 
 from collections import Counter
@@ -16,13 +21,14 @@ from edgetrain.server.reports.bars import MAX_BARS, Bars, draw_bars
 from edgetrain.server.reports.charts import Chart, Line, draw, thinned
 from edgetrain.server.reports.markup import Markup, element, facts_list, folded, table
 
-#: Rows of a table. The report says how many it leaves out; the records have them.
+#: The most rows of a table. The report says how many it leaves out; the records have them.
 MAX_ROUNDS: Final = 250
 MAX_CLIENTS: Final = 250
 #: The report warns that slow devices hardly ever count if devices that were late once have had at least `MIN_RETRIED`
 #: further tickets, and at most the share `HARDLY_EVER` of those has counted.
 HARDLY_EVER = 0.2
 MIN_RETRIED = 5
+#: The most rows of the table of refused updates.
 MAX_REFUSALS: Final = 100
 MEANS: Final = (
     "A mean over clients is the weighted mean of what the trainer's evaluate has returned for each client. "
@@ -32,7 +38,7 @@ MEANS: Final = (
 
 
 def section(identity: str, heading: str, *children: object) -> Markup:
-    """Build a section with a heading."""
+    """Build a section with a heading. `identity` becomes the heading's HTML id."""
     return element("section", element("h2", heading, id=identity), *children, aria_labelledby=identity)
 
 
@@ -40,7 +46,9 @@ def learning(facts: RunFacts) -> Markup:
     """Build the section with the global model's metrics after each round, and the clients' own losses."""
     rounds = facts.rounds
     means = facts.client_means
-    # A private run without a public test set gets no curves, only its last scores and the reason.
+    # A private run without a public test set gets no curves, only its last scores and the reason. Only private runs
+    # have `origins`, which say whether the metrics are from public data, have noise, or are left out. `conditions` are
+    # the things that the epsilon has to cover, each with a sentence on how it does.
     if facts.record.origins is not None and facts.record.origins.metrics != "public":
         why = next(condition.why for condition in facts.conditions if condition.name == "metrics")
         scores = "" if facts.last is None else f"After round {facts.last.number}: {_scores(facts.last, means)}. "
@@ -88,6 +96,8 @@ def _learned(facts: RunFacts) -> str:
     """Return the section's first sentence: the last scores and where they were measured, or why there are none."""
     last = facts.last
     if last is None:
+        # `reported` is the result of asking sites or devices to measure the model, and `why` says why it has no
+        # metrics.
         reasons = (round_.reported.why for round_ in reversed(facts.rounds) if round_.reported is not None)
         if not facts.rounds:
             return "No round has been evaluated yet."
@@ -110,6 +120,7 @@ def _test_data(facts: RunFacts) -> str:
         # A task that reads its own data may have no common test file. Each client then has its own test set.
         is_divided = facts.spec.reads_own_data and not facts.data.test.size
         return "the clients' own test sets" if is_divided else "the test set"
+    # `metrics_deviation` is the standard deviation of the noise that was added to the metrics for privacy.
     noise = ", with noise" if any(round_.metrics_deviation is not None for round_ in facts.rounds) else ""
     return f"the {'sites' if facts.record.input.sites else 'devices'}' own test sets{noise}"
 
@@ -153,6 +164,7 @@ def _figure_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
 
 
 def _loss_chart(rounds: Sequence[RoundFacts], test_data: str, means: Sequence[str]) -> Chart:
+    """Describe the chart of the loss on the test set, and of the clients' training loss if they have reported one."""
     held_out = [(round_.number, round_.metrics["loss"]) for round_ in rounds if "loss" in round_.metrics]
     training = [(round_.number, round_.train_loss) for round_ in rounds if round_.train_loss is not None]
     return Chart(
@@ -196,6 +208,7 @@ def _round_row(round_: RoundFacts, metrics: Sequence[str]) -> list[object]:
 def participation(facts: RunFacts) -> Markup:
     """Build the section about participation: which clients were selected, how often, and with which result."""
     by_name = facts.participation
+    # Devices are not listed in advance, so the population of a run with only devices is 0, and is not shown.
     population = len(facts.record.input.sites or facts.data.clients)
     never_selected = population - len(by_name)
     by_round = Bars(
@@ -272,6 +285,7 @@ def _by_client(taken: Mapping[str, Participation]) -> list[tuple[int, int]]:
 
 
 def _worst_first(clients: Iterable[tuple[str, Participation]]) -> list[tuple[str, Participation]]:
+    """Return at most `MAX_CLIENTS` clients, those with the most refused updates first, and then by name."""
     return sorted(clients, key=lambda entry: (-entry[1].refused, entry[0]))[:MAX_CLIENTS]
 
 
@@ -320,6 +334,7 @@ def open_round(facts: RunFacts) -> Markup | None:
     open_round = facts.open_round
     if open_round is None:
         return None
+    # `functions` counts the imported clients, which Lambda functions train. Each device or browser has a ticket.
     clients = numbers.counted(open_round.functions + len(open_round.tickets), "client")
     return element(
         "p",
@@ -329,7 +344,7 @@ def open_round(facts: RunFacts) -> Markup | None:
 
 
 def reasons_in_short(refused: Sequence[Refusal]) -> str:
-    """List the most frequent classes of refusals."""
+    """List the three most frequent error classes of the refusals, each with its count."""
     return ", ".join(
         f"{error} {count}" for error, count in Counter(refusal.error for refusal in refused).most_common(3)
     )

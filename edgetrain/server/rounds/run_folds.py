@@ -4,6 +4,10 @@ If every client has examples in both the training and the test set, the test set
 known clients. So the clients are divided into *folds*, and each fold is tested with a model that was solved without it.
 That is affordable only for a linear layer on frozen features, which is solved in one round. EvaluateModel calls
 `add_new_clients` after the last round.
+
+*Features* are the output of the model's frozen layers. A regression's *naive answers* need no model, such as a
+forecast's last reading, and are the baseline that it has to beat. An import of sounds may store noisy *copies* after
+each training example. A *caveat* is a sentence that limits what a result shows.
 """
 
 import math
@@ -30,12 +34,15 @@ from edgetrain.server.rounds.run_quality import read_published_weights
 from edgetrain.server.rounds.shared import ClientSessions, RoundStores, read_run_index
 from edgetrain.server.rounds.train_client import read_client_examples
 
-#: Of more training examples, or of more numbers in their inputs or their features, the folds use a sample.
+#: The folds use a sample if the training examples, the numbers in their inputs, or the numbers in their features exceed
+#: these limits.
 MAX_EXAMPLES: Final = 20_000
 MAX_INPUTS: Final = 200_000_000
 MAX_FEATURES: Final = 20_000_000
-#: A deployed function reads a client's whole file, and has to end in time.
+#: A deployed function reads a client's whole file into memory.
 MAX_CLIENT_BYTES: Final = 500 * limits.MIB
+#: The clock is checked only while features are computed, so the other half of Lambda's time is left for solving and
+#: testing the folds, and for the rest of the step.
 MAX_SECONDS: Final = limits.LAMBDA_TIMEOUT_SECONDS // 2
 #: The examples whose features are computed between two looks at the clock.
 ROWS_AT_ONCE: Final = 256
@@ -67,6 +74,8 @@ def add_new_clients(
         known: the assessment on the test set, whose clients have also trained.
         began: the `time.monotonic()` at which the step started.
     """
+    # `is_protected` means either kind of differential privacy. The import has set `has_client_folds` if the models are
+    # meant for new clients although all clients train.
     if run.is_protected or not read_run_index(stores, run).has_client_folds:
         return known
 
@@ -78,6 +87,7 @@ def add_new_clients(
         new = _measure_folds(stores, sessions, program, run, last, check_time)
     except _NoFolds as reason:
         return add_caveats(known, [f"This run has no folds of clients, because {reason}."])
+    # The caveat that the results hold only for known clients no longer applies.
     caveats = tuple(one for one in known.caveats if not has_code(one, "known_clients"))
     return known.model_copy(update={"new_clients": new, "caveats": caveats})
 
@@ -142,6 +152,7 @@ class _FeatureReader:
         A fold's model has seen nothing of the client, so it is tested on the client's training examples as well as on
         its test examples. The noisy copies that follow each training example are not tested.
         """
+        # `y` has the arrays of labels by name, and the first is the one that is measured.
         name = self._program.spec.y[0].name
         # The stored rows are an example, its copies, the next example, and so on. So `[::group]` are the originals.
         group = 1 + find_encoding_settings(self._program.spec).count_copies()
@@ -170,6 +181,7 @@ class _FeatureReader:
         features = []
         for first in range(0, len(rows), ROWS_AT_ONCE):
             self._check_time()
+            # `as_array` only narrows the type: `x` would be another object only for a user's own trainer.
             batch = as_array(x)[rows[first : first + ROWS_AT_ONCE]]
             # `features_of` returns a function from row numbers to features, which is called for all rows of the batch.
             features.append(self._program.features_of(batch)(np.arange(len(batch))))

@@ -1,4 +1,9 @@
-"""Read what a privacy budget's charges depend on: the runs in progress, and the rounds that devices took part in."""
+"""Read what a privacy budget's charges depend on: the runs in progress, and the rounds that devices took part in.
+
+A task's budget has a *share* for each private run that has used its data. While a run is in progress, its share
+*reserves* room for all its rounds. A device is charged only for the rounds that it took part in, and the budget's spent
+epsilon is that of the busiest device.
+"""
 
 from collections.abc import Callable
 from itertools import islice
@@ -31,12 +36,14 @@ def running_runs(state_table: StateTable, budget: PrivacyBudget, describe: Descr
 
 
 def charged_devices(tickets: TicketStore, budget: PrivacyBudget) -> list[DeviceRounds]:
-    """Return the private rounds that each of a task's devices and browsers has taken part in.
+    """Return, for each of a task's devices and browsers, its number of private rounds by the id of the run.
 
-    For a large fleet, return only those of the busiest ones, from the index.
+    Reading a large fleet would be too slow. For that, the result comes from an index (`fleet/private_rounds.py`), which
+    has only the devices that may be the busiest, and may overstate their rounds.
     """
     if not any(share.has_devices for share in budget.runs):
         return []
+    # A client has a check-in once it has asked for work. One more than the limit shows that the fleet is large.
     clients = [*islice(tickets.all_checked_in(budget.task), limits.SAMPLED_DEVICES + 1)]
     if len(clients) > limits.SAMPLED_DEVICES:
         return tickets.private_rounds.read(budget)

@@ -2,6 +2,10 @@
 
 A *head* is one output of such a model. A program joins all outputs into one row of numbers, and `task.json` records
 which part of the row belongs to which head, and how to read it (ADR 29).
+
+The *program* is the training program that Edgetrain builds from the Keras model, and "compiled" refers to Keras's
+`compile`. `outputs.kind` is the kind of the whole task, whereas each head has its own kind. A metric's *plain* name is
+Edgetrain's, such as "accuracy", without the name of a head.
 """
 
 import re
@@ -36,6 +40,7 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
     """
     name = outputs.head_names[at]
     shape = outputs.shapes[at]
+    # The output's final activation: "softmax", "sigmoid" or None.
     ending = outputs.endings[at]
     looks_like_classes = ending == "softmax" or (ending == "sigmoid" and shape == (1,))
     kind: HeadKind = "regression"
@@ -46,6 +51,7 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
         kind = "classification"
     # If all heads are binary, the program leaves their sigmoids out.
     are_probabilities = outputs.kind != "multilabel" and (ending is not None or wants_probabilities)
+    # Probabilities with several axes are measured as numbers, instead of as one yes-or-no label each.
     if kind == "multilabel" and len(shape) > 1 and are_probabilities:  # such as the pixels of an autoencoder
         kind = "regression"
     # Classes are named by their numbers. A single output stands for two classes.
@@ -55,6 +61,7 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
         kind=kind,
         shape=shape,
         labels=labels,
+        # `outputs.keys` is empty unless the Keras model returns a dict.
         is_in_dict=name in outputs.keys,
         are_probabilities=are_probabilities and kind != "regression",
     )
@@ -62,6 +69,9 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
 
 def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> dict[str, Any]:
     """Return the attributes `output_heads` and `labels` of a task with heads that states `labels`.
+
+    The result has only the attributes that change. `labels` names the numbers of the row, and `output_heads` has the
+    heads with the names of their classes.
 
     Args:
         heads: The model's heads, with default names for their classes.
@@ -73,7 +83,8 @@ def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> 
         TaskInvalid: a dict names no head, or has too many or too few labels for one.
     """
     names = [head.name for head in heads]
-    # The labels may just be the heads' names, as a table's label columns are.
+    # The labels may just be the heads' names in any order, as a table's label columns are. They then name no classes,
+    # so the row gets its default names.
     if isinstance(labels, list | tuple) and sorted(map(str, labels)) == sorted(names):
         return {"labels": name_numbers(names, [head.shape for head in heads])}
     if not isinstance(labels, Mapping):
@@ -100,6 +111,7 @@ def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> 
 
 
 def _rename(head: Head, labels: Sequence[Any]) -> Head:
+    """Return the head with these names for its classes or numbers. Raises `TaskInvalid` unless each has its own."""
     names = () if isinstance(labels, str) else tuple(map(str, labels))
     if len(names) != len(head.labels) or len({*names}) < len(names):
         raise TaskInvalid(
@@ -112,10 +124,12 @@ def _rename(head: Head, labels: Sequence[Any]) -> Head:
 def complete_head_metrics(
     task: type[Task], outputs: Outputs, compiled: Mapping[str, WeightedSum | HeadMetric | None]
 ) -> dict[str, Any]:
-    """Return the `metrics` of a task with heads, their functions, and the heads with theirs.
+    """Return a task's attributes: `metrics`, the functions of its own metrics, and the heads with their metrics.
 
     The total loss comes first, because no single head can say whether the model is better.
-    A head without metrics gets a usual one, and heads that are alike also the usual ones for all together.
+    `compiled` has the metrics that were given to Keras's `compile`, by name. A head that has a loss but no metric gets
+    one from `DEFAULT_METRICS`. If `compiled` is empty, and the heads all have numbers or all have binary labels
+    (`are_alike`), the default metrics of the task's kind are added, which measure the whole row.
     """
     # A value is a `WeightedSum` that the program computes, a `HeadMetric` that Edgetrain computes for one head, or None
     # for one of Edgetrain's metrics over all outputs.
@@ -127,6 +141,7 @@ def complete_head_metrics(
             metrics[_name_head_metric(head, plain)] = HeadMetric(at, plain)
     if not compiled and are_alike(task.kind, outputs.heads):
         metrics |= dict.fromkeys(METRICS_OF_KIND[task.kind])
+    # `task.output_heads` are the same heads as `outputs.heads`, but with the user's names for their classes.
     heads = []
     for at, head in enumerate(task.output_heads):
         head_metrics = {

@@ -13,7 +13,16 @@ from localcloud.cloudformation.resources import Declared, Made, Resource
 
 @dataclass(frozen=True)
 class NetworkProvider:
-    """Gives a resource an id that starts with `prefix`. `id_attribute` returns it; properties are attributes, too."""
+    """Makes up an id for each resource of one type. It implements the protocol `Provider` of `resources.py`.
+
+    Attributes:
+        kind: The CloudFormation type.
+        prefix: The beginning of its ids, such as `vpc`.
+        id_attribute: The attribute under which `Fn::GetAtt` returns the id. All properties are attributes, too.
+        named_by: The property by which a template may name the resource. It is empty, because there is none.
+        immutable: The properties whose change replaces the resource. One set serves all types.
+        properties: The supported properties. None accepts any.
+    """
 
     kind: str
     prefix: str
@@ -24,6 +33,7 @@ class NetworkProvider:
     properties: ClassVar[None] = None
 
     def create(self, declared: Declared) -> Made:
+        # `declared.name` is the name that was generated for a resource that its template does not name.
         return self._made(f"{self.prefix}-{_digits(declared.name)}", declared.properties)
 
     def update(self, resource: Resource, declared: Declared) -> Made:
@@ -33,7 +43,9 @@ class NetworkProvider:
         """Do nothing, because no service has the resource."""
 
     def _made(self, identity: str, properties: Mapping[str, object]) -> Made:
+        """Return what a template can read of the resource: its id for `Ref`, and its attributes for `Fn::GetAtt`."""
         attributes = {**properties, self.id_attribute: identity}
+        # On AWS, every VPC comes with a security group, to which a template may refer.
         if self.prefix == "vpc":
             attributes["DefaultSecurityGroup"] = f"sg-{_digits(identity)}"
         return Made(identity, attributes)

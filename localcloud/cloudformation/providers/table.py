@@ -1,7 +1,20 @@
 """The resource types that need nothing but their service's operations, each as one `ResourceType`.
 
-A row has the type's name, the call that creates a resource, and the call that deletes it if its name is not
-`delete_...`. `resource_type.py` explains the other fields, and `changes.py` the entries of `changes`.
+A row has the type's name, the `Call` that creates a resource, and the one that deletes it unless that is the creation's
+name with `delete_` as its verb. A `Call` has a boto3 operation and the template's properties that it takes. Its
+`defaults` replace missing properties, `constants` are always sent, `write` converts properties to parameters, and
+`undo` is called instead once the template has none of them. The other fields of a row are:
+
+- `named_by`: the property by which a template may name the resource. `name_parameter` is the creation's parameter for
+  the name, if it is called differently.
+- `names`: the parameters that identify the resource in later calls. The default is `named_by`.
+- `ref` and `attributes`: format strings for `Ref` and `Fn::GetAtt`. They are filled from the properties, the responses,
+  and the resource's `{name}`.
+- `changes`: how properties are set in place. Besides a `Call`, that is a `Switch` for a boolean, `Items` for a list
+  whose items are added and removed one at a time, or `Tags`.
+- `others`: properties that change without a call. `fixed`: those whose change is refused. A change of any property that
+  is in neither of these nor in `changes` replaces the resource.
+- `only`: the supported values of a property. `renamed`: the API's names for those in templates.
 """
 
 from collections.abc import Mapping
@@ -32,6 +45,7 @@ def _table(properties: dict[str, Any]) -> dict[str, Any]:
 
 
 def _trust(properties: Mapping[str, Any]) -> dict[str, Any]:
+    """Rename the trust policy, whose parameter is called differently in an update than in the creation."""
     return {"PolicyDocument": properties["AssumeRolePolicyDocument"]}
 
 

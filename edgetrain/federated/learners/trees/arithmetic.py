@@ -2,6 +2,8 @@
 
 A learner's next model must be the same wherever it is computed, so that retries agree and `edgetrain verify` can check
 it. IEEE 754 guarantees that for +, -, *, / and square roots, so `exp` and `log` are built from these.
+
+A *learner*, here boosted trees, computes the next model from sums over the clients' examples.
 """
 
 import hashlib
@@ -60,18 +62,25 @@ def subtract_previous(running: Array) -> Array:
 
 
 def to_float32(x: Array) -> Float32:
-    """Return the nearest finite float32."""
+    """Return the nearest finite float32. NaN stays NaN."""
     return np.asarray(np.minimum(np.maximum(x, -MAX_FLOAT), MAX_FLOAT), np.float32)
 
 
 def draw_uniform(step: Step, purpose: str, *shape: int) -> Float64:
-    """Return numbers between 0 and 1, which depend only on the arguments."""
+    """Return pseudo-random numbers strictly between 0 and 1, which depend only on the arguments.
+
+    `step` has the run's seed and the round's number. Each `purpose` gives independent numbers in the same round.
+    """
     stream = hashlib.shake_128(f"{step.seed} {step.round} {purpose}".encode()).digest(4 * math.prod(shape))
     return (np.frombuffer(stream, "<u4").reshape(shape) + 0.5) / 2.0**32
 
 
 def sum_moments(x: Float32) -> Int64:
-    """Return the count and the exact sums of x and x², for numbers of any scale: each exponent has separate sums."""
+    """Return the count and the exact sums of x and x², for numbers of any scale: each exponent has separate sums.
+
+    `x` is [n], and has to be finite. The result is [`MOMENTS`]: the count, and then three rows of `EXPONENTS` sums. The
+    results of several clients can be added element by element, and `read_moments` reads their total.
+    """
     fractions, exponents = np.frexp(x.astype(np.float64))
     # Each number is `whole` · 2^(exponent - 24). The three rows sum `whole`, and the high and the low 24 bits of its
     # square, which is split so that the sums do not overflow.
@@ -83,10 +92,11 @@ def sum_moments(x: Float32) -> Int64:
 
 
 def read_moments(total: Int64) -> tuple[float, float]:
-    """Return the mean and the standard deviation from a total of `sum_moments`."""
+    """Return the mean and the standard deviation from a total of `sum_moments`. Both are 0 if the count is."""
     count = max(int(total[0]), 1)
     unit = 2 ** (MANTISSA - MIN_EXPONENT)
-    # Python's integers have no limit, so the sums of all exponents are shifted to one unit and added exactly.
+    # Python's integers have no limit, so the sums of all exponents are shifted to one unit and added exactly. Here
+    # `exponent` counts from `MIN_EXPONENT`, so an integer stands for a multiple of 1 / `unit`.
     rows = [*enumerate(total[1:].reshape(3, EXPONENTS).T.tolist())]
     mean = Fraction(sum(plain << exponent for exponent, (plain, _, _) in rows), count * unit)
     square = Fraction(

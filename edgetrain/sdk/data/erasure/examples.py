@@ -3,6 +3,10 @@
 Data sets are immutable. So each one that has the client is "retired", and gets a successor without it
 (`successors.py`). Only then are the objects deleted. Each step can be repeated, and a new run can start after any of
 them.
+
+An *index* is the record that describes a data set. *Common files* have examples or annotations of several clients, such
+as the test set and a detector's COCO files. An example's *side* is whether it was used for training or for testing,
+which a task remembers so that later imports keep it.
 """
 
 import json
@@ -28,7 +32,7 @@ def read_indexes(data: ObjectStore, task: str) -> list[DataIndex]:
 
 
 def own_keys(data: ObjectStore, task: str, client: str) -> list[str]:
-    """Return the keys of the client's training and test examples, also those of interrupted imports."""
+    """Return the keys of the client's examples and of their sides, also those of interrupted imports."""
     return [key for key in data.keys(keys.datasets_prefix(task)) if _parse_owner(key) == client]
 
 
@@ -45,6 +49,7 @@ def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client
         if client not in index.erased:
             if not has_client(data, index, client):
                 continue
+            # A data set that was retired earlier gets no new successor.
             successor = None if index.is_retired else store_successor(federation, index, client)
             if current is not None and current.dataset_id == index.dataset_id:
                 # No client or no test example is left, so the task has no current data any longer.
@@ -53,6 +58,8 @@ def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client
                 else:
                     make_current(data, successor)
             changes = {"erased": (*index.erased, client), "examples_per_label": ()}
+            # A name in `erased` marks the index as retired. `drop_examples` clears the fields that describe single
+            # examples.
             replace_index(data, drop_examples(index).model_copy(update=changes))
         retired.append(index.dataset_id)
     return retired
@@ -66,8 +73,10 @@ def delete_notes(data: ObjectStore, task: str, client: str) -> None:
     for index in read_indexes(data, task):
         # The clients that were erased from it, or from its predecessors, and every word of its notes.
         named = {*index.erased, *index.source.get("erased", ()), *re.findall(r"[\w-]+", " ".join(index.notes))}
+        # One note is kept, in words that name no column: that empty cells were filled, and cannot be told from values.
+        # A comparison of versions on this test set learns that only from the notes.
         has_unmarked_gaps = any(has_code(note, "unmarked_gaps") for note in index.read_notes())
-        kept = (describe_unmarked_gaps("Some gaps"),) if has_unmarked_gaps else ()  # comparisons need it
+        kept = (describe_unmarked_gaps("Some gaps"),) if has_unmarked_gaps else ()
         if index.notes != kept and client in named:
             replace_index(data, index.with_notes(kept))
         data.delete([one for one in data.versions(keys.dataset_index(task, index.dataset_id)) if not one.is_latest])
@@ -76,13 +85,14 @@ def delete_notes(data: ObjectStore, task: str, client: str) -> None:
 def delete_examples(data: ObjectStore, task: str, client: str) -> int:
     """Delete the client's objects, and the common files and images that only retired data sets have.
 
-    Returns the number of objects.
+    Returns the number of deleted keys, without the summary of sides.
     """
     indexes = read_indexes(data, task)
     stored = list(data.versions(keys.datasets_prefix(task)))
     used = {key for index in indexes if not index.is_retired for key in index.file_keys}
     unused = {version.key for version in stored if keys.COMMON_DATA.fullmatch(version.key)} - used
     images = list_images(data, task, unused)
+    # Data sets share their images, so those that a remaining COCO file names have to stay.
     if images:
         images -= list_images(data, task, used)
     client_keys = {version.key for version in stored if _parse_owner(version.key) == client}
@@ -98,6 +108,7 @@ def delete_examples(data: ObjectStore, task: str, client: str) -> int:
 
 
 def _parse_owner(key: str) -> str | None:
+    """Return the client whose examples or sides have this key, or None for any other object."""
     found = keys.CLIENT_DATA.fullmatch(key)
     return None if found is None else found["client"]
 

@@ -1,4 +1,12 @@
-"""The paragraphs of `USAGE.md`."""
+"""The paragraphs of `USAGE.md`, the page in a model's folder that says how to use its files without Edgetrain.
+
+`page.py` chooses those that apply to a model, and fills their placeholders with `str.format`. They are Markdown. A
+backslash at the end of a line joins it to the next one in the page.
+
+"The code" is the Python program on that page (`programs.py`), which defines functions such as `plain` and
+`split_words`. Names such as `gap_numbers` and `word_codes` are keys of `usage.json` (`facts.py`). A *gap* is a missing
+value. The paragraphs restate how `edgetrain.inputs` encodes examples, so they have to change with it.
+"""
 
 from typing import Final
 
@@ -41,12 +49,15 @@ Such a column's input is its numbers from [the table below](#the-input), which
 [the code](#code) computes. With Edgetrain, `edgetrain.encode_columns(FOLDER, frame)` returns all inputs.
 """,
 }
+#: What each output of such a graph contains.
 GRAPH_OUTPUTS: Final = {
     CLASSES: "the predicted class, by the rule [below](#the-output)",
     PROBABILITIES: "the probability of each label",
     VALUES: "the predicted number for each label",
 }
 
+#: Begins the section on the input, for every model. One of the following groups comes after it: for a table, for a log,
+#: or for other inputs.
 EXAMPLES: Final = """
 Unless a model takes your columns, it takes float32 of the shape [examples, {shape}]; \
 `model.tflite` takes one example in a call. Do
@@ -82,6 +93,7 @@ If the text has n different buckets, these are
 1 / sqrt(n), and the others 0. All are 0 for a gap.
 """,
 }
+#: Follows the formulas, for every table.
 GAPS: Final = """
 **A gap** is a cell that is empty, NaN or one of `gap_numbers`, \
 or that in lower case is one of `gap_texts` or matches `gap_pattern`:
@@ -90,6 +102,8 @@ or a spreadsheet's error such as `#n/a`. `none` and `nil`
 are gaps, too, except among categories that are words. A known category wins over `gap_pattern`.
 """
 
+#: For a log, which is a table of readings in time. The paragraphs up to `FORECAST` are added if the task has what they
+#: describe. `MONTH` replaces `CALENDAR` if the log's steps are months.
 WINDOWS: Final = """
 An example is a window of a log: {length} consecutive readings, oldest first, one every {step}. A reading has these
 channels, in the log's own units: {channels}. \
@@ -107,6 +121,8 @@ A long table has one series for each value of {columns}, and no window spans two
 MONTH: Final = "A further, last channel has the month of the reading's time, from 0 for January to 11."
 WORKING_DAYS: Final = "Only these days have readings: {days}. A holiday repeats the row before it."
 FORECAST: Final = "The answer is a forecast of the first channel, {readings} after the window's last one."
+#: How the code reads a log. `CALENDAR_LOGS` replaces this if the steps are days or months. `IRREGULAR_LOGS` always
+#: follows.
 EVEN_LOGS: Final = "The code takes a series' rows in order, at this rate and without gaps."
 CALENDAR_LOGS: Final = (
     "The code reads the dates as the training logs have them, and fills a step without a row as `predict` does."
@@ -124,9 +140,11 @@ OTHER_INPUTS: Final = {
     ),
     "audio": "An example is a window of sound in one channel, with 16,000 samples a second, each from -1 to 1.",
 }
+#: For a kind of input that `OTHER_INPUTS` lacks.
 ARRAYS: Final = "An example is an array like those of the training data."
 
 OUTPUT: Final = "For such an example, the model has one output, which LiteRT calls `{output}`."
+#: For a model with several outputs.
 HEADS: Final = "Keras has an output for each head. In the other files they are flattened, and follow each other."
 #: The kind of an answer, and whether the models give logits for it -> what they give.
 OUTPUTS: Final = {
@@ -145,6 +163,7 @@ OUTPUTS: Final = {
         True,
     ): "It has logits, whose softmax is each class's probability. A single logit z stands for 0 and z.",
 }
+#: A classifier gets one of these two. The placeholder takes the threshold of each class, in the order of the labels.
 WITHOUT_THRESHOLDS: Final = "The predicted class is the most likely one, and in a tie the first."
 THRESHOLDS: Final = """
 Their thresholds are {}. **The predicted class is the one with the largest probability / threshold**, \
@@ -152,6 +171,7 @@ which need not be the most likely
 one. In a tie the smaller threshold wins, and then the first class.
 """
 
+#: Begins the section with the code.
 CODE: Final = """
 Run this in the model's folder, followed by the code for one runtime. It needs Python 3.11, NumPy and that runtime.
 """

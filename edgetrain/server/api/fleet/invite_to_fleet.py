@@ -1,4 +1,11 @@
-"""`POST /devices` and `POST /sites`: create a device's enrolment code, or a site's invitation."""
+"""`POST /devices` and `POST /sites`: create a device's enrolment code, or a site's invitation.
+
+A device joins the fleet with its code. A *site*, which is an organisation that trains on its own data, joins with its
+invitation. The caller has to be an operator, or a machine user with the scope `fleet`.
+
+`parameters(request)` is called only to refuse any query parameter. `refuse_usage_errors` turns the errors of the code
+that is shared with the commands into refusals of the request. `fresh` makes a response 200 that must not be cached.
+"""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -14,8 +21,11 @@ from edgetrain.storage.base import ObjectStore
 def invite_device(invitations: Invitations, now: Callable[[], datetime], request: Request) -> Response:
     """Return a code, as `edgetrain devices enrol` does.
 
+    With a `count` in the body, that many devices may use the code.
+
     Raises:
-        RequestRefused: the caller is not an operator, or the name is invalid or taken.
+        RequestRefused: the caller is not an operator, the name is invalid or taken, or the index of names is
+            incomplete.
     """
     check_operator(request, "fleet")
     parameters(request)

@@ -1,4 +1,13 @@
-"""Routes for predictions, and for the description of their input."""
+"""Declare the API's routes for predictions, and for the description of their input.
+
+This is only data, from which the deployment and the OpenAPI document are made. The positional arguments of `ApiRoute`
+are: the method and path, the group in that document, the title, the successful replies by status, the codes of its
+errors, the description, and the scopes of which a token needs one. `STORED`, `OF_TASK` and `OF_ENDPOINT` are groups of
+error codes: for unavailable storage, for that or an unknown task, and for a failing SageMaker endpoint.
+
+A task's *live* version is the one that answers predictions. An *instance* is one example in a request, and a *window*
+is one that is cut from a log or a sound.
+"""
 
 from typing import Final
 
@@ -20,10 +29,13 @@ from edgetrain.server.api.routes.base import (
     with_etag,
 )
 
+#: `PERSON` is the scope that the token of every signed-in person has, and that of a machine user never.
 PREDICTORS: Final = ("predict", PERSON, "admin")
 FOR_PREDICTORS: Final = "For everyone who has signed in, and machine users with the scope `predict` or `admin`."
 
 ROUTES: Final[dict[str, ApiRoute]] = {
+    # Both GET routes share the Lambda function `GET_LABELS` with the route for a model's labels. The arguments of
+    # `with_etag` describe the reply 200, its body, its ETag and the reply 304.
     "ListServedTasks": ApiRoute(
         "GET /predictions",
         "predictions",
@@ -82,8 +94,11 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             "audio/mpeg",
             "application/octet-stream",
         ),
-        # It has no grant on a bucket or a table, so it cannot store an input.
+        # Its calls are left out of the record of changes, which otherwise has those of every POST.
         records=CHANGES_NOTHING,
+        # The function may only invoke the endpoints. It has no grant on a bucket or a table, so it cannot store an
+        # input. `variables` are names in its environment, `rate` and `burst` are API Gateway's limits, and the memory
+        # is the amount that comes with one whole vCPU.
         function=Function(
             variables=("ENDPOINTS", "SHARED_ENDPOINT"),
             rate=limits.PREDICTION_RATE,

@@ -1,4 +1,8 @@
-"""Recomputed bytes in an unnamed temporary file, and their comparison with stored ones."""
+"""Recomputed bytes in an unnamed temporary file, and their comparison with stored ones.
+
+The verification of a run computes its sums, models and strategy states again, and uses these helpers to report where
+they differ from what the run has stored.
+"""
 
 import hashlib
 import tempfile
@@ -20,7 +24,8 @@ COMPARISON_BYTES: Final = 4 * limits.MIB
 class TemporaryOutput:
     """A file that is written in order, and then read by ranges.
 
-    It is on disk, because a model or a sum may not fit in memory.
+    It is on disk, because a model or a sum may not fit in memory. Reading moves the file's position, so nothing may be
+    written after a read, unless `restart` is called first.
     """
 
     def __init__(self) -> None:
@@ -48,7 +53,7 @@ class TemporaryOutput:
             raise ValueError(f"{len(buffer)} bytes from {offset} on: expected at most {self.size} in all")
 
     def sha256(self) -> str:
-        """Return the checksum of everything that was written."""
+        """Return the SHA-256 of everything that was written, in hex."""
         return hashlib.sha256().hexdigest() if not self.size else sha256_of(self)
 
     def close(self) -> None:
@@ -87,6 +92,8 @@ def describe_offset(offset: int, specs: Sequence[TensorSpec], *, width: int) -> 
 
     `width` is the size of an element: 4 in a model file, which has a header,
     and 8 in a raw array of the strategy's state.
+
+    `specs` are the model's tensors, in the order of their bytes.
     """
     header_size = len(encode_header(specs)) if width == 4 else 0
     if offset < header_size:

@@ -3,6 +3,10 @@
 There are two forms. `export_trees` writes trees that take encoded examples, as their `model.tflite` does.
 `export_by_column` writes trees or a network with one input for each column of the table, and does the encoding and the
 choice of classes inside the graph.
+
+An *encoded example* is the row of floats that Edgetrain makes of a table's row, with one-hot categories, for instance.
+`GraphWriter` builds the ONNX graph, and gets the names of its inputs and outputs so that it avoids them for its inner
+tensors. A `Tensor` is the name of a value in that graph.
 """
 
 from collections.abc import Callable, Mapping
@@ -72,16 +76,20 @@ def export_by_column(spec: TaskSpec, columns: Columns, model: Mapping[str, Array
     """
     reference = _load(frozen)
     inputs = list_inputs(columns)
+    # A part is the answer of one head, or the whole output if the model has no heads. `outputs` has the ONNX name of
+    # each thing that a part gives, such as its class and its probabilities.
     parts = list_answer_parts(spec, reference)
     outputs = name_outputs(parts, [column_input.name for column_input in inputs])
     graph = GraphWriter([*(column_input.name for column_input in inputs), *outputs.values()])
     read = [read_column(graph, column_input, columns.missing) for column_input in inputs]
     forest = None
     if isinstance(model, bytes):
+        # The parts are slices of [rows, numbers], whatever shape the network's output has.
         output = graph.apply("Flatten", _embed_network(graph, model, encode_examples(graph, read)))
     else:
         forest = _read_forest(spec, model)
         output = _compute_output(graph, spec, forest, partial(read_column_feature, graph, read))
+    # A graph cannot raise an error, so a row that `predict` would refuse gets NaN.
     output = blank_refused_rows(graph, output, read)
     for part in parts:
         add_answer(graph, output, part, outputs)
@@ -91,6 +99,11 @@ def export_by_column(spec: TaskSpec, columns: Columns, model: Mapping[str, Array
 
 
 def _embed_network(graph: GraphWriter, network: bytes, x: Tensor) -> Tensor:
+    """Copy a network's ONNX graph into `graph`, with the input `x`, and return its output.
+
+    Raises:
+        ProgramInvalid: ONNX cannot convert the network to the newer operator set that `graph` needs.
+    """
     try:
         return graph.embed(onnx.load_model_from_string(network), x)
     except (RuntimeError, onnx.version_converter.ConvertError) as error:
@@ -101,7 +114,10 @@ def _embed_network(graph: GraphWriter, network: bytes, x: Tensor) -> Tensor:
 
 
 def _compute_output(graph: GraphWriter, spec: TaskSpec, forest: Forest, read: Callable[[Feature], Tensor]) -> Tensor:
-    """Return the output of a forest's `model.tflite`, for all rows."""
+    """Return the output of a forest's `model.tflite`, for all rows: [rows, labels].
+
+    `read` adds the operators that get a feature, which is a number or a category that splits test.
+    """
     scores = compute_scores(graph, forest, list_features(spec), read)
     if not Objective(spec).is_binary:
         return scores

@@ -1,4 +1,8 @@
-"""Write the operators of DETR into a LiteRT model."""
+"""Write the operators of DETR, a pretrained object detector with a transformer, into a LiteRT model.
+
+Nothing is computed here. A `Tensor` stands for a value in the graph, and has its shape. From `ModelWriter`, `stored`
+and `integers` add a constant, and `apply` adds an operator. That infers no shapes, so each method states its result's.
+"""
 
 import math
 from collections.abc import Sequence
@@ -16,7 +20,8 @@ class Graph(ModelWriter):
     """A graph with one input, fixed shapes and float32 activations. Each operator's method returns its result.
 
     If it is `compact`, convolutions have weights of int8, which halves their time. Dense layers and the convolution of
-    the image itself then have float16: with int8 in its transformer, DETR loses five points of AP.
+    the image itself then have float16: with int8 in its transformer, DETR loses five points of average
+    precision.
     """
 
     def __init__(self, input_name: str, input_shape: Sequence[int], *, compact: bool) -> None:
@@ -29,6 +34,7 @@ class Graph(ModelWriter):
 
     def convolution(self, x: Tensor, kernel: Array, bias: Array, *, stride: int = 1, relu: bool = False) -> Tensor:
         """Convolve [1, height, width, in] with `kernel` [out, side, side, in], with side // 2 zeros at every edge."""
+        # With stride 1 and an odd side, LiteRT's SAME adds exactly these zeros.
         side = kernel.shape[1]
         padding = schema.Padding.SAME
         if stride > 1:  # SAME would put fewer zeros before the image than after it
@@ -45,7 +51,10 @@ class Graph(ModelWriter):
         return self.apply(Operator.CONV_2D, inputs, (1, *extents, len(kernel)), options)
 
     def max_pool(self, x: Tensor, *, side: int, stride: int) -> Tensor:
-        """Pool [1, height, width, channels], with side // 2 zeros at every edge; `x` must not be negative."""
+        """Pool [1, height, width, channels], with side // 2 zeros at every edge; `x` must not be negative.
+
+        The padding has zeros, which would be the maximum of a window of negative numbers.
+        """
         x = self._padded(x, side // 2)
         options = schema.Pool2DOptionsT(
             padding=schema.Padding.VALID, strideH=stride, strideW=stride, filterHeight=side, filterWidth=side
@@ -124,6 +133,7 @@ class Graph(ModelWriter):
         return self.quantised(kernel, channel_scales(kernel))
 
     def _padded(self, x: Tensor, zeros: int) -> Tensor:
+        """Add this many zeros at each of the four edges of [1, height, width, channels]."""
         if not zeros:
             return x
         edges = [[0, 0], [zeros, zeros], [zeros, zeros], [0, 0]]
@@ -131,6 +141,7 @@ class Graph(ModelWriter):
         return self.apply(Operator.PAD, [x, self.integers(edges)], shape)
 
     def _broadcast(self, code: int, x: Tensor, y: Tensor, options: Any) -> Tensor:
+        """Apply the elementwise operator `code` to two tensors, whose shapes are broadcast as in NumPy."""
         return self.apply(code, [x, y], np.broadcast_shapes(x.shape, y.shape), options)
 
 
