@@ -2,6 +2,12 @@
 
 There are three steps: create the part of the CDK's bootstrap stack that has the bucket for assets, upload the assets,
 and create or update each stack after its dependencies. It is all done with boto3, so it needs no Node.js.
+
+A *cloud assembly* is the folder that the CDK synthesises. Its manifest lists *artifacts*: stacks, lists of assets
+(files and container images), and stages, which are nested assemblies. A `Place` is an account with a region. One
+embedded cloud can have several, and `FIRST` is the default.
+
+boto3 and botocore are imported inside functions, so that importing this module does not load them.
 """
 
 import hashlib
@@ -23,10 +29,12 @@ Progress = Callable[[str], None]
 
 #: The file of a cloud assembly that lists its artifacts.
 MANIFEST: Final = "manifest.json"
+#: The types of artifacts in the manifest.
 STACK: Final = "aws:cloudformation:stack"
 ASSETS: Final = "cdk:asset-manifest"
 STAGE: Final = "cdk:cloud-assembly"
 CAPABILITIES: Final = ("CAPABILITY_IAM", "CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND")
+#: The pause between two requests for a stack's status.
 LOOK_SECONDS: Final = 0.1
 DONE: Final = frozenset({"CREATE_COMPLETE", "UPDATE_COMPLETE"})
 #: Statuses from which a stack can only be deleted and created again.
@@ -39,7 +47,7 @@ EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 TOOLKIT: Final = "CDKToolkit"
 # The CDK's default qualifier, which is part of the names of its bootstrap resources.
 QUALIFIER: Final = "hnb659fds"
-#: The bucket for the files of deployments: its name with placeholders, and its name in the first account.
+#: The bucket for the files of deployments: its name with placeholders, and its name in the default account.
 STAGING: Final = f"cdk-{QUALIFIER}-assets-${{AWS::AccountId}}-${{AWS::Region}}"
 STAGING_BUCKET: Final = f"cdk-{QUALIFIER}-assets-{FIRST.account}-{FIRST.region}"
 #: The check in templates that `cdk bootstrap` was run: section -> entry.
@@ -166,6 +174,8 @@ class _Clients:
         from boto3.session import Session
         from botocore.config import Config
 
+        # The credentials are placeholders, so the user's own are never sent. `proxies={}` ignores the proxies of the
+        # environment, because the cloud runs on this machine.
         session = Session(aws_access_key_id="localcloud", aws_secret_access_key="localcloud", region_name=place.region)  # noqa: S106
         config = Config(read_timeout=300, retries={"mode": "standard", "total_max_attempts": 3}, proxies={})
         self.s3: Any = session.client("s3", endpoint_url=endpoint, config=config)
@@ -177,6 +187,7 @@ class _Clients:
 
 
 def _ensure_toolkit(clients: _Clients) -> None:
+    """Create the stack with the bucket for assets, unless it exists."""
     if _find(clients, TOOLKIT) is None:
         template = json.dumps(_toolkit_template(clients.staging_bucket))
         clients.cloudformation.create_stack(StackName=TOOLKIT, TemplateBody=template)
@@ -233,6 +244,8 @@ def _ensure_bucket(clients: _Clients, bucket: str) -> None:
 def _find_image(clients: _Clients, repository: str, tag: str) -> None:
     """Check that ECR has an image, as the CDK's command line does before it builds one.
 
+    Nothing is built here. The embedded ECR reports the images whose programs the cloud can run as processes.
+
     Raises:
         DeploymentFailed: the image does not exist.
     """
@@ -257,6 +270,7 @@ def _fill_placeholders(text: str, place: Place) -> str:
 
 def _read(file: Path, manifest: Mapping[str, Any], place: Place) -> dict[str, Any]:
     """Read a file of an assembly, and replace its accounts and regions by those of this cloud."""
+    # The text is searched as a whole, because accounts and regions also occur inside ARNs and names of buckets.
     text = file.read_text()
     for account, region in environments(manifest, place):
         text = text.replace(account, place.account).replace(region, place.region)
@@ -306,6 +320,7 @@ def _stacks(manifest: Mapping[str, Any], assembly: Path, place: Place) -> Iterat
     artifacts = manifest["artifacts"]
     order = TopologicalSorter({name: artifact.get("dependencies", []) for name, artifact in artifacts.items()})
     for name in order.static_order():
+        # The order also has lists of assets, and any dependency that the manifest names without describing it.
         artifact = artifacts.get(name)
         if artifact is None or artifact["type"] != STACK:
             continue
@@ -323,6 +338,7 @@ def _upload_template(clients: _Clients, template: Mapping[str, Any]) -> str:
 
     The check for a bootstrap stack is removed, because only parts of that stack exist here.
     """
+    # Each section is copied, so that the caller's template stays unchanged.
     document = {
         section: dict(entries) if isinstance(entries, dict) else entries for section, entries in template.items()
     }
@@ -362,6 +378,7 @@ def _deploy_stack(clients: _Clients, stack: StackArtifact, progress: Progress) -
             clients.cloudformation.create_stack(**request)
         else:
             clients.cloudformation.update_stack(**request)
+            # This is reported only after the call, because the call raises for a stack without changes.
             progress(f"updated stack {stack.name}")
     except ClientError as error:
         message = error.response["Error"].get("Message", str(error))

@@ -37,8 +37,8 @@ FOREIGN_KEYWORDS: Final = {
     **dict.fromkeys(("min_available_clients", "min_available_nodes", "client_fn", "client_app", "client_resources")),
     **dict.fromkeys(("evaluate_fn", "initial_parameters", "initial_arrays")),
 }
-#: Keywords of `fit` and of `EarlyStopping` that need more than another name -> a keyword that has to be
-#: known, and the hint.
+#: Keywords of `fit` and of `EarlyStopping` for which another name is not enough. Each has a pair: the keyword that a
+#: function must accept for the hint to apply, and the hint.
 FOREIGN_HINTS: Final = {
     "sample_weight": (
         "test_share",
@@ -106,12 +106,16 @@ def list_texts(given: Sequence[str] | str | None) -> tuple[str, ...]:
 
 
 def suggest_keyword(name: str, known: Collection[str]) -> str | None:
-    """Return a question with the known keyword that a program may have meant, such as `label_column` for `label`."""
+    """Return a hint for the unknown keyword `name`, or None. `known` has the keywords that the function accepts.
+
+    The hint usually names the keyword that the program may have meant, such as `label_column` for `label`.
+    """
     # A hint is given only if this call has the keyword that it is about.
     if name in FOREIGN_HINTS:
         needed, hint = FOREIGN_HINTS[name]
         return hint if needed in known else None
     if name in FOREIGN_KEYWORDS:
         return f"did you mean {FOREIGN_KEYWORDS[name]}=?" if FOREIGN_KEYWORDS[name] in known else None
+    # `label` is too unlike `label_column` to count as its misspelling, so the name with that ending is tried first.
     near = get_close_matches(f"{name}_column" if f"{name}_column" in known else name, known, 1, MIN_LIKENESS)
     return f"did you mean {near[0]}=?" if near else None

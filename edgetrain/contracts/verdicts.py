@@ -2,6 +2,10 @@
 
 These documents hold finished sentences, so that commands, Python, reports and the console all say the same. The figures
 behind them are in `assessment.py` and `quality.py`.
+
+A detector's figures are its `quality`, and any other model's its `assessment`. A *constant answer* is the same for
+every example, such as the most frequent class. A *naive answer* needs no model, such as a series' last value. With
+*folds*, the clients are divided into groups, and each group is tested with what the others have learned.
 """
 
 from html import escape
@@ -45,6 +49,7 @@ class Verdict(Document):
         default=(), description="Why the figures may not hold for new examples. The summary ends with these sentences."
     )
 
+    # A *head* is one of several outputs. The field is left out of the JSON of a model with a single output.
     heads: dict[str, HeadVerdict] = Field(
         default={},
         exclude_if=lambda heads: not heads,
@@ -78,6 +83,7 @@ class Verdict(Document):
 
         A detector's summary already calls it poor, so its warning is added only if it `is_promoted`.
         """
+        # Only a model that is not a detector has an `assessment`. Its warning is always shown.
         warning = self.warning if is_promoted or self.assessment is not None else None
         heads = [head.summary for head in self.heads.values()]
         return [*filter(None, (self.summary, *heads, self.training, warning, self.advice)), *self.remarks]
@@ -92,6 +98,7 @@ class InterfaceChange(Document):
     other_version: int
     added_columns: tuple[str, ...] = ()
     removed_columns: tuple[str, ...] = ()
+    # "No gaps" means that the column no longer takes missing values.
     changed_columns: tuple[str, ...] = Field(default=(), description="With another kind, unit or notation, or no gaps.")
     added_classes: tuple[str, ...] = ()
     removed_classes: tuple[str, ...] = ()
@@ -103,6 +110,7 @@ class MeasuredPair(Contract):
     """`comparison.json`: the `metrics` of two versions on the same examples, by version."""
 
     metrics: dict[int, dict[str, float]] = Field(min_length=2, max_length=2)
+    # Sentences that say why these figures may not hold for new examples.
     caveats: tuple[str, ...] = ()
 
 

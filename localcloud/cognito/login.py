@@ -2,7 +2,11 @@
 
 They implement the browser's half of OAuth's authorization code flow. `/oauth2/authorize` sends a user without a session
 to the sign-in page. After the password, the page may ask for a further *step*: a new password, or an authenticator's
-code. It then redirects to the client with a code, which `exchange` turns into tokens.
+code. It then redirects to the client with a code, which `exchange.py` turns into tokens.
+
+A *client* is an application that is registered in a user pool, and an `Authorization` is its validated request. A
+`user` is moto's record, and `sub` its id. The state keeps sessions, steps and codes under random names until they
+expire: `keep` stores one and returns its name, `look` reads it, and `take` reads and removes it.
 """
 
 import hmac
@@ -48,6 +52,7 @@ class Login:
     """The sign-in page, and the endpoints that lead to it."""
 
     def __init__(self, state: SignInState, clients: Loopback) -> None:
+        """`clients` are not OAuth clients, but boto3 clients of this cloud, through which a new password is set."""
         self._state = state
         self._clients = clients
 
@@ -86,6 +91,7 @@ class Login:
             user, wanted = check_password(authorization.client, name, form.get("password", ""), self._state.clock)
         except NotSignedIn as refused:
             return pages.sign_in_page(action, csrf, authorization.redirect_uri, error=str(refused), username=name)
+        # `wanted` is the step that remains: `NEW_PASSWORD`, `TOTP` (an authenticator's code), or None.
         if wanted is not None:
             return self._show_step(authorization, action, csrf, user, wanted)
         return self._complete_sign_in(authorization, user)
@@ -117,6 +123,7 @@ class Login:
                 wanted = second_factor(pool, user)
                 if wanted is not None:
                     return self._show_step(authorization, action, csrf, user, wanted)
+            # `check_code` needs no user, because moto has one authenticator secret for all users.
             elif not check_code(form.get("code", "").strip(), self._state.clock):
                 # Ask for the password again: a code has only a million values,
                 # and each guess must cost a password check.
@@ -137,6 +144,7 @@ class Login:
         )
 
     def _code(self, authorization: Authorization, session: Session) -> str:
+        """Store a new authorization code for the session's user, and return it."""
         grant = Grant(
             pool_id=session.pool_id,
             client_id=authorization.client.id,
@@ -144,6 +152,7 @@ class Login:
             scopes=authorization.scopes,
             auth_time=session.auth_time,
             nonce=authorization.nonce,
+            # The tokens of this sign-in carry this id as `origin_jti`, by which they can be revoked together.
             origin=new_origin(),
         )
         return self._state.codes.keep(
@@ -166,6 +175,7 @@ class Login:
         goodbye = set_cookie(SESSION_COOKIE, "", seconds=0, path="/")
         if "logout_uri" in parameters:
             if parameters["logout_uri"] not in client.logouts:
+                # This error is shown as a page, because a redirect to an unregistered URL would be unsafe.
                 raise NobodyToAnswer("redirect_mismatch: the sign-out URL is not registered for the client")
             target = parameters["logout_uri"]
         else:

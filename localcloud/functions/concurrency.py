@@ -30,6 +30,7 @@ class Concurrency:
         self.quota = quota
         self._reserved = reserved
         self._lock = threading.Lock()
+        # The invocations in progress: by function, and the total of all functions without a reservation.
         self._running: Counter[str] = Counter()
         self._sharing = 0
 
@@ -44,7 +45,7 @@ class Concurrency:
             InvocationError: too little would be left for other functions.
                 An account with a small quota can reserve nothing.
         """
-        # Lowering a reservation is always allowed.
+        # Lowering a reservation is always allowed. If the quota is below AWS's minimum, all of it stays unreserved.
         least = min(self.quota, limits.LAMBDA_MIN_UNRESERVED)
         if wanted > before and self.unreserved() + before - wanted < least:
             raise InvocationError(
@@ -61,6 +62,7 @@ class Concurrency:
         Raises:
             Throttled: the function's or the account's concurrency is used up.
         """
+        # Whether the function uses the unreserved concurrency. It is added to `_sharing` as 1 or 0.
         shares = function.reserved_concurrency is None
         with self._lock:
             if function.reserved_concurrency is None:

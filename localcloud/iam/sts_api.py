@@ -1,7 +1,8 @@
 """STS: sessions of roles, with the tags and policies that moto ignores.
 
 https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html.
-The permission to assume the role is checked before.
+IAM has checked a request's permissions before it arrives here, and has stored the caller in its environment under
+`AUTHORISED`. A *transitive* tag is passed on when a role's session assumes another role, which is called *chaining*.
 """
 
 import re
@@ -29,6 +30,7 @@ TAG_VALUE: Final = re.compile(r"[\w\s.:/=+\-@]{0,256}")
 MAX_TAGS: Final = 50
 MAX_POLICY_CHARACTERS: Final = 2048
 MAX_POLICIES: Final = 10
+#: The limits on the duration of a role's session. A user's session may last up to `MAX_USER_SECONDS`.
 MIN_SECONDS: Final = 900
 MAX_SECONDS: Final = 43_200
 #: Maximum duration of a session in seconds when one role assumes another.
@@ -60,6 +62,7 @@ class StsApi:
         }
 
     def answer(self, request: Request) -> Reply:
+        """Answer the operations that are implemented here, refuse those in `NOT_HERE`, and pass others to moto."""
         form = form_of(request)
         action = form.get("Action", "")
         model = get_service_model("sts")
@@ -73,6 +76,7 @@ class StsApi:
         except Denied as error:
             return refusals.reply("sts", request, refusals.access_denied(str(error)))
         except StsError as error:
+            # moto's serializer also takes an error, and writes it with its status code.
             result = error
         answer = get_serializer_class("sts", "query")(operation_model).serialize(result)
         return Reply.of(int(answer["status_code"]), str(answer["body"]).encode(), XML)
@@ -106,14 +110,19 @@ class StsApi:
     def _session_token(self, caller: Caller, _: Request, form: Mapping[str, str]) -> dict[str, Any]:
         if caller.principal.role_arn:
             raise Denied("Cannot call GetSessionToken with session credentials")
+        # AWS's default for a user's session is 12 hours, which is also the maximum for a role's.
         seconds = _between(form, MAX_SECONDS, MAX_USER_SECONDS)
         return {"Credentials": _credentials(self._sessions.create(caller.principal, seconds))}
 
     def _session_of(self, request: Request) -> Session | None:
+        """Return the session whose credentials have signed the request, or None if they are not temporary."""
         return self._sessions.find(claim_of(request).access_key)
 
     def _policies(self, form: Mapping[str, str]) -> tuple[Policy, ...]:
-        """Return the session policies: an inline document and managed policies, whose permissions are combined."""
+        """Return the session policies: an inline document and managed policies, whose permissions are combined.
+
+        The result has one policy with all their statements, or is empty if the request does not restrict the session.
+        """
         arns = []
         index = 1
         while (arn := form.get(f"PolicyArns.member.{index}.arn")) is not None:
@@ -170,6 +179,7 @@ def _tags(form: Mapping[str, str], calling_session: Session | None) -> tuple[dic
 
 
 def _seconds(form: Mapping[str, str], role: Role, *, is_chained: bool) -> int:
+    """Return the duration of a role's session: by default one hour. Raise `StsError` if it is not allowed."""
     seconds = _between(form, min(3600, role.max_session_seconds), MAX_SECONDS)
     if is_chained and seconds > CHAINED_SECONDS:
         raise StsError(

@@ -8,9 +8,10 @@ import numpy as np
 from edgetrain.common.array_types import Float32
 from edgetrain.inputs.audio.spec import RATE
 
-#: As a share of the window. If windows overlap by half, a word is at most so far from the middle of one.
+#: The largest shift, as a fraction of the window. If windows overlap by half, every word is within a quarter of a
+#: window from the middle of one.
 MAX_SHIFT: Final = 0.25
-#: The noise's level, relative to the example's largest sample.
+#: The range of the noise's standard deviation, in decibels relative to the example's largest amplitude.
 NOISE_DB: Final = (-45, -25)
 #: The noise is between white and pink above this frequency, and white below it.
 CORNER_HZ: Final = 100
@@ -30,7 +31,9 @@ def add_copies(x: Float32, copies: int) -> Float32:
         for copy in others:
             # White noise, whose amplitudes are divided by f^a: a = 0 leaves it white, and a = 0.5 makes it pink.
             noise = np.fft.irfft(np.fft.rfft(rng.normal(size=length)) / frequencies ** rng.uniform(0, 0.5), length)
+            # The mean is subtracted, because a constant offset of the recording is not loudness.
             level = np.abs(original - original.mean()).max() * 10 ** (rng.uniform(*NOISE_DB) / 20)
             shift = round(length * rng.uniform(-MAX_SHIFT, MAX_SHIFT))
+            # Samples that are shifted out at one end come back at the other.
             copy[:] = np.roll(original, shift) + noise * level / noise.std()
     return examples.reshape(-1, length)

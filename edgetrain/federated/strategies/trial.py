@@ -1,4 +1,8 @@
-"""Try the server side or the rule of a user's strategy on a few numbers, before a run starts."""
+"""Try a user's strategy on a few numbers, before a run starts.
+
+Two methods that run on the server are tried. `apply` computes the next model from the sum of a round's updates. The
+optional `combine` is a robust *rule*, which replaces the mean of the updates. The code for clients is not run.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import Any, Final
@@ -14,8 +18,9 @@ from edgetrain.federated.strategies.checked import CheckedRule, CheckedStrategy
 #: Number of parameters of the test model, and the position at which it is cut into two pieces.
 SIZE: Final = 12
 CUT: Final = 5
-#: Updates for a rule. Some rules need a dozen.
+#: The number of updates that `combine` gets. Some rules need a dozen.
 UPDATES: Final = 15
+#: The sums are fixed-point integers, scaled by 2 to this power.
 FRACTION_BITS: Final = 4
 
 
@@ -25,11 +30,19 @@ def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = Non
     Large models are processed in pieces, so a strategy that looks at more than one number at a time would silently give
     wrong results.
 
+    Args:
+        strategy: The user's strategy.
+        client_side: What it adds to the work of clients. Only `further` is used: the groups of auxiliary tensors, which
+            clients send along with their updates, each with its shape.
+        tensor: The name of one of the task's weights, which the strategy may look at; empty if none is known.
+
     Raises:
         StrategyInvalid: it fails, or the pieces differ from the whole.
     """
     params = np.linspace(-1, 3, SIZE, dtype=np.float32)
+    # The sum of the updates has negative numbers, a zero and positive numbers.
     total = np.arange(SIZE, dtype=np.int64) - CUT
+    # `Sums.mean_of` offers only the groups with a shape of their own. "weights" means one tensor for each weight.
     means = {
         group: np.ones(shape)
         for group, shape in ({} if client_side is None else client_side.further).items()
@@ -50,6 +63,7 @@ def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = Non
         deltas = np.sin(np.arange(UPDATES * SIZE, dtype=np.float32)).reshape(UPDATES, SIZE)
         rule = CheckedRule(strategy, tensor=tensor)
         weights = np.ones(UPDATES, np.int64)
+        # Each call gets a copy, so a rule that changes its argument cannot affect the next call.
         _check_pieces(strategy, "combine", lambda piece: rule.combine(deltas[:, piece].copy(), weights, FRACTION_BITS))
 
 

@@ -27,7 +27,8 @@ Row = Sequence[int | float]
 def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, delegate: str | None = None) -> Predictor:
     """Load the version in `folder`, run its self-tests, and return its predictor.
 
-    `golden` has the detections that are expected in a detector's test image.
+    `golden` has the detections that are expected in a detector's test image. `threads` and `delegate`, LiteRT's library
+    for an accelerator, go to `Predictor`.
     A version without tests must at least return finite numbers.
 
     Raises:
@@ -48,6 +49,7 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
         elif (found := find_finite_answer(model, predictor.output, predictor.interface.x_range)) is None:
             raise SelfTestFailed("the self-test failed: the model's answers are not finite")
         else:
+            # `found[0]` is the made-up input: a few numbers, which `np.resize` repeats to fill one example.
             predictor.predict(np.resize(found[0], (1, *predictor.interface.shape)))
     except ValidationError as error:
         raise SelfTestFailed(f"the self-test failed: {keys.SELF_TEST_FILE} is damaged") from error
@@ -60,6 +62,7 @@ def _check_answer(model: FrozenModel | OnnxModel, test: SelfTest) -> None:
     """Raise `SelfTestFailed` unless the model gives the test's recorded answer, within its tolerance."""
     if test.output not in model.outputs:
         raise SelfTestFailed(f"the self-test failed: the model has no output {test.output!r}")
+    # The test stores only a few input numbers, which `np.resize` repeats, and only every n-th number of the output.
     answer = model.run(np.resize(np.array(test.input), model.shape), test.output).ravel()[:: test.every]
     if len(answer) != len(test.answer):
         raise SelfTestFailed(f"the self-test failed: the answer has {len(answer)} numbers: expected {len(test.answer)}")

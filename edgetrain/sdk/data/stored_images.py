@@ -2,6 +2,9 @@
 
 Images are named by the hash of their content, so all data sets of a task share them in DataBucket. Each data set gets
 COCO files with its annotations, and manifests that list its images for a training job.
+
+The word *part* has two meanings here. A `ClientPart` has one client's images of one split. A `part` that is a string is
+the name of a split, one of `PARTS`.
 """
 
 import hashlib
@@ -32,11 +35,14 @@ class StoredImages:
         self._task = task
         self._labels = labels
         self._prefix = keys.images_prefix(task)
-        #: Keys of stored images, also of other data sets.
+        #: The keys of the task's images that were stored before this import. An image that occurs twice within the
+        #: import is left to `put_once`.
         self._existing = set(data.keys(self._prefix))
         self._lock = Lock()
-        #: Part -> the images and annotations of each client, and the file names of the images.
+        #: Split -> client -> its COCO entries of images, and those of annotations. A `PackedList` keeps them in memory
+        #: as compressed JSON, and can be read only after `close`.
         self._lists: dict[str, dict[str, tuple[PackedList, PackedList]]] = {part: {} for part in PARTS}
+        #: Split -> the names under which its images are stored.
         self._names: dict[str, set[str]] = {part: set() for part in PARTS}
 
     def put(self, part: ClientPart) -> None:
@@ -68,6 +74,7 @@ class StoredImages:
             raise DataNotFound(PRUNED_MEANWHILE)
         train, train_manifest = self._write(dataset_id, TRAIN)
         test, test_manifest = self._write(dataset_id, TEST)
+        # Only validation images are optional. The files of the other two splits are written even if they are empty.
         validation = self._write(dataset_id, VALIDATION) if self._lists[VALIDATION] else (None, None)
         return PictureData(
             train=train,
@@ -93,6 +100,11 @@ class StoredImages:
         return {**image.entry, "file_name": name, "original_name": image.entry["file_name"]}
 
     def _write(self, dataset_id: str, part: str) -> tuple[FileEntry, FileEntry]:
+        """Write the COCO file and the manifest of one split, and return both.
+
+        The clients are sorted, so the file does not depend on the order of the calls of `put`. It is written in pieces
+        of bytes, because it may not fit in memory.
+        """
         clients = [self._lists[part][client] for client in sorted(self._lists[part])]
         pieces = coco_pieces((images for images, _ in clients), (things for _, things in clients), self._labels)
         annotated = write_pieces(self._data, self._task, dataset_id, part, pieces)

@@ -2,6 +2,9 @@
 
 The input may be files, folders, bytes, DataFrames, dicts or arrays. Usually it is one part. Files that cannot be
 joined, such as separate recordings, are one part each.
+
+The *encoder* belongs to the model's kind of input, such as tables, logs, sound or images, and turns `Inputs` into
+examples. Its `interface` describes what the model takes. A *log* is a table of readings in time.
 """
 
 from collections.abc import Mapping, Sequence
@@ -56,7 +59,10 @@ MAX_WHOLE_BYTES: Final = 2**20
 
 @dataclass(frozen=True)
 class Part:
-    """The input for one call of a predictor. `files` names its only file or that of each image, or is empty."""
+    """The input for one call of a predictor.
+
+    For images, `files` has the path of each. For one of several parts, it has that part's name. Otherwise it is empty.
+    """
 
     inputs: Inputs
     files: Sequence[str] = ()
@@ -64,7 +70,7 @@ class Part:
 
 @dataclass(frozen=True)
 class Parts:
-    """A whole input, and what was left out of it. `index` is that of a DataFrame."""
+    """A whole input. `notes` say what was left out of it, and `index` is its index if it is a DataFrame."""
 
     parts: Sequence[Part]
     notes: Sequence[str] = ()
@@ -77,8 +83,9 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
     Raises:
         UsageError: it has another form, or cannot be read.
     """
+    # This separates data in memory from options. There are no keywords to merge, but `data` may be a `DataOptions`.
     in_memory, options = merge_options(data, {})
-    # The input may be a `DataOptions`. From here on, `data` is what it names, and `options` only say how to read that.
+    # From here on, `data` is the input itself or its path, and `options` only say how to read it.
     data = options.csv or options.files or in_memory
     if options.csv and options.files:
         raise UsageError("csv= and files= both name the rows: expected one of them")
@@ -89,7 +96,8 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
     if items and all(isinstance(item, str | PathLike) for item in items):
         return _read_paths(encoder, [from_home(Path(item)) for item in items], options)
     settings = find_served_settings(encoder.interface)
-    # `Windows` means that the model takes logs. A DataFrame's times may be in its index, and become a column.
+    # `Windows` means that the model takes logs. A DataFrame's times may be in its index, and become a column, unless a
+    # given `rate` takes their place. A forecast always looks for times, and also takes a pandas Series.
     if isinstance(settings, Windows) and (settings.is_forecast or (is_frame(data) and options.rate is None)):
         data = convert_to_log(data, options.time_column or settings.time_column, settings.channels[0])
     inputs = _in_memory(encoder, data, items)
@@ -97,6 +105,7 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
     if options.given() and isinstance(inputs, Table):
         check_frame_options(options)
         reading = Reading.from_options(options)
+        # A file is read with its options. A table in memory is already built, so they are applied to it afterwards.
         origin = InputOrigin(inputs.where, reading, _select_log_options(options))
         inputs = encoder.apply_options(apply_header_option(inputs, reading), origin)
     elif options.given():
@@ -123,6 +132,8 @@ def _in_memory(encoder: InputEncoder, data: Any, items: Sequence[Any]) -> Inputs
     interface = encoder.interface
     if items and all(isinstance(item, bytes) for item in items):
         return encoder.read_bytes(items)
+    # `is_named` is true for a DataFrame or a dict. A dict of single cells, a list of dicts and an empty list are parsed
+    # like the instances of a JSON request. A dict of columns is a table, as a DataFrame is.
     if is_single_row(data) or (not is_named(data) and (not items or isinstance(items[0], Mapping))):
         return parse_instances(interface, items, where="the rows")
     if is_named(data):
@@ -142,6 +153,7 @@ def _in_memory(encoder: InputEncoder, data: Any, items: Sequence[Any]) -> Inputs
 
 
 def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptions) -> Parts:
+    """Read files and folders. Images form one part, and other files one part each unless the encoder joins them."""
     files: list[Path] = []
     notes: list[str] = []
     for path in paths:
@@ -160,6 +172,7 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
         for file in files
     ]
     _check_options(encoder, read, options)
+    # Images are decoded later, one at a time, so their part has only the paths.
     if all(map(is_image_file, files)):
         return Parts([Part(files, [*map(str, files)])], notes)
     if {Recordings, np.ndarray} <= {*map(type, read)}:
@@ -175,9 +188,10 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
 
 
 def _choose_files(encoder: InputEncoder, folder: Path) -> tuple[list[Path], list[str]]:
-    """Return the files below a folder that are of the first kind that the model takes, and the names of the others."""
+    """Return the files below a folder that are in the model's preferred format, and the names of the others."""
     interface = encoder.interface
     files = [*files_below(folder)]
+    # `group_files` returns a list of files for each format that the model takes, with the preferred format first.
     found = next(filter(None, encoder.group_files(files)), None)
     if found is None:
         raise UsageError(

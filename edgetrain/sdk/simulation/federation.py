@@ -6,7 +6,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.server.rounds.shared import RoundStores
 
-#: Placeholders for the names that a deployment has.
+#: Placeholders for the names of a deployment's three buckets, its state table and its state machine.
 OUTPUTS: Final = Outputs("data", "runs", "models", "ledger", "simulation")
 
 
@@ -14,7 +14,7 @@ class _NoExecutions:
     """Stands in for Step Functions: a simulation has no executions."""
 
     def describe(self, _arn: str) -> None:
-        """See `Executions`."""
+        """Return None, as `Executions.describe` does for an unknown execution."""
 
 
 def wrap_as_federation(stores: RoundStores) -> Federation:
@@ -26,6 +26,8 @@ def wrap_as_federation(stores: RoundStores) -> Federation:
         models=stores.models,
         state_table=stores.state_table,
         tickets=stores.tickets,
+        # The cast is needed because the stand-in lacks the other methods, such as those that start and stop executions.
         executions=cast("Any", _NoExecutions()),
+        # As with the embedded cloud, everything runs on this machine and not on AWS.
         is_local=True,
     )

@@ -1,4 +1,7 @@
-"""Format numbers for readers."""
+"""Format numbers for HTML reports and for the output of commands.
+
+`counted` (a count with its noun) and `plain` (a number) are re-exported, so that callers find them here too.
+"""
 
 import math
 import re
@@ -30,7 +33,7 @@ def keep_numbers_whole(text: str) -> str:
 def metric(name: str, value: float | None, deviation: float | None = None) -> str:
     """Format a metric's value: a fraction in percent, anything else as a number.
 
-    `deviation` is that of a fraction's noise.
+    `deviation` is the standard deviation of the noise that was added for privacy. It is shown only for a fraction.
     """
     if value is None:
         return "-"
@@ -38,9 +41,10 @@ def metric(name: str, value: float | None, deviation: float | None = None) -> st
 
 
 def metrics_in(scored: Iterable[Mapping[str, object]]) -> list[str]:
-    """Return the names of all metrics that occur: the task's own first and in its order, the loss last.
+    """Return the names of all metrics in some evaluations, in their order of occurrence, but with `loss` last.
 
-    Where the total loss of several heads only repeats the loss, that takes its place.
+    A model with several outputs has `TOTAL_LOSS`, the weighted sum of their losses, as its first metric. If that equals
+    `loss` in every evaluation, only `loss` is listed, in the position of the total.
     """
     scored = [*scored]
     names = dict.fromkeys(name for metrics in scored for name in metrics)
@@ -50,6 +54,7 @@ def metrics_in(scored: Iterable[Mapping[str, object]]) -> list[str]:
 
 
 def _repeats_loss(metrics: Mapping[str, object]) -> bool:
+    """Return whether the total loss equals `loss`, apart from rounding."""
     total = metrics[TOTAL_LOSS]
     loss = metrics.get("loss")
     return isinstance(total, float) and isinstance(loss, float) and math.isclose(total, loss, rel_tol=1e-4)
@@ -81,7 +86,7 @@ def duration(seconds: float) -> str:
 
 
 def dollars(amount: float) -> str:
-    """Format dollars to the cent, smaller amounts with two significant digits."""
+    """Format dollars to the cent, and amounts below one dollar with two significant digits."""
     if amount == 0:
         return "$0"
     if amount >= 1:

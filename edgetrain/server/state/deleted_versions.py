@@ -1,4 +1,7 @@
-"""Recognise the versions that `edgetrain prune` has deleted. They keep their manifests, and get a mark."""
+"""Recognise the versions that `edgetrain prune` has deleted.
+
+Such a version keeps its manifest, and gets a *mark*: a small file next to it, with the time of the deletion.
+"""
 
 from collections.abc import Callable, Iterable
 
@@ -9,7 +12,7 @@ from edgetrain.storage.base import parse_record
 
 
 def read_deletion_time(get: Callable[[str], bytes], task: str, version: int) -> str | None:
-    """Return when a version was deleted, or None. `get` reads ModelsBucket."""
+    """Return when a version was deleted, in ISO 8601, or None. `get` reads ModelsBucket."""
     key = keys.model_file(task, version, keys.DELETED_FILE)
     try:
         return parse_record(get(key), key, DeletionMark).deleted_at

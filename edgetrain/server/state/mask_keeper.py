@@ -26,7 +26,7 @@ from edgetrain.storage.rows import TableRows
 if TYPE_CHECKING:
     from mypy_boto3_lambda import LambdaClient
 
-#: The fields of the function's answers.
+#: The keys of the JSON with which the keeper's function answers a `SeedsQuestion` and a `SumQuestion`.
 UNREADABLE = "unreadable"
 MASKS = "masks"
 
@@ -52,10 +52,15 @@ class DeployedKeeper:
         return tuple(self._ask(question)[UNREADABLE])
 
     def masks(self, question: SumQuestion) -> bytes:
-        """Return a range of the sum of the clients' masks."""
+        """Return the part of the sum of the clients' masks that the question asks for."""
         return base64.b64decode(self._ask(question)[MASKS])
 
     def _ask(self, question: Contract) -> dict[str, Any]:
+        """Invoke the keeper's function, and return its answer.
+
+        If the function raises, Lambda returns the error's class name and message, from which the error is made again.
+        """
+        # `translated` turns AWS's errors into ours, such as throttling into a `TransientError`.
         with translated("the mask keeper"):
             reply = self._client.invoke(FunctionName=self._function, Payload=question.model_dump_json())
             answer = json.loads(reply["Payload"].read())
@@ -80,9 +85,10 @@ PURPOSE: Final = {"purpose": "edgetrain mask keeper"}
 
 
 def read_private_key(rows: TableRows, kms: Any, key_id: str, fresh: bytes) -> bytes:
-    """Return the keeper's private key, which is `fresh` if it has none yet.
+    """Return the keeper's private key, in PEM.
 
-    KMS decrypts it only for the keeper's role.
+    `fresh` is a newly generated key, which is stored and used only if the table has none yet. The table has the key
+    encrypted with the KMS key `key_id`. KMS decrypts it only for the keeper's role.
     """
     partition, sort = row_keys.KEEPER_KEY
     with translated("the mask keeper's key"):
@@ -90,7 +96,7 @@ def read_private_key(rows: TableRows, kms: Any, key_id: str, fresh: bytes) -> by
         if row is None:
             sealed = kms.encrypt(KeyId=key_id, Plaintext=fresh, EncryptionContext=PURPOSE)["CiphertextBlob"]
             row = SealedKey(ciphertext=base64.b64encode(sealed).decode())
-            if not rows.add(partition, sort, row):  # another process was faster
+            if not rows.add(partition, sort, row):  # another process was faster, so its key is used
                 row = rows.get(partition, sort, SealedKey) or row
         opened = kms.decrypt(KeyId=key_id, CiphertextBlob=base64.b64decode(row.ciphertext), EncryptionContext=PURPOSE)
     return bytes(opened["Plaintext"])
@@ -103,6 +109,11 @@ class KeptAnswers:
         self._rows = rows
 
     def claim(self, question: MaskedRound, row: AnsweredRound) -> bool:
-        """Record the question for which a round is answered. Return False if it was answered for another one."""
+        """Record that a round is answered, and return False if it already has another `row`.
+
+        `question` only identifies the round. `row` has the hash of what was asked, so the same question may be
+        repeated. One about other clients must be refused, because the difference of two sums could reveal a single
+        mask.
+        """
         partition, sort = row_keys.keeper_round(question.nonce, question.run_id, question.round)
         return self._rows.claim(partition, sort, row)

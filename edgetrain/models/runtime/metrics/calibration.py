@@ -16,13 +16,13 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.probabilities import Miscalibration
 
-#: A calibrated model fails a test by chance at most this often: that of all its classes together,
-#: or that of its confidence.
+#: The highest probability that a calibrated model gets a false alarm. It applies once to the tests of all classes
+#: together, and once to the test for overconfidence.
 FALSE_ALARM_RATE: Final = 0.005
-#: A class's mean probability matters if its odds are this many times those of its share, or that much smaller.
+#: A shift matters if the odds of a class's mean probability and those of its share differ by this factor, either way.
 MIN_CLASS_FACTOR: Final = 1.5
-#: Overconfidence matters if there are this many times the errors that the model expects,
-#: and this share of the examples more.
+#: Overconfidence matters if the error rate is at least `MIN_ERROR_FACTOR` times what the model expects, and also
+#: exceeds that by at least `MIN_EXTRA_ERRORS`.
 MIN_ERROR_FACTOR: Final = 2.0
 MIN_EXTRA_ERRORS: Final = 0.05
 
@@ -39,7 +39,7 @@ def find_miscalibration(
         clients: the client of each example, if whole clients are tested.
     """
     examples, classes = probabilities.shape
-    # Figures that others see must rest on at least this many examples.
+    # The result is published, and a figure from fewer examples could reveal something about single ones.
     if examples < limits.MIN_GROUP:
         return None
     is_true = truth[:, None] == np.arange(classes)
@@ -58,6 +58,8 @@ def find_miscalibration(
     (effect,) = _estimate_design_effects(is_wrong[:, None], doubts[:, None], clients)
     if not _is_beyond_chance(errors, expected, examples / effect, tests=1):
         return None
+    # Without a `label`, the figures are the mean confidence and the accuracy. `has_class_weight` would name the task's
+    # class weights as the cause, which is done only for a shifted class.
     return Miscalibration(mean_probability=1 - expected, share=1 - errors, has_class_weight=False)
 
 
@@ -66,7 +68,8 @@ def find_shifted_class(
 ) -> Miscalibration | None:
     """Return the class whose mean probability differs most from its share, if that difference is clear.
 
-    A class whose probabilities are too high is preferred to one whose probabilities are too low.
+    The difference is measured as the ratio of their odds. Probabilities add up to 1, so if one class's are too high,
+    others' are too low. A class whose probabilities are too high is then reported, whatever the others' ratios.
 
     Args:
         spec: the task's spec.
@@ -77,6 +80,7 @@ def find_shifted_class(
     """
     if examples < limits.MIN_GROUP:
         return None
+    # These are all classes, or only the second of two.
     labels = spec.labels[-len(expected) :]
     shifted = []
     for index, label in enumerate(labels):
@@ -103,7 +107,7 @@ def find_shifted_class(
 
 
 def _keep_inside(probability: float) -> float:
-    """Return a probability that is neither 0 nor 1, to which certain answers are rounded."""
+    """Move a probability away from 0 and 1, so that its odds and logarithms are finite."""
     return min(max(probability, 1e-12), 1 - 1e-12)
 
 
@@ -127,8 +131,10 @@ def _estimate_design_effects(happened: Array, probabilities: Array, clients: Seq
     """Return each column's design effect: the factor by which differences between clients raise its sum's variance.
 
     It is at least 1. Dividing the number of examples by it gives the number of independent examples that they are
-    worth.
+    worth. `happened` (booleans) and `probabilities` are [examples, columns], and `clients` has each example's client or
+    is empty.
     """
+    # `codes` numbers each example's client from 0.
     _, codes, sizes = np.unique(np.asarray(clients, np.int64), return_inverse=True, return_counts=True)
     if len(sizes) < 2:
         return np.ones(happened.shape[1])

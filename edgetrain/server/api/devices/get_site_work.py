@@ -2,6 +2,11 @@
 
 `GET /device/site/work` returns its next job as a ticket. `GET /device/site/program` describes a training program, so
 that the site's owner can inspect it before approving it.
+
+A *site* is an organisation that trains where its data are. A *job* is the state table's row of its latest work in a
+run, and the job's `ticket` is the secret with which the site answers. Work with a model has `training`, the open round,
+from which a second ticket is built, in the form that devices get. *Features* are the names of those parts of the
+protocol that a client understands.
 """
 
 from functools import partial
@@ -39,22 +44,28 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
     now = rounds.now()
     jobs = sites.jobs_of(site) if run_id is None else filter(None, [sites.job(site, run_id)])
     named = {name.strip() for name in request.headers.get(FEATURES_HEADER.lower(), "").split(",")}
-    # A site is assumed to have every feature in `FEATURES` except thresholds, which it has to name.
+    # A site's header names only a few optional features, and the others in `FEATURES` are assumed: a site that lacks
+    # one refuses the work when it finds it in the ticket's `requires`. Thresholds are not assumed, because an older
+    # site would silently ignore them.
     features = (FEATURES - {THRESHOLDS}) | named
+    # The caller has this field only while the operator has suspended the site.
     if "suspended_at" in request.caller:
         jobs = []
     for job in sorted(jobs, key=lambda job: job.opened_at):
         if job.outcome.result is None and _is_awaited(rounds, job, now):
             visit = SiteVisit(at=now, software=software_of(request.headers))
-            # A site that ignores the model's class thresholds would count other answers, so it is asked for no metrics.
+            # A site that ignores the model's class thresholds would measure other predictions, so it is asked for no
+            # metrics.
             lacks_thresholds = job.training is not None and would_count_otherwise(job.training, features)
             sites.change_job(site, job.terms.run_id, partial(_asked, job, visit, lacks_thresholds), job)
             training = None
             if job.training is not None:
+                # `last_update` is the site's last update that has counted. `names_features` adds `requires`.
                 training = ticket_of(rounds, job.training, site, now, features, job.last_update, names_features=True)
             terms = job.terms.model_copy(update={"wants_metrics": False}) if lacks_thresholds else job.terms
-            # `alone` asks the site also to train a model on its own data, for comparison.
-            if terms.alone is not None and PERSONAL not in features:  # it would refuse the whole work
+            # `alone` asks the site also to train on only its own data, for comparison. It may include a *local step*,
+            # which adapts the run's model to the site. A site without `PERSONAL` would refuse the whole work for it.
+            if terms.alone is not None and PERSONAL not in features:
                 terms = terms.model_copy(update={"alone": terms.alone.drop_local_step()})
             ticket = SiteTicket(
                 terms=terms,
@@ -62,6 +73,7 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
                 seconds=job.deadline - now,
                 # A site answers with its job's ticket, so that replaces the id that `ticket_of` has derived.
                 training=None if training is None else training.model_copy(update={"ticket": job.ticket}),
+                # The run's initial model, from which the training for `alone` starts.
                 first=None if job.first is None else file_of(rounds.runs, job.first),
             )
             return Response(200, ticket, {"Cache-Control": NO_STORE})
@@ -86,11 +98,16 @@ def _is_awaited(rounds: Rounds, job: SiteJob, now: float) -> bool:
         return False
     if job.task_token is None or now < job.opened_at + FRESH_SECONDS:
         return True
-    return rounds.waiting.beat(job.task_token)  # false if the execution no longer waits
+    # A heartbeat for the waiting state of Step Functions returns false if the execution no longer waits.
+    return rounds.waiting.beat(job.task_token)
 
 
 def _asked(job: SiteJob, visit: SiteVisit, lacks_thresholds: bool, stored: SiteJob | None) -> SiteJob:
-    """Record the first request for this work. Further ones need no write."""
+    """Return the job's row with a record of the site's first request for this work.
+
+    `job` is the row as this request has read it, and `stored` the current one. That is returned unchanged if it has
+    newer work, or already records a request, and then needs no write.
+    """
     row = stored or job
     if row.ticket != job.ticket or row.outcome.has_asked:
         return row

@@ -2,6 +2,9 @@
 
 RunSchedules is deployed twice, with different rights: in the stack Edge for federated runs, roll-outs and promotions,
 and in the stack Central for central trainings. Each takes only the steps for which it has the services.
+
+A *schedule* retrains or evaluates a task regularly, and an *attempt* is one such occasion. The function RunSchedules
+advances the attempts each minute, and never waits for an execution of Step Functions.
 """
 
 import json
@@ -49,7 +52,10 @@ class RetrainingStores(Protocol):
 
 
 class RollOut(Protocol):
-    """`Rollouts.roll_out`, whose module needs the layer with `cryptography`."""
+    """The signature of `Rollouts.roll_out`, which offers a version to devices.
+
+    Its module is not imported, because it needs `cryptography`, which the function in the stack Central lacks.
+    """
 
     def __call__(self, manifest: Manifest, percent: int, *, plan: StagePlan) -> RolloutDocument:
         """Start a roll-out in stages."""
@@ -57,7 +63,11 @@ class RollOut(Protocol):
 
 @dataclass(frozen=True)
 class EdgeServices:
-    """The services of the function in the stack Edge. `roll_out` is None if no function may sign."""
+    """The services of the function in the stack Edge.
+
+    `promotions` are the executions of the state machine that promotes a version. `roll_out` is None if the deployment's
+    functions may not sign roll-outs (`-c api_rollouts=no`).
+    """
 
     stores: RetrainingStores
     promotions: Executions
@@ -67,7 +77,11 @@ class EdgeServices:
 
 @dataclass(frozen=True)
 class CentralServices:
-    """The services of the function in the stack Central. `deployed_input` is that of the setting `-c retrain`."""
+    """The services of the function in the stack Central.
+
+    `jobs` reports what a SageMaker job has used, and `instance_type` is the deployment's type for training jobs.
+    `deployed_input` is the training's input for the schedule that the setting `-c retrain` defines.
+    """
 
     stores: RetrainingStores
     jobs: Jobs
@@ -80,7 +94,10 @@ Services = EdgeServices | CentralServices
 
 
 def drive_execution(executions: Executions, name: str, given: Mapping[str, Any]) -> Execution | None:
-    """Start the execution of this name unless it exists. Return it if it has ended, and otherwise None."""
+    """Start the execution of this name unless it exists. Return it if it has ended, and otherwise None.
+
+    `given` is its input. A caller repeats this call each minute, until it gets the ended execution.
+    """
     execution = executions.named(name)
     if execution is None:
         executions.start(name, json.dumps(given))
@@ -89,4 +106,5 @@ def drive_execution(executions: Executions, name: str, given: Mapping[str, Any])
 
 def explain_failure(execution: Execution) -> str:
     """Return why an execution has not succeeded."""
+    # `failure_of` extracts the original message from the JSON in which Step Functions wraps a cause.
     return failure_of(execution.error or "", execution.cause or f"its execution has ended as {execution.status}").cause
