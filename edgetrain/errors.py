@@ -1,7 +1,12 @@
 """The errors of Edgetrain. Each has a class, and a message of one sentence for people.
 
 The state machine retries a `TransientError` and catches a `PermanentError`. No code depends on an error's message.
-The class name is stable: it is the error's name in Step Functions, and the reason for a refusal in the state table.
+A class must keep its name, because that is the error's name in Step Functions, and the reason for a refusal in the
+state table.
+
+A *site* is an organisation that trains where its data are, under its owner's *policy*. The *operator* runs the
+deployment. A *roll-out* offers a published version to devices. The *mask keeper* is the function that reveals the sum
+of the clients' masks in secure aggregation.
 """
 
 from typing import Literal
@@ -23,7 +28,7 @@ class PermanentError(EdgetrainError):
     """The same call would fail again."""
 
 
-# --- a run as a whole ------------------------------------------------------------------------------
+# --- runs, tasks, data and models --------------------------------------------------------------------
 
 
 class InvalidRunInput(PermanentError):
@@ -273,6 +278,7 @@ class RequestRefused(PermanentError):
         self, message: str, *, code: str, retry_after: int | None = None, headers: dict[str, str] | None = None
     ) -> None:
         super().__init__(message)
+        # The response gets these further `headers`. `retry_after` is the number of seconds before another attempt.
         self.headers = headers or {}
         self.code = code
         self.retry_after = retry_after
@@ -330,7 +336,7 @@ class TicketDeclined(PermanentError):
     """
 
 
-# --- the embedded cloud and the command line ---------------------------------------------------------
+# --- the command line, the embedded cloud, sites and enrolment ---------------------------------------
 
 
 class UsageError(PermanentError):
@@ -399,6 +405,7 @@ class NotDeployed(UsageError):
 
     def __init__(self, missing: str, *, remedy: str = "") -> None:
         super().__init__(f"{missing}: {remedy}" if remedy else missing)
+        # The message's two parts are also kept separately: what is not deployed, and what to do about it.
         self.missing = missing
         self.remedy = remedy
 

@@ -1,6 +1,10 @@
 """Find the *growth* of data: the classes, categories and columns that they have and their task lacks.
 
 `edgetrain tasks update` writes it into the task's file, by `task_editing.py` (ADR 65).
+
+Names are compared in their *plain* form, which ignores letter case and extra spaces. A *gap* is a missing value. A
+*survey* collects facts about a column's cells in all tables, and then proposes how to encode it. The user's options can
+*keep* a column that would otherwise be left out, or declare it as free *text*.
 """
 
 from collections import Counter, defaultdict
@@ -36,7 +40,7 @@ class Growth:
     classes: Mapping[str, int] = field(default_factory=dict)
     categories: Mapping[str, list[str]] = field(default_factory=dict)
     columns: tuple[Column, ...] = ()
-    #: New columns whose cells do not show what they are, each with its refusal.
+    #: New columns whose cells do not show what they are, each with the message of the error that says so.
     unclear: Mapping[str, str] = field(default_factory=dict)
     #: New columns that are not inputs, each with the reason.
     left_out: Mapping[str, str] = field(default_factory=dict)
@@ -50,7 +54,7 @@ class Growth:
 
 
 def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
-    """Return the new classes in arrays of labels."""
+    """Return the new classes in `labels`, which has one array for each client or file."""
     # Only a classifier with one class number for each example can gain classes.
     if task.kind != "classification" or any(one.shape for one in task.y):
         return compare_labels(task, {})
@@ -58,7 +62,8 @@ def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
     alike = defaultdict[object, list[Array]](list)  # arrays that can be joined
     for y in labels:
         alike[y.dtype.kind, y.shape[1:]].append(np.atleast_1d(y))
-    for arrays in alike.values():  # only all clients together show where their numbers begin
+    # `name_labels` reads numbers as classes only if 0 is among them, which may be true only of all clients together.
+    for arrays in alike.values():
         counts.update(name_labels(np.concatenate(arrays), task.labels).tolist())
     return compare_labels(task, counts)
 
@@ -98,6 +103,7 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     task_columns = columns_of(task)
     has_classes = task.kind == "classification"
     label = options.label_column or (task.label_column if has_classes else None)
+    # The form says what the task expects of a table. `form.learned` has the names of the columns with labels.
     form = Form.create(task.name, task.kind, task.labels, label, task_columns)
     inputs = task_columns.columns if task_columns else ()
     roles = (*form.learned, *(one.name for one in inputs), *options.ignored, options.client_column or "", SAMPLE_WEIGHT)
@@ -121,10 +127,12 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
             if (at := table.find(column.name)) is not None:
                 present[column.name] += len(table)
                 if isinstance(column, Category):
-                    # `chosen` is negative for a cell that is none of the column's categories. Unless it is a gap, it is
-                    # new.
+                    # `chosen` is negative for a cell that is not one of the column's categories. Unless it is a gap, it
+                    # is new. With `alone=False`, the other cells help to decide whether one such as `F` or `1` means
+                    # yes or no.
                     chosen, gaps = read_categories(table, at, [*map(str, column.values)], alone=False)
                     categories[column.name].update(count_words(table, at, (chosen < 0) & ~gaps))
+        # A task that does not describe its columns cannot gain any.
         if task_columns is not None:
             new_columns.add(table, place, options.client_column)
     if not rows or (inputs and not present):
@@ -158,6 +166,7 @@ class _NewColumns:
         self._kept = kept
         self._texts = texts
         self._surveys = dict[str, ColumnSurvey]()
+        # The columns that are not copies of the label: they differ from it in some table, or the user keeps them.
         self._unlike_label = set[str]()
 
     def add(self, table: Table, label: int, client_column: str | None) -> None:
@@ -180,6 +189,7 @@ class _NewColumns:
         columns = list[Column]()
         unclear = dict[str, str]()
         left_out = dict[str, str]()
+        # The words of a text column are hashed into `buckets` inputs. With many cells of text there are fewer buckets.
         buckets = choose_buckets(rows * len(self._texts))
         max_categories = choose_max_categories(self._surveys.values(), rows, has_trees=has_trees)
         for key, survey in self._surveys.items():
@@ -190,7 +200,7 @@ class _NewColumns:
             except DataFileInvalid as error:
                 unclear[survey.name] = str(error)
                 continue
-            if not isinstance(proposal, str):  # a text is the reason why the column is no input
+            if not isinstance(proposal, str):  # a string is the reason why the column is left out
                 columns.append(replace(proposal, gaps=survey.values < rows))
             elif survey.values:
                 left_out[survey.name] = proposal

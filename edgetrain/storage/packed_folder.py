@@ -1,7 +1,8 @@
 """The temporary store of a simulation with very many clients.
 
 Creating and deleting a file for each client's data would take most of the simulation's start and end. So small objects
-of data sets are packed into one SQLite file, and all others are files as in `PrivateFolder`.
+of data sets are packed into one SQLite file, and all others are files as in `PrivateFolder`, the object
+store in a temporary folder.
 """
 
 import hashlib
@@ -22,7 +23,7 @@ from edgetrain.storage.folder import VERSION, FileWriter, PrivateFolder
 #: Objects of data sets up to this size are packed.
 PACKED_BYTES: Final = 64 * limits.KIB
 PACKED_PREFIX: Final = "datasets/"
-#: Objects that are written together.
+#: The number of objects that are written in one transaction.
 TRANSACTION: Final = 1_000
 
 
@@ -39,6 +40,7 @@ class PackedFolder(PrivateFolder):
         self._lock = threading.Lock()
         #: By process, because a connection must not be used after a fork.
         self._connections: dict[int, sqlite3.Connection] = {}
+        #: The keys that this process has packed. The base class has those of its files in `_digests`.
         self._packed: set[str] = set()
         #: Keys and bodies that wait for the next transaction.
         self._waiting: list[tuple[str, bytes]] = []
@@ -100,6 +102,7 @@ class PackedFolder(PrivateFolder):
         with self._lock:
             try:
                 if (connection := self._connections.get(os.getpid())) is None:
+                    # All threads of a process share its connection, which `_lock` makes safe.
                     connection = sqlite3.connect(self._path, check_same_thread=False)
                     # The file is temporary and need not survive a crash, so it has no journal and is never synced.
                     connection.executescript(
@@ -114,6 +117,7 @@ class PackedFolder(PrivateFolder):
                     self._waiting = []
                 return connection.execute(statement, values).fetchall()
             except sqlite3.OperationalError as error:
+                # A full disk or a missing folder is an `OSError` for an object in a file, so it is one here too.
                 raise OSError(0, f"cannot be written or read: {error}", self._path) from error
 
 
@@ -122,4 +126,5 @@ def _is_packable(key: str) -> bool:
 
 
 def _describe(key: str, body: bytes) -> StoredObject:
+    """Return the description of a packed object. A folder keeps no earlier versions, so `VERSION` is a constant."""
     return StoredObject(key, VERSION, hashlib.sha256(body).hexdigest(), len(body))

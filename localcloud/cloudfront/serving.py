@@ -1,8 +1,11 @@
-"""The cloud's second listener, which answers browsers as CloudFront's distributions would.
+"""Answer browsers as CloudFront's distributions would, on another port than the embedded cloud's AWS APIs.
 
 A request's host selects the distribution, and its path the cache behaviour. The response comes from the cache, or else
 from the behaviour's origin: a bucket or an HTTP API. A bucket's object is always fetched and cached whole, and
 `viewers.tailored` then applies the request's conditions, range and compression.
+
+A *viewer* is CloudFront's word for the caller. Other services return a `Reply`, whose body is a stream. An `Answer` has
+the whole body, and the names of its headers in lower case.
 """
 
 import logging
@@ -82,6 +85,7 @@ class WebApplication:
         host = request.header("host")
         distribution = self._distributions.find(host)
         if distribution is None:
+            # CloudFront answers an unknown host with 403. A cloud without any distribution gives a hint instead.
             is_empty = self._distributions.is_empty
             return (_page(404, NOTHING) if is_empty else _page(403, NOBODY)), {}
         path = request.encoded_path
@@ -102,12 +106,18 @@ class WebApplication:
     def _from_cache_or_origin(
         self, request: Request, distribution: Distribution, behaviour: Behaviour, path: str
     ) -> tuple[Answer, Mapping[str, str]]:
+        """Return the response and its headers about the cache. A response from the origin is cached, if it may be.
+
+        The cache's key is only the path: neither of the two supported cache policies includes the query or any cookie.
+        """
         cache = self._distributions.cache
         is_cacheable = request.method in {"GET", "HEAD"}
         kept = cache.find(distribution.id, path) if is_cacheable else None
         if kept is not None:
             cache_headers = {"age": str(cache.age(kept)), "x-cache": _outcome(kept.status, "Hit")}
             return Answer(kept.status, kept.headers, kept.body), cache_headers
+        # `era` counts invalidations. It is read before the origin is asked, so that `keep` can drop a response that an
+        # invalidation has made outdated in the meantime.
         era = cache.era
         if behaviour.origin.api is not None:
             answer = self._from_api(request, behaviour, behaviour.origin.api, path)
@@ -128,6 +138,7 @@ class WebApplication:
         return answer, {"x-cache": _outcome(answer.status, "Miss")}
 
     def _from_bucket(self, distribution: Distribution, behaviour: Behaviour, bucket: str, path: str) -> Answer:
+        """Fetch an object with CloudFront's permissions. The path `/` stands for the distribution's root object."""
         wanted = f"/{distribution.root}" if path == "/" and distribution.root else path
         key = unquote(behaviour.origin.path + wanted).removeprefix("/")
         reply = self._objects.read_for_service(bucket, key, service=SERVICE, source_arn=arn_of(distribution.id))
@@ -163,6 +174,7 @@ def _seconds(distribution: Distribution, behaviour: Behaviour, answer: Answer) -
 
 
 def _outcome(status: int, word: str) -> str:
+    """Return the value of the header `x-cache`. `word` is "Hit" or "Miss"."""
     return f"{'Error' if status >= 400 else word} from cloudfront"
 
 

@@ -1,4 +1,10 @@
-"""HTML pages of the sign-in: plain forms, without scripts, in light and dark."""
+"""HTML pages of the sign-in: plain forms, without scripts, in light and dark.
+
+The forms share their arguments. `action` is the URL to which a form is posted. `csrf` and `step` come back as hidden
+fields: the token that must match the browser's cookie, and the name under which `login.py` keeps an unfinished sign-in.
+`redirect_uri` is the application's URL to which a successful sign-in redirects. It is needed only for the security
+headers.
+"""
 
 import hashlib
 import re
@@ -28,8 +34,9 @@ button { width: 100%; margin-top: 1.5rem; padding: .7rem; border: 0; border-radi
 :focus-visible { outline: 3px solid var(--act); outline-offset: 2px; }
 [role=alert] { color: var(--bad); font-weight: 600; }
 """
+#: The Content-Security-Policy allows the inline style by this hash.
 STYLE_HASH: Final = b64encode(hashlib.sha256(STYLE.encode()).digest()).decode()
-#: Scheme, host and port of a registered URL, or only the scheme if it is specific to an app.
+#: Matches the scheme, host and port of a redirect URI, or only the scheme of one such as `myapp://done`.
 ORIGIN: Final = re.compile(r"(https?://[A-Za-z0-9.\[\]:-]+|[a-z][a-z0-9+.-]*:)")
 
 
@@ -67,6 +74,7 @@ def error_page(sentence: str, status: int = 400) -> Reply:
 def _field(
     name: str, label: str, kind: str, fill: str, *, value: str = "", focus: bool = False, numeric: bool = False
 ) -> str:
+    """Return a labelled input. `kind` is its `type`, and `fill` its `autocomplete` hint for password managers."""
     extra = (" autofocus" if focus else "") + (' inputmode="numeric" pattern="[0-9]*"' if numeric else "")
     plain = ' autocapitalize="none" spellcheck="false"' if kind == "text" else ""
     return (
@@ -95,6 +103,7 @@ def _page(title: str, body: str, redirect_uri: str, status: int) -> Reply:
     document = (
         '<!doctype html><html lang="en"><head><meta charset="utf-8">'
         '<meta name="viewport" content="width=device-width, initial-scale=1">'
+        # The empty icon keeps browsers from requesting /favicon.ico.
         '<link rel="icon" href="data:,">'
         f"<title>{escape(title)}</title><style>{STYLE}</style></head><body><main>{body}</main></body></html>"
     )
@@ -104,7 +113,7 @@ def _page(title: str, body: str, redirect_uri: str, status: int) -> Reply:
 def _guards(redirect_uri: str) -> dict[str, str]:
     """Return strict security headers.
 
-    A form's target includes the redirect after it, so the client's origin is allowed.
+    Browsers also apply `form-action` to the redirect that answers a form, so it has to allow the application's origin.
     """
     origin = ORIGIN.match(redirect_uri)
     targets = f"'self' {origin.group(1)}" if origin else "'self'"

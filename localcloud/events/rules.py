@@ -1,4 +1,4 @@
-"""Read the rules that moto stores, and validate their targets."""
+"""Read the EventBridge rules that moto, the library that imitates AWS, stores, and validate their targets."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -14,7 +14,8 @@ DEFAULT_BUS: Final = "default"
 ENABLED: Final = "ENABLED"
 MACHINE: Final = re.compile(r"arn:[^:]+:states:[^:]*:[^:]*:stateMachine:[^:]+")
 FUNCTION: Final = re.compile(r"arn:[^:]+:lambda:[^:]*:[^:]*:function:[^:]+(:[^:]+)?")
-#: Accepted settings of a target. RetryPolicy has no effect, because a failed delivery would fail again.
+#: Accepted settings of a target. `SETTINGS` are those that define its input. RetryPolicy has no effect, because a
+#: failed delivery would fail again.
 KNOWN: Final = frozenset({"Id", "Arn", "RoleArn", "RetryPolicy", *SETTINGS})
 
 
@@ -30,6 +31,7 @@ class Rule:
 
 def find_bus(name: str) -> Any:
     """Return moto's record of an event bus by name or ARN, or None."""
+    # This import loads moto's EventBridge, which is slow, so it waits until the first use.
     from localcloud.moto_internals import events_backends
 
     return events_backends[ACCOUNT][REGION].event_buses.get(name.rpartition("/")[2] or DEFAULT_BUS)
@@ -40,8 +42,10 @@ def enabled_rules(bus: str) -> Iterator[Rule]:
     event_bus = find_bus(bus)
     if event_bus is None:
         return
+    # The rules are copied, because another thread may change them during the loop.
     for rule in list(event_bus.rules.values()):
         if rule.state == ENABLED:
+            # `dump` returns the pattern as the JSON text that was put, or nothing if the rule has only a schedule.
             pattern = rule.event_pattern.dump()
             schedule = rule.scheduled_expression
             yield Rule(

@@ -3,6 +3,10 @@
 In moto, two conditional writers can both win, and all bodies are in memory. So reads and writes of objects are
 implemented here. A write first receives its body into a file, without any lock. It then takes the key's lock, checks
 its conditions, adds the version, and saves it before the lock is released.
+
+moto, the library that imitates AWS, still holds the buckets and the list of each key's versions in memory. The bodies
+are files in a `BlobStore`. The `ObjectKeeper` saves moto's records to disk, so that they survive a restart: its
+`keep_key` and `keep_bucket` have to follow every change.
 """
 
 from collections.abc import Callable, Iterator
@@ -36,9 +40,9 @@ class S3Api:
     """Answers requests to S3. All writes of objects go through this class."""
 
     def __init__(self, moto: Application, folder: Path, store: Store) -> None:
-        """Bodies are files in `folder`.
+        """Keep the bodies of objects as files in `folder`, and all other facts as rows of `store`.
 
-        Everything else about objects and buckets is in rows of `store`; see `restore`.
+        Nothing is loaded until `restore` is called.
         """
         self.blobs = BlobStore(folder, store.files)
         self._keeper = ObjectKeeper(store, self.blobs)
@@ -60,6 +64,7 @@ class S3Api:
             "DeleteBucketPolicy": self._delete_policy,
             "DeleteBucket": self._delete_bucket,
             "PostObject": self._refuse_form,
+            # This is not one of S3's operations. `operation_of` gives this name to a plain POST to a key.
             "PostKey": self._refuse_method,
         }
 
@@ -135,6 +140,7 @@ class S3Api:
         Raises:
             StoreUnreadable: the store is incomplete.
         """
+        # A bucket is saved as the requests that created and configured it, and `_change_bucket` repeats them.
         return self._keeper.restore(self._change_bucket)
 
     # --- policies
@@ -171,6 +177,7 @@ class S3Api:
         return self._with_body(request, address, lambda *what: self._after_saving(address, writes.put_object(*what)))
 
     def _begin_upload(self, request: Request, address: Address) -> Reply:
+        # This only checks the permission for the KMS key. moto creates the upload.
         uploads.begin_upload(request, address)
         return self._pass(request, address)
 
@@ -178,6 +185,10 @@ class S3Api:
         return self._with_body(request, address, uploads.upload_part)
 
     def _with_body(self, request: Request, address: Address, write: Callable[..., Reply]) -> Reply:
+        """Receive the request's body into a temporary file, and then call `write` under the key's lock.
+
+        `write` gets the request, the address, the received body and the blob store.
+        """
         # Unsupported headers and a missing bucket raise here, before the body is stored.
         writes.refuse_unsupported(request)
         objects.bucket_named(address.bucket)
@@ -204,6 +215,7 @@ class S3Api:
             return self._after_saving(address, writes.delete_object(request, address))
 
     def _delete_many(self, request: Request, address: Address) -> Reply:
+        """Answer DeleteObjects. Each key is authorised and deleted separately, and a failure is listed in the reply."""
         body = request.body()
         bucket = objects.bucket_named(address.bucket)
         lines = []
@@ -311,6 +323,7 @@ def _hide_missing_key(request: Request, address: Address, error: S3Error) -> S3E
 
 
 def _deleted(key: str, version_id: str | None, deleted: objects.Deleted) -> str:
+    """Return the XML element of DeleteObjects for one deleted key or version."""
     named = f"<VersionId>{escape(version_id)}</VersionId>" if version_id is not None else ""
     marker = ""
     if deleted.is_marker:

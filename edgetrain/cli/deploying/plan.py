@@ -1,6 +1,8 @@
 """Decide which stacks `edgetrain deploy` deploys with which settings, and what these need and cost.
 
-Nothing here reads or writes.
+Nothing here calls AWS or writes a file. *Settings* are the CDK's context values, which are given with `-c`. The
+*doctor* checks an account's quotas before a deployment. The *prefix*, from an environment variable, begins the names of
+all stacks. A task has an endpoint of its own if the setting `serve` lists it, and otherwise uses the *shared* endpoint.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -20,6 +22,7 @@ CENTRAL: Final = "EdgetrainCentral"
 ALARMS: Final = "EdgetrainObservability"
 #: The stacks that can be named -> their dollars a month while nothing runs (docs/deploying.md#while-nothing-runs).
 IDLE_DOLLARS: Final = {MAIN_STACK: 1.15, CENTRAL: 0.07, ALARMS: 6}
+#: The monthly price of a KMS key.
 KEY_DOLLARS: Final = 1
 #: Settings that each add a KMS key.
 WITH_KEY: Final = {"encryption": "kms", "mask_keeper": "deploy"}
@@ -44,7 +47,8 @@ class Plan:
     last_settings: Mapping[str, str]
     is_new: bool
     command: TypedCommand = field(default_factory=TypedCommand)
-    #: The application is that of release 0.7, whose endpoints all get the same concurrency.
+    #: The user's folder has a copy of the CDK application from release 0.7, which gives all endpoints the same
+    #: concurrency.
     is_earlier_copy: bool = False
 
     @property
@@ -62,9 +66,11 @@ class Plan:
         """Return what the doctor has to find in the account."""
         settings = self.settings
         concurrency = settings.get("serverless_concurrency", "")
+        # The class attribute is the field's default.
         training_instance = settings.get("training_instance_type") or Wanted.training_instance
         tasks = list_served_tasks(settings.get("serve"), settings.get("endpoints"))
-        # The endpoints are one for each served task, and the shared one.
+        # An earlier copy divides the quota among one endpoint for each served task and the shared one. None stands for
+        # the defaults of the current application.
         default = divide_concurrency(len(tasks) + 1) if self.is_earlier_copy else None
         instances = [settings.get("instance_type")] * len(tasks) + [settings.get("shared_instance_type")]
         return Wanted(
@@ -83,6 +89,7 @@ class Plan:
     def describe_idle_price(self) -> str:
         """Return what the deployment costs on AWS while nothing runs."""
         dollars = sum(IDLE_DOLLARS[stack] for stack in self.stacks)
+        # The intersection has the settings whose values are those in `WITH_KEY`.
         dollars += KEY_DOLLARS * len(WITH_KEY.items() & self.settings.items())
         price = f"about {dollars:.2f} dollars a month, plus storage"
         if instances := [self.settings[name] for name in WITH_INSTANCES if self.settings.get(name)]:
@@ -173,6 +180,7 @@ def _keep_endpoints(outputs: Mapping[str, str]) -> dict[str, str]:
     """Return the settings with which a deployment keeps its endpoints. A new one gets only the shared endpoint."""
     # Tasks with their own endpoints keep them. An API without any endpoint was deployed with `endpoints=no`.
     if tasks := parse_endpoints(outputs):
+        # The default of `serve` already lists `DEFAULT_TASKS`, so they need no setting.
         return {} if set(tasks) == set(DEFAULT_TASKS) else {"serve": ",".join(sorted(tasks))}
     if "ApiUrl" in outputs and "SharedEndpoint" not in outputs:
         return {"endpoints": "no"}
@@ -183,6 +191,7 @@ def _refuse_other_deployments(settings: Mapping[str, str]) -> None:
     """Raise `UsageError` for settings with which the CDK would deploy other stacks than the later steps check."""
     if settings.get("prefix", prefix_of()) != prefix_of():
         raise UsageError(f"all commands need the prefix: run `export {PREFIX_VARIABLE}={settings['prefix']}` first")
+    # `site` names a policy's file, with which the application consists only of a site's stack.
     if settings.get("site", "") not in ("", "none"):
         raise UsageError(
             f"with a site's policy, run `npx cdk deploy {SITE_STACK}`; for the operator's application, add -c site=none"

@@ -1,4 +1,10 @@
-"""Read what describes a YOLO data set: Ultralytics' `data.yaml`, Darknet's `obj.data`, or only a list of classes."""
+"""Read what describes a YOLO data set: Ultralytics' `data.yaml`, Darknet's `obj.data`, or only a list of classes.
+
+YOLO's label files have only the numbers of classes. A *description* is a `data.yaml` or `obj.data`, which names the
+classes and locates the splits. An *owner* is a site or a device, whose folder is read for an existing task. *Remarks*
+are sentences for the user about what was assumed or skipped. Names are compared by `plain`, which ignores letter case
+and extra spaces.
+"""
 
 import re
 import reprlib
@@ -22,6 +28,7 @@ CONFIGS: Final = (*YAML, ".data")
 USUAL: Final = ("data", "dataset", "obj")
 #: Extensions and names of files with one class on each line.
 NAMES: Final = (".names", ".labels", "classes.txt", "labels.txt", "names.txt")
+#: A file with an unusual name counts as a description only if it has the setting `names`.
 NAMES_KEY: Final = re.compile(rb"names[\"']?\s*[:=]")
 NUMBERED_AS_TASK: Final = "Folders without classes.txt or data.yaml, whose labels are taken to have the task's numbers"
 OTHER_LIST: Final = "Skipped lists of classes that differ from {file}, whose numbers all label files must use"
@@ -93,6 +100,7 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
         lack = "has no data.yaml, obj.data, obj.names or classes.txt: expected one that names the classes"
         if YOLO in find_formats(folder):
             raise DataFileInvalid(f"{folder} {lack}; classes.txt has one name on each line, beginning with class 0")
+        # `refusal` names the format that the folder has instead, if it recognises one.
         raise refusal(folder, YOLO, lack)
     longest = max(lists, key=lambda file: len(lists[file]))  # a labelling tool adds new classes at the end
     for other, names in lists.items():
@@ -119,6 +127,7 @@ def read_config(file: Path, texts: TextFiles) -> YoloConfig:
     text = texts.text(file)
     settings = _yaml(file, text) if file.suffix.lower() in YAML else _darknet(text)
     names = _names(file, settings.get("names"), texts)
+    # Ultralytics calls the number of classes `nc`, and Darknet `classes`. `whole_of` parses an integer.
     count = settings.get("nc", settings.get("classes"))
     # If the classes' numbers have gaps, the count may be that of the names or that of all numbers.
     if isinstance(count, str) and count not in NOTHING and whole_of(count) not in (len(names), max(names) + 1):
@@ -128,6 +137,7 @@ def read_config(file: Path, texts: TextFiles) -> YoloConfig:
         )
     splits: dict[Split, list[str]] = {}
     for key, value in settings.items():
+        # `WORDS` maps keys such as `train`, `val` and `valid` to their split.
         if key in WORDS and (paths := _paths(file, key, value)):
             splits.setdefault(WORDS[key], []).extend(paths)
     base = _paths(file, "path", settings.get("path", ""))
@@ -135,6 +145,7 @@ def read_config(file: Path, texts: TextFiles) -> YoloConfig:
 
 
 def _darknet(text: str) -> dict[str, Any]:
+    """Parse the lines `key = value` of an `obj.data`."""
     pairs = (line.partition("=") for line in text.splitlines())
     return {key.strip().lower(): value.strip().strip('"') for key, _, value in pairs}
 
@@ -148,6 +159,7 @@ def _yaml(file: Path, text: str) -> dict[str, Any]:
             f"{file} is too long for a description: expected at most {MAX_YAML_CHARACTERS:,} characters"
         )
 
+    # `BaseLoader` builds only strings, lists and dicts. This one also refuses repeated keys and deep nesting.
     class Loader(yaml.BaseLoader):  # type: ignore[misc]  # it has no types
         def construct_mapping(self, node: Any, deep: bool = False) -> Any:
             mapping = super().construct_mapping(node, deep)
@@ -181,6 +193,7 @@ def _yaml(file: Path, text: str) -> dict[str, Any]:
 
 
 def _paths(file: Path, key: str, value: object) -> list[str]:
+    """Return the paths in a setting that has one path, a list of them, or no value."""
     paths: list[Any] = value if isinstance(value, list) else [value]
     if not all(isinstance(path, str) for path in paths):
         raise DataFileInvalid(f"{file}: {key} is not a path: expected a folder or a list of images, or several of them")
@@ -190,6 +203,7 @@ def _paths(file: Path, key: str, value: object) -> list[str]:
 def _names(file: Path, names: object, texts: TextFiles) -> dict[int, str]:
     """Return the classes of a list, a map from numbers, or a file."""
     if isinstance(names, str) and names not in NOTHING:
+        # The path may have been written on another machine, so `Places` also tries it without its first parts.
         found = Places([file.parent, file.parent.parent]).find(names)
         if found is None or not found.is_file():
             raise DataFileInvalid(f"{file}: names is {reprlib.repr(names)}: expected an existing file with the classes")

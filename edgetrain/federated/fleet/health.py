@@ -1,4 +1,12 @@
-"""Judge from a device's last report whether it does its job, and word the reasons."""
+"""Judge from a device's last report whether it does its job, and word the reasons.
+
+A *roll-out* assigns a version of a task's model to each device. Devices poll for it, install it, and then report. A
+*tick* is one invocation of the function that advances roll-outs each minute. *Drift* is a change of a device's input,
+which is judged by the day from the counts that it shares.
+
+The first state that applies is a device's health: "unhealthy" if it has a fault or refuses much of its input, "silent"
+if its report is too old, "waiting" if it runs no version or not yet its assigned one, and else "healthy".
+"""
 
 from datetime import datetime, timedelta
 from typing import Final
@@ -11,8 +19,8 @@ from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.rollouts import LACKS, version_for
 from edgetrain.notes import Note, has_code
 
-#: A report within this time after a roll-out's change may follow a poll from before it.
-#: A tick dates its changes by its start.
+#: For this time after a roll-out has changed, a device may still report its old version, because it may have polled
+#: before the change. That is two ticks, because a tick records its own start as the time of its changes.
 INSTALLING_TIME: Final = timedelta(seconds=2 * limits.TICK_SECONDS)
 PROBLEMS: Final[dict[DeviceProblem, str]] = {
     "disk_full": "its disk is full",
@@ -24,6 +32,7 @@ PROBLEMS: Final[dict[DeviceProblem, str]] = {
     "rollout_invalid": (
         "it rejects the roll-out, which its publisher has not signed for it: after a change of key, enrol it again"
     ),
+    # A `Note` is a string with a code, by which `list_causes` recognises this entry.
     "own_model": Note("its owner runs another version with `device run --model`", "own_model"),
 }
 CAUSES: Final[dict[RefusalCause, str]] = {
@@ -50,7 +59,7 @@ def is_serious(refused: RefusedInput) -> bool:
 def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None = None) -> DeviceHealth:
     """Compare a device's last report with its task's current roll-out.
 
-    `source` has its drift, and `now` is in seconds since 1970.
+    `source` has the device's drift, and is None if it shares no counts. `now` is in seconds since 1970.
     """
     report = row.report
     refused = row.report.refused
@@ -60,6 +69,7 @@ def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: S
     # The device is behind if it is assigned a version, and runs another one or none.
     is_behind = assigned not in {None, report.version}
     drift, summary = _summarize_drift(source)
+    # Only drift that shows a fault of the input makes a device unhealthy. A mere change does not.
     if summary and source and source.drift and source.drift.is_faulty:
         reasons.append(summary)
     health: Health = "healthy"
@@ -98,7 +108,7 @@ def summarize_report(row: ReportRow, rollout: Rollout | None, now: datetime) -> 
 def list_causes(row: ReportRow, rollout: Rollout | None) -> list[str]:
     """Return why a report is unhealthy, in words that stay the same while the cause lasts.
 
-    An owner's own model is a choice, and no such cause.
+    A model that the device's owner has chosen is deliberate, so it is not listed.
     """
     causes = [fault for fault in _list_faults(row, rollout) if not has_code(fault, "own_model")]
     if (refused := row.report.refused) is not None and is_serious(refused):
@@ -113,7 +123,8 @@ def _list_faults(row: ReportRow, rollout: Rollout | None) -> list[str]:
         return problems
     assigned = version_for(rollout, row.device)
     faults = [*_list_version_faults(row, rollout, assigned), *problems]
-    # Devices update before they report. Earlier ones do not say why they could not.
+    # A device installs its version before it reports, so a late report with another version shows a failure. Devices
+    # with earlier releases of Edgetrain report no reason for it.
     is_due = datetime.fromisoformat(row.reported_at) > datetime.fromisoformat(rollout.changed_at) + INSTALLING_TIME
     if not faults and is_due and assigned not in {None, row.report.version}:
         return [f"it has not installed version {assigned}: its log has the reason"]
@@ -131,8 +142,8 @@ def _summarize_drift(source: SourceRow | None) -> tuple[DriftState | None, str |
 
 def _list_version_faults(row: ReportRow, rollout: Rollout, assigned: int | None) -> list[str]:
     """Return why a version of this roll-out does not run. What concerned an earlier roll-out no longer counts."""
-    # `upgrade_for` is a version that the device cannot run, and `lacks` says why. Rows of earlier releases have no
-    # `lacks`.
+    # `upgrade_for` is a version that the device cannot run, and `lacks` says why. Earlier releases stored no `lacks`,
+    # and their only reason was a device that runs only detectors. The braces in `LACKS` stand for the device.
     if assigned is not None and row.upgrade_for == assigned:
         if row.lacks == "onnxruntime":
             return [f"install onnxruntime on it: version {assigned} is an ONNX model"]
@@ -140,7 +151,8 @@ def _list_version_faults(row: ReportRow, rollout: Rollout, assigned: int | None)
             return [f"upgrade Edgetrain on it: version {assigned} {LACKS[row.lacks].format('it')}"]
         return [f"upgrade Edgetrain on it: it runs only detectors, and version {assigned} is not one"]
     failure = row.report.failure
-    # A roll-out's signed order gets a new sequence at each renewal. `has_order` accepts all of them.
+    # The *order* is the roll-out's signed instruction to devices, and gets a new sequence number at each renewal.
+    # `has_order` accepts the numbers of the first order and of all renewals.
     if failure is not None and rollout.has_order(failure.sequence):
         return [f"version {failure.version} failed: {failure.reason}"]
     return []

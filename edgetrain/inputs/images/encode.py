@@ -1,4 +1,8 @@
-"""Read images for a prediction."""
+"""Read images for a prediction.
+
+`Encoder` overrides the steps of `InputEncoder` that differ for images. Images travel through them as a list of paths or
+of files' bytes. Any other form of `Inputs`, such as an array of pixels, is left to the base class.
+"""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -31,17 +35,25 @@ class Encoder(InputEncoder):
         images = [*filter(is_image_file, files)]
         if self.kind is IMAGES:
             return [images, select_endings(files, *ARRAY_ENDINGS)]
-        # This is the task `digits`, which is trained on arrays, but also takes images.
+        # A model of another kind gets this encoder if it is trained on arrays but also takes images, as the task
+        # `digits` does. It prefers arrays.
         return [*super().group_files(files), images]
 
     def read_body(self, body: bytes, media_type: str, origin: InputOrigin, /) -> Inputs:
-        """Refuse the body. The API passes on a file of an unknown format as a table."""
+        """Refuse a request's body that is neither an array, JSON, a JPEG nor a PNG.
+
+        The base class refuses it too. But the API labels a file of an unknown format as CSV, so a model of images gets
+        a message that also mentions other formats of images.
+        """
         if media_type == CSV and self.kind is IMAGES:
             raise make_wrong_input_error(self.interface, "a table, nor an image that is neither JPEG nor PNG")
         return super().read_body(body, media_type, origin)
 
     def parse_objects(self, instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
-        """Return the bytes of images in base64."""
+        """Decode the images in a JSON request from base64, and return their bytes.
+
+        Messages call the list `where`, and each entry a `unit`, numbered from `first`.
+        """
         return [
             decode_base64_file(self.interface, one, f"{where}, {unit} {at}") for at, one in enumerate(instances, first)
         ]
@@ -72,6 +84,7 @@ class LazyImageExamples:
     def __getitem__(self, row: int) -> Array:
         image = self._images[row]
         with as_input_invalid(_name_image(image, row)):
+            # These bytes come from a local caller and not from a request. They keep their decoded example.
             if isinstance(image, TrustedImage):
                 return image.example(self._interface)
             return image_to_example(self._interface, image)

@@ -6,6 +6,10 @@ reading of the first channel. `InputSettings` in `inputs/base.py` says who calls
 
 Some constants are *features* of the protocol. A device or site that lacks one cannot read a task that needs it, and is
 left out of its runs.
+
+A *clock* is a log's column of times. A forecast's *horizon* is the `ahead` samples up to its label, and a *season* is a
+day, a week or a year. *Owners* are the sites and devices that keep their own data. Names of columns are compared by
+`plain`, which ignores letter case and extra spaces.
 """
 
 import math
@@ -40,8 +44,9 @@ SEVERAL_SENSORS: Final = "several_sensors"
 #: The features for `ahead`, and for `label_at="end"`.
 FORECASTS: Final = "forecasts"
 LABEL_AT_END: Final = "label_at_end"
-#: The features for a clock in several columns or without a name in a task without `ahead`, and for `has_short_dates`.
+#: The feature for a clock that has several columns or no name. Forecasts do not need it.
 SPLIT_CLOCKS: Final = "split_clocks"
+#: The feature for `has_short_dates`.
 SHORT_DATES: Final = "short_dates"
 #: The plus sign between the columns of a clock. That in `Time (UTC+1)` belongs to one column's name.
 BETWEEN_COLUMNS: Final = re.compile(r"(?<!utc)(?<!gmt)\+", re.IGNORECASE)
@@ -129,6 +134,7 @@ class Windows(InputSettings):
             raise ValueError("version is for forecasts: expected ahead, too")
         if self.steps and not self.time_column:
             raise ValueError("steps are for logs with dates: expected a time_column, too")
+        # `from_rate` rounds the rate to whole days or months, so this accepts only an exact rate of that unit.
         if self.steps and Calendar.from_rate(self.rate) != Calendar(self.rate, self.steps):
             raise ValueError(
                 f"steps are {self.steps}: "
@@ -289,8 +295,10 @@ class Windows(InputSettings):
         """
         if not self.is_forecast:
             return None
-        # The calendar's channel repeats every week, so it cannot measure a hop of a week or more.
+        # The calendar's channel repeats every week, so it cannot measure a hop of a week or more. With working days, a
+        # week has only as many steps as it has such days.
         if not self.has_calendar or self.hop / self.rate >= WEEK or 0 < len(self.working_days) <= self.hop:
+            # A step between working days is longer on average, such as 7 / 5 days, because it skips the days off.
             days_per_step = len(WEEKDAYS) / len(self.working_days or WEEKDAYS)
             return [at * self.hop / self.rate * days_per_step for at in range(len(x))]
         # `x[:, -1, -1]` is the calendar's channel at the end of each window: the hours since Monday began.
@@ -326,6 +334,7 @@ class Windows(InputSettings):
         label of its own, and only their horizons overlap.
         """
         if self.is_forecast:
+            # `ahead / hop` horizons overlap, but the count grows only with the root of that. This is a rule of thumb.
             return 1 + math.sqrt(self.ahead / self.hop) / 2
         return max(1, self.length / self.hop)
 
@@ -336,6 +345,8 @@ class Windows(InputSettings):
 
     def describe_encoding(self) -> dict[str, Any]:
         """Return the settings that decide which windows a log gives."""
+        # A change of any of these settings makes stored examples unusable. One of those in `describe_meaning` makes
+        # trained weights unusable, too.
         further = self.model_dump(mode="json", include={"hop", "max_gap", "missing", "slow_channels", "label_at"})
         return self.describe_meaning() | further
 
@@ -346,6 +357,7 @@ class Windows(InputSettings):
 
     def name_protected(self) -> str:
         """Return the noun for an example."""
+        # It names what an owner's epsilon per example protects.
         return "window"
 
     def explain_shared_data(self, *, by_owners: bool) -> str | None:  # noqa: ARG002 (owners count windows, too)
@@ -438,6 +450,7 @@ class Windows(InputSettings):
             and plain(self.time_column) != plain(old.time_column or ""),
             f"needs the rate of a log that is not at {self.rate:g} Hz": not self.time_column
             and (old.time_column or old.rate != self.rate),
+            # A log at the old rate would now have steps of more than `max_gap` samples, which are not filled.
             f"needs readings at most {self.max_gap / self.rate:g} s apart": self.rate > self.max_gap * old.rate,
             "needs times that are dates": self.needs_dates and not old.needs_dates,
             "no longer reads digits such as 20210101 as dates": old.has_short_dates and not self.has_short_dates,
@@ -449,6 +462,8 @@ class Windows(InputSettings):
         return [name for name in self.channels if plain(name) not in map(plain, old.channels)]
 
 
+# `InputKind` in `inputs/base.py` describes the fields. Logs are read from the same files as tables, so a new task is
+# one of logs only if the user gives one of the options in `chosen_by`.
 LOGS: Final = InputKind(
     settings=Windows,
     counted="rows",

@@ -1,6 +1,9 @@
 """Read a table's file of any length as a stream of tables, in constant memory.
 
 Predictions use this, because they read each row alone. An import needs the whole table, and calls `read_table`.
+
+A *piece* is a run of consecutive rows. A table's *notes* are pairs of a *remark*, such as that lines were skipped, and
+what it concerns, such as a list of rows. Either text may be a `Note`: a string with a code, which `find_note` checks.
 """
 
 from collections import Counter
@@ -17,10 +20,15 @@ from edgetrain.notes import find_note
 
 
 def read_pieces(path: Path, reading: Reading) -> Iterator[Table]:
-    """Yield a file's rows as tables, of which some may be empty. Rows of totals stay. Raises as `read_table` does."""
+    """Yield a file's rows as tables, of which some may be empty. Raises as `read_table` does.
+
+    Unlike `read_table`, it does not remove rows that are totals of other rows.
+    """
     layout = find_layout(path, reading)
+    # It collects the lines that are not rows. They become notes of the current piece, and are then forgotten.
     skipped = Skipped()
     for piece in read_rows(reading, layout, skipped):
+        # A `Spool` holds a table's cells. Each piece gets a new one, so that earlier pieces can be freed.
         table = join_pieces(path, reading, layout, [piece], skipped, Spool())
         skipped.clear()
         yield apply_renames(reading.apply(table), reading.rename_columns, reading.rename_values)
@@ -28,13 +36,15 @@ def read_pieces(path: Path, reading: Reading) -> Iterator[Table]:
 
 class PieceNotes:
     """Joins the notes of a table's pieces in constant memory.
-    A remark lists the rows of its first piece, and counts later ones.
+
+    A remark lists the rows of the first piece that has it, and only counts those of later pieces.
     """
 
     def __init__(self) -> None:
         #: By the kind of remark: the notes of the first piece that has it, and the rows of the others.
         self._first: dict[Hashable, list[tuple[str, str]]] = {}
         self._later = Counter[Hashable]()
+        #: What messages call a row of this file, such as "line".
         self._unit = ""
 
     def add(self, piece: Table) -> None:
@@ -63,7 +73,11 @@ class PieceNotes:
 
 
 def _find_kind(remark: str) -> Hashable:
-    """Return what the same remark has in common in all pieces. One on unknown categories quotes those of its piece."""
+    """Return a key that is equal for the same remark in all pieces.
+
+    That is usually its text. But a remark on unknown categories quotes those of its piece, so its key is its code and
+    its column.
+    """
     if note := find_note(remark, "unknown_categories"):
         return note.code, note.subject
     return remark

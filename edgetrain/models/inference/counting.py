@@ -3,6 +3,10 @@
 `quantities.py` reduces each example to a few numbers, such as the value of a column or the confidence of the answer.
 Here, `HistogramCounter` counts these numbers, and `Monitor` also compares them with the version's *reference*: the
 histograms of its test examples. `outliers.py` has the bounds for that comparison, which are called *fences*.
+
+Each such number is a `Quantity`. Its *subject* says what it describes: a column, another summary of the input, the
+answer, or its confidence. It is either a position among `categories`, or a number, which is counted in bins on a *grid*
+of a `centre` and a `scale`. A histogram's *steps* describe how the number changes from each example to the next.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -23,7 +27,8 @@ from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.outliers import Fence, Outliers, build_fence, build_log_fence, compute_ranges
 from edgetrain.models.inference.quantities import PIECE_NUMBERS, InputMeter, Quantity, measure_answers
 
-#: The bytes of JSON that are planned for a histogram's fields, for its bins, and for a category besides its name.
+#: The bytes of JSON that are planned for a histogram's fields, for its bins, and for a category in addition to its
+#: name.
 FIELD_BYTES = 90
 BINS_BYTES = 400
 CATEGORY_BYTES = 12
@@ -78,6 +83,7 @@ class HistogramCounter:
         # category.
         self._sizes = np.array([len(quantity.categories) for quantity in kept])
         self._centres = np.array([quantity.centre for quantity in kept])
+        # A quantity without a scale gets 1, so that `_find_cells` can divide by it.
         self._scales = np.array([quantity.scale or 1 for quantity in kept])
 
     def count(self, values: Array, series: Array | None = None) -> Counts:
@@ -122,16 +128,21 @@ class Monitor:
         self.meter = InputMeter(interface, columns)
         histograms = reference.counts.histograms if reference else ()
         ranges = compute_ranges(reference.counts) if reference else {}
+        # The input is counted on the reference's grids, so that the bins of both can be compared.
         self._grids = {(grid.subject, grid.name): grid for grid in histograms if grid.bins}
         self._inputs = self._apply_grids(self.meter.quantities)
         is_log = interface.takes == LOGS.takes
         build = build_log_fence if is_log else build_fence
-        # Magnitudes come last. A sensor's calibration shifts them too much for a comparison of histograms.
+        # A log's *magnitudes*, the overall size of each sensor's readings, get fences but no histograms: a sensor's
+        # calibration shifts them too much for a comparison. They are the last quantities, so leaving them out moves no
+        # other.
         self._counted = [one for one in self._inputs if not (is_log and one.name.startswith(MAGNITUDE_OF))]
         self._fences: list[Fence] = []
         for quantity in self._inputs:
             known_range = ranges.get(shorten_name(quantity.name))
-            # Nothing is known about a column that a reference lacks: the task's scale may be that of a sample.
+            # Without a reference, a fence follows from the task's mean and scale. A column that an existing reference
+            # lacks gets none, because the task's scale may come from a sample and not from the training data. `Fence()`
+            # lets every value pass.
             if quantity.has_range and (reference is None or known_range is not None):
                 self._fences.append(build(quantity.name, quantity.centre, quantity.scale, known_range))
             else:
@@ -139,7 +150,7 @@ class Monitor:
         # The first two fields of a fence are its `low` and its `high`.
         self._lows, self._highs = (np.array([fence[side] for fence in self._fences]) for side in (0, 1))
         self._may_be_flag = np.array([*map(_may_be_flag, self._inputs)], bool)
-        #: Whether any input can get a note.
+        #: Whether any input can be reported as an outlier. Only a fence with bounds has a `remark`.
         self.has_fences = any(fence.remark for fence in self._fences)
         self._counter: HistogramCounter | None = None
         # The last values of the previous call, from which the first step of the next is measured.
@@ -151,7 +162,10 @@ class Monitor:
         return self._counter.left_out if self._counter else ()
 
     def find_outliers(self, values: Array, name_row: Callable[[int], str]) -> tuple[Outliers, ...]:
-        """Return the columns or summaries with values far outside the training data."""
+        """Return the columns or summaries with values far outside the training data.
+
+        `name_row` returns what messages call an example. Each result names its first such example, and counts them all.
+        """
         is_far = (values < self._lows) | (values > self._highs)
         if not is_far.any():
             return ()
@@ -172,7 +186,9 @@ class Monitor:
         quantities, answered = measure_answers(answers)
         if self._counter is None:
             self._counter = HistogramCounter([*self._apply_grids(quantities), *self._counted])
-            if all(one.key != ("answer", "") for one in quantities):  # each label has its own histogram
+            # The answer without a name is one histogram of all classes. Without it, each label has its own, and
+            # `measure_answers` has dropped those beyond the limit.
+            if all(one.key != ("answer", "") for one in quantities):
                 self._counter.left_out += answers.labels[limits.MAX_COUNTED_LABELS :]
         # The counter ignores the columns of the magnitudes, which come last.
         rows = np.hstack([answered, values])
@@ -230,8 +246,8 @@ def _measure_steps(series: Array) -> list[dict[str, float]]:
 def _may_be_flag(quantity: Quantity) -> bool:
     """Return whether a column may have only zeros and ones, judged by its mean and standard deviation.
 
-    Such a column has the variance `mean * (1 - mean)`. Half the deviation is enough, because both figures may have
-    noise.
+    Such a column has the variance `mean * (1 - mean)`. Half of that standard deviation is enough, hence the factor 4,
+    because both figures may have noise.
     """
     mean = quantity.centre
     return 0 <= mean <= 1 and 4 * (quantity.scale or 0) ** 2 >= mean * (1 - mean)

@@ -3,6 +3,8 @@
 A trainer may define `read`, which turns a folder into any object with a length, such as a PyTorch data set. We never
 look into that object. `OwnData` takes the place of the array `x` throughout our code: it remembers how to read the
 object again, and which of its items are meant.
+
+A *trainer* is a user's own training code, in any framework.
 """
 
 import json
@@ -21,7 +23,10 @@ Numbers = npt.NDArray[np.int64]
 
 
 class Reader(NamedTuple):
-    """The client for which `read` is called. Only a simulation knows its `number`, from 0, `among` how many."""
+    """The client for which `read` is called.
+
+    Only in a simulation does it have a `number`, from 0, and `among`, the number of all clients.
+    """
 
     name: str
     number: int | None = None
@@ -29,7 +34,7 @@ class Reader(NamedTuple):
 
 
 class Reading(NamedTuple):
-    """The arguments of a call of `read`."""
+    """The arguments of a call of `read`. `split` is "train" or "test"."""
 
     folder: Path
     split: str
@@ -37,12 +42,17 @@ class Reading(NamedTuple):
 
 
 class Uncounted:
-    """A placeholder that `read` returns if the trainer counts its examples itself (`TrainerSpec.counts`)."""
+    """A placeholder that `read` returns if the trainer loads its data itself, as a Flower app does.
+
+    Its length of 1 only makes it non-empty. The real number of examples comes with the results of training and
+    evaluation (`TrainerSpec.counts`).
+    """
 
     def __len__(self) -> int:
         return 1
 
 
+# Instances are compared by identity, because comparing the array `numbers` would not give a single truth value.
 @dataclass(frozen=True, eq=False)
 class OwnData:
     """A reference to the object that a trainer's `read` returns, or to some of its items.
@@ -65,7 +75,7 @@ class OwnData:
     is_divisible: bool = False
     is_loader: bool = False
     numbers: Numbers | None = None
-    #: The round whose model is measured on them, if that is known.
+    #: For test examples: the round whose model is measured on them, if that is known (see `after_round`).
     round: int | None = None
 
     @classmethod
@@ -121,7 +131,10 @@ Inputs: TypeAlias = npt.NDArray[Any] | OwnData
 
 
 def after_round(x: Inputs, number: int) -> Inputs:
-    """Return test examples for the model of this round."""
+    """Return test examples that are marked with the round whose model is measured. Arrays are returned unchanged.
+
+    A trainer that counts its own examples gets this round in its `evaluate`.
+    """
     return replace(x, round=number) if isinstance(x, OwnData) else x
 
 
@@ -158,6 +171,7 @@ class Subset:
         return (self._dataset[int(number)] for number in self._indices)
 
     def __getattr__(self, name: str) -> Any:
+        # Attributes are not passed on to the whole object, because they would describe all of its items.
         raise AttributeError(_only_items(f"the attribute {name!r}"))
 
 

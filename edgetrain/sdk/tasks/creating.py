@@ -1,4 +1,9 @@
-"""Write the file of a new task without an import: from a sample, or from options alone."""
+"""Write the file of a new task without an import: from a sample, or from options alone.
+
+A *sample* is a small file or folder like the data of the *owners*, the devices and sites that will train. A *kind* of
+input is what a model takes, such as tables, logs or images, and a *format* is how files store it. Each kind has a
+module that makes a *proposal*: the source of the task's file, with the reasons for its choices.
+"""
 
 import os
 from dataclasses import replace
@@ -85,14 +90,17 @@ def new_task(
     if sample is not None:
         note(f"Generated {file} from the sample:")
     for reason in proposal.reasons:
-        note(reason if sample is None else type(reason)(f"- {reason}"))  # a `Detail` stays one
+        # A reason may be a `Detail`, a subclass of `str` that is shown only with --verbose, so its class is kept.
+        note(reason if sample is None else type(reason)(f"- {reason}"))
     if sample is not None:
         note(_describe_privacy(public=public))
+    # This warns if the file has the name of an installed module, which it would hide from scripts in its folder.
     note_hidden_module(file, note)
     return file
 
 
 def _describe_privacy(*, public: bool) -> str:
+    """Return the sentences that say who can read the values that the task has taken from its sample."""
     seen = "The sample stays here, but every device and site can read these values."
     if public:
         return (
@@ -114,6 +122,7 @@ def _choose_kind_without_sample(name: str | None, options: DataOptions, *, publi
     needing = ["public"] if public else [one for one in options.given() if one in NEEDING_SAMPLE]
     if needing:
         raise UsageError(f"{flag(needing[0])} is about a sample: expected --sample with a small file or folder, too")
+    # Without --input, the task takes tables, or logs if an option such as --window says so. Both are read from CSV.
     kind = choose_kind("csv", options.given()) if name is None else _get_named_kind(name)
     check_kind_options(options, kind, kind.formats[0].name)
     return kind
@@ -129,10 +138,13 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
         check_frame_options(options)
     else:
         folder = open_folder(from_home(sample))
+        # `formats` lists the most likely one first. If there is none, `format` raises the error that explains why.
         formats = folder.formats() or [folder.format()]
         if name is None and folder.has_images_or_tables():
             raise UsageError(f"{folder.path} has both tables and images: expected --input images or --input tables")
-        if name is not None:  # as in an import, the reader of the named kind finds the labels, or says what is wrong
+        # The named kind's format is accepted if it has any files, even if their labels were not recognised. As in an
+        # import, its reader then finds the labels, or says what is wrong.
+        if name is not None:
             named = _get_named_kind(name)
             has_files = any(path.suffix.lower() in named.endings for path in folder.files)
             if has_files or (named is IMAGES and folder.image_files):
@@ -144,7 +156,9 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
     if (format_name := next((one for one in formats if one in usable), None)) is None:
         expected = "files as a device or a site has them" if name is None else f"{kind.noun}, or another --input"
         raise UsageError(f"the sample has {contents}: expected {expected}")
-    if kind is ARRAYS:  # an import of arrays generates no task, and so lacks these options
+    # The check below allows only the options of an import. One of arrays generates no task, and so lacks these two,
+    # which a new task may have.
+    if kind is ARRAYS:
         options = replace(options, classes=None, learn=None)
     check_kind_options(options, kind, format_name)
     return kind, format_name

@@ -2,6 +2,9 @@
 
 There are two series: judgements of drift, which compare the counts that devices and endpoints share with the version's
 reference histograms, and evaluations on labelled examples.
+
+Each entry of a series is a *point*. Its source is one line of a chart: for drift its `place`, devices or the endpoint,
+and for an evaluation `tested_by`, which says who holds the test examples. The store lists points in the order of time.
 """
 
 from collections.abc import Callable, Sequence
@@ -29,6 +32,7 @@ def read_monitoring(store: MonitoringStore, manifest: Manifest) -> Monitoring:
     sentences = [f"{point.at[:10]}: {point.summary}" for point in latest]
     if not drift:
         sentences.append("No device or endpoint has shared a day's counts yet.")
+    # A version whose training data were not described has a placeholder as this file, which its size shows.
     has_reference = any(
         file.name == keys.REFERENCE_FILE and file.size > len(EMPTY_REFERENCE) for file in manifest.files
     )
@@ -37,6 +41,7 @@ def read_monitoring(store: MonitoringStore, manifest: Manifest) -> Monitoring:
     return Monitoring(
         has_reference=has_reference,
         summary=" ".join(sentences),
+        # Drift is ranked by the size of its change. Evaluations have no rank, so only an alarm makes one worse.
         drift=_thin_points(drift, lambda point: point.place, lambda point: measure_change(point.drift)),
         evaluations=_thin_points(evaluations, lambda point: point.tested_by, lambda _: 0),
     )

@@ -3,6 +3,11 @@
 These checks come before the task and its data are read, so they must not refuse what the task could still make valid:
 it may supply devices, or the size of a round. The `_assume_` functions fill in the most favourable case, only for the
 check. `check_run` in `run.py` checks again with the real values.
+
+A round has `clients_per_round` clients. `devices` of them are devices or browsers, and `functions` are the others. The
+input's `cohort` gives these two sizes, whereas `cohorts` lists each round's clients by name. `device_goal` is the
+number of devices' updates with which a round closes early. The *quorum* is the fewest accepted updates that a round
+needs. A field is in `model_fields_set` if the user has given it.
 """
 
 import json
@@ -64,8 +69,10 @@ def _assume_devices(given: RunInput) -> RunInput:
         return given
     devices = given.clients_per_round
     if "clients_per_round" not in given.model_fields_set:
+        # `fewest_seats` is the largest of `min_devices`, `device_goal` and `min_clients`.
         devices = max(devices, given.fewest_seats)
-    return given.with_devices(min(devices, limits.MAX_COHORT))  # a larger quorum is then refused by its own name
+    # The size is capped, so that an error names the setting that is too large and not this assumed size.
+    return given.with_devices(min(devices, limits.MAX_COHORT))
 
 
 def _assume_enough_clients(given: RunInput) -> RunInput:
@@ -89,8 +96,10 @@ def check_input(run_input: RunInput) -> None:
     if run_input.is_evaluation:
         check_evaluation_input(run_input)
     check_publish(run_input)
+    # This setting asks the devices of an earlier evaluation to measure again. An *evaluation* is a run of 0 rounds.
     if run_input.same_devices_as and (run_input.sites or not (run_input.is_evaluation and run_input.devices)):
         raise InvalidRunInput("same_devices_as: expected none, except in a run without rounds that measures on devices")
+    # This refuses settings that exclude each other. A `Draft` has what is known of a run, here only its input.
     check_combinations(Draft(run_input))
     _check_sizes(run_input)
     check_rounds(run_input)
@@ -133,6 +142,7 @@ def _check_sizes(given: RunInput) -> None:
         raise InvalidRunInput(f"min_devices: expected at most the devices that a round waits for ({waited_for})")
     if len(set(given.sites)) < len(given.sites):
         raise InvalidRunInput("sites: expected each site only once")
+    # `clients_per_round` defaults to this sum, so it can differ only if both it and `cohort` are given.
     if given.functions + given.devices != given.clients_per_round:
         raise InvalidRunInput("clients_per_round and cohort: expected one of them, and one client at least")
     if given.device_goal is not None and given.device_goal > given.devices:
@@ -147,6 +157,7 @@ def _check_sizes(given: RunInput) -> None:
         )
     if given.privacy is not None and given.privacy.device_rounds is not None and not given.devices:
         raise InvalidRunInput("privacy.device_rounds: expected none in a run without devices")
+    # `fewest_masked` is the smallest number of clients whose sum the mask keeper would reveal.
     if given.secure_aggregation and given.fewest_masked < MIN_MASKED:
         raise InvalidRunInput(
             f"min_clients is {given.fewest_masked}: expected {MIN_MASKED} or more with secure_aggregation, "
@@ -155,7 +166,10 @@ def _check_sizes(given: RunInput) -> None:
 
 
 def _check_population(given: RunInput) -> None:
-    """Check that SCAFFOLD can tell which share of all clients a round has."""
+    """Check that SCAFFOLD can compute which share of all clients a round has.
+
+    Imported clients and sites can be counted, but the number of all devices is unknown unless `population` gives it.
+    """
     population = given.strategy.population
     if population is not None and population < given.clients_per_round:
         raise InvalidRunInput(
@@ -185,6 +199,7 @@ def _check_robust_rule(run_input: RunInput) -> None:
     if strategy.name not in UPDATES_PER_BYZANTINE_CLIENT:
         return
     for updates in range(run_input.quorum, most + 1):
+        # `strategy.liars` is a share of the updates, and `liars` their number.
         liars = convert_share_to_count(strategy.liars or 0.0, updates)
         needed = UPDATES_PER_BYZANTINE_CLIENT[strategy.name] * liars + EXTRA_UPDATES
         if updates < needed:

@@ -1,6 +1,10 @@
 """Grow extremely randomised trees (Geurts et al. 2006) on one client's examples.
 
-All grow at once, so each level is one step.
+A personal model (`models/personal/forests.py`) adds them to the shared forest. Their leaves are 0, so they change no
+answer: they only divide the client's examples into groups. All trees grow at once, one level in each step of a loop.
+
+A `Forest` has the nodes of all trees in flat arrays, which `BY_NODE` names. From a node, an example goes to `left`, or
+to `left + 1` if its `feature` is above the `threshold`. A leaf has the threshold `MAX_FLOAT`, and leads to itself.
 """
 
 from dataclasses import replace
@@ -13,7 +17,7 @@ from edgetrain.federated.learners.trees.forest import BY_NODE, MAX_FLOAT, Forest
 
 TREES: Final = 12
 DEPTH: Final = 6
-#: The random splits among which a leaf takes the best.
+#: The number of random splits among which a leaf takes the best.
 TRIES: Final = 12
 
 
@@ -28,9 +32,11 @@ class _Splits(NamedTuple):
 def add_random_trees(forest: Forest, values: Float32, targets: Float64, rng: np.random.Generator) -> Forest:
     """Return the forest with further trees that separate the `targets` [examples, n], and whose leaves are 0.
 
-    `values` are the result of `encode_features`. Missing numbers go left, and categories are divided by their codes.
+    `values` [examples, features] are the result of `encode_features`. Missing numbers go left. A category is an integer
+    code, which is compared with a threshold like any number.
     """
     values = np.nan_to_num(values, nan=-MAX_FLOAT)
+    # A constant feature cannot split the examples, and a constant target gains nothing from a split.
     varying = np.flatnonzero(values.max(0) > values.min(0))
     targets = targets[:, np.ptp(targets, axis=0) > 0]
     if not len(varying) or not targets.size:
@@ -42,6 +48,7 @@ def add_random_trees(forest: Forest, values: Float32, targets: Float64, rng: np.
     tree, row = np.divmod(np.arange(TREES * len(values)), len(values))
     node = np.ones_like(row)
     for _ in range(DEPTH):
+        # `places` are the flat positions of this level's nodes in all heaps, and `leaf` is each pair's index in them.
         places, leaf = np.unique(tree * feature.shape[1] + node, return_inverse=True)
         splits = _choose_splits(values, targets, row, leaf, varying, rng)
         feature.flat[places[splits.leaf]] = splits.feature
@@ -61,7 +68,8 @@ def _choose_splits(
 ) -> _Splits:
     """Return the best of each leaf's random splits, if it reduces the squared error.
 
-    Each `row` has reached that `leaf`.
+    `row` and `leaf` have one entry for each pair of a tree and an example: the example's row in `values`, and the
+    leaf that it has reached. `varying` lists the features that may be chosen.
     """
     sizes = np.bincount(leaf)
     order = np.argsort(leaf, kind="stable")
@@ -70,6 +78,7 @@ def _choose_splits(
     feature = varying[rng.integers(len(varying), size=(len(sizes), TRIES))]
     # `feature` and `threshold` are [leaves, TRIES]. A threshold is midway between two random examples of the leaf.
     pairs = row[starts[:, None] + rng.integers(sizes[:, None], size=(2, len(sizes), TRIES))]
+    # Halving before adding avoids an overflow with two missing values, which are `-MAX_FLOAT`.
     threshold = (values[pairs, feature] / 2).sum(0)
     # `is_right` is [rows, TRIES], with the rows sorted by leaf, so that `reduceat` sums over each leaf.
     is_right = values.take(row[:, None] * values.shape[1] + feature.repeat(sizes, 0)) > threshold.repeat(sizes, 0)
@@ -103,4 +112,5 @@ def _append_heaps(forest: Forest, feature: Array, threshold: Float32) -> Forest:
     added["left"] = places[tree, np.where(is_split[exists], 2 * node, node)]
     tensors = {name: np.concatenate([getattr(forest, name), added[name]]) for name in BY_NODE}
     roots = np.concatenate([forest.roots, places[:, 1]])
+    # `linear` does not change. It is named because a type checker would otherwise match it with `**tensors`.
     return replace(forest, roots=roots, linear=forest.linear, **tensors)

@@ -1,4 +1,8 @@
-"""The result of a verification: verdicts, and the objects that differ from their records."""
+"""The result of a verification: verdicts, and the objects that differ from their records.
+
+A *verification* recomputes a run's rounds from its stored objects. Each round ends with a *record*, `closed.json`,
+which has the checksum of the previous one, so that the records form a chain.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,6 +20,8 @@ FindingCode = Literal["missing", "unreadable", "altered", "chain", "differs"]
 class Finding:
     """An invalid object. `byte` is the position of the first difference, counted from 0, if it is known."""
 
+    # `key` and `version_id` identify the object in S3. `round` is None for an object of the run as a whole, and
+    # `client` is set if the finding concerns one client.
     code: FindingCode
     key: str
     message: str
@@ -35,6 +41,7 @@ class RoundVerdict:
     purpose, so that it can no longer be recomputed.
     """
 
+    # `updates` is the number of the round's updates, and `closed_sha256` the checksum of its record.
     round: int
     updates: int
     recomputed: bool
