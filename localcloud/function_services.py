@@ -1,4 +1,9 @@
-"""Services for the executor: configurations of functions, credentials of their roles, and log streams."""
+"""Services for the executor: configurations of functions, credentials of their roles, and log streams.
+
+The *executor* (`functions/executor.py`) runs Lambda functions as processes, and knows the rest of the cloud only
+through these services. moto, the library that imitates AWS, stores the functions, logs and metrics. Its parts are
+imported inside functions, because each takes up to a second to load.
+"""
 
 import logging
 import threading
@@ -34,6 +39,7 @@ class CloudServices:
         self._service = service
         # Log group -> the role of the function that writes to it. `configuration` fills it for `put_log_events`.
         self._roles: dict[str, str] = {}
+        # The pairs of log group and stream that are known to exist.
         self._streams: set[tuple[str, str]] = set()
         self._lock = threading.Lock()
 
@@ -85,6 +91,7 @@ class CloudServices:
             revision=revision_of(record),
             reserved_concurrency=None if reserved is None else int(reserved),
             event_retries=_read_event_retries(record),
+            # This raises as Lambda does for a function that has been idle for weeks, which tests imitate with a tag.
             require_active=lambda: INACTIVE.require_active(record),
         )
 
@@ -93,6 +100,7 @@ class CloudServices:
 
     def _reader(self, package: Any) -> Callable[[], bytes]:
         """Return a function that reads the zip file of moto's function or layer version."""
+        # The bytes are taken now, so that a later update of the function's code does not change what is read.
         content = package.code_bytes
         return lambda: bytes(content)
 
@@ -116,6 +124,7 @@ class CloudServices:
         """
         role = self._roles.get(group)
         try:
+            # This names the role's session. In a group `/aws/lambda/NAME`, it is the function's name.
             name = group.rpartition("/")[2]
             writer = None if role is None else self._authoriser.role_of_service(role, self._service, name)
         except NotAuthorised as error:  # a stack deletes the role right after the last request of its custom resource
@@ -131,6 +140,7 @@ class CloudServices:
                 LOGGER.warning("%d log events are dropped, as on AWS: %s", len(events), error)
 
     def _put(self, logs: Any, group: str, stream: str, events: Sequence[tuple[int, str]]) -> None:
+        """Write the events in batches, and store the metrics that they have in CloudWatch's embedded metric format."""
         for start in range(0, len(events), MAX_EVENTS):
             batch = [
                 {"timestamp": timestamp, "message": text} for timestamp, text in events[start : start + MAX_EVENTS]
@@ -168,6 +178,7 @@ class CloudServices:
 
 
 def _create(create: Callable[..., Any], logs: Any, **names: str) -> None:
+    """Create a log group or stream, unless it exists."""
     try:
         create(**names)
     except logs.exceptions.ResourceAlreadyExistsException:

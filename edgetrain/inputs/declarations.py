@@ -3,6 +3,11 @@
 The functions take a task, its `task.json`, or a published model's interface. A task *declares* its kind with
 `input_kind`, with `columns`, or by being a detector. The kind of any other task is guessed from its input's shape and
 range.
+
+A *kind of input* (`InputKind`) is arrays, tables, images, logs or sound. It differs from `task.kind`, which says what a
+task learns, such as classification. A task's `input_kind` is an instance of the kind's *settings*, such as the length
+of a log's windows. It is stored as JSON in the dict `preprocessing`, as are the task's columns and the range of its
+input. A published model's `interface` describes its input for the callers of predictions.
 """
 
 import json
@@ -134,7 +139,11 @@ def find_served_kind(interface: ModelInterface) -> InputKind:
 
 
 def find_encoding_settings(task: TaskLike) -> InputSettings:
-    """Return a task's `input_kind`, or `Arrays` if its columns or its shape say all about its stored examples."""
+    """Return the settings by which a task's files are cut into examples.
+
+    Only the kinds with `has_recordings`, such as logs and sound, have any. Every other task gets the defaults of
+    `Arrays`, because its columns or its shape fully describe its stored examples.
+    """
     settings = find_settings(task)
     return ARRAYS.settings() if settings is None or not get_kind(settings.kind).has_recordings else settings
 

@@ -1,4 +1,8 @@
-"""Writes the JSON Schemas of the documents: `python -m edgetrain.sdk.schemas FOLDER`."""
+"""Writes the JSON Schemas of the documents: `python -m edgetrain.sdk.schemas FOLDER`.
+
+A *document* is a result of the Python API, which a command prints with `--json`. Each imported dict maps names to the
+classes of one topic's documents. `make generate` writes the schemas into docs/reference/.
+"""
 
 import json
 import sys
@@ -52,6 +56,7 @@ def format_schema(schema: dict[str, Any]) -> str:
 
 def main(folder: Path) -> None:
     """Write every schema into `folder`."""
+    # The files are written into a temporary folder, `staged`, and move into `folder` only if all have succeeded.
     with update_folder(folder) as update:
         write_files(update.staged, {name: format_schema(schema).encode() for name, schema in schemas().items()})
 

@@ -1,4 +1,9 @@
-"""Format stacks for the responses of CloudFormation's API."""
+"""Format stacks for the responses of CloudFormation's API.
+
+A stack's `wanted` has the template, parameters and tags that it was last deployed with. It is None for a stack that
+exists only for a change set that has not been executed. If one function serves several operations, it returns the
+fields of all of them.
+"""
 
 from typing import Any
 
@@ -58,7 +63,7 @@ def _event(event: Event) -> dict[str, Any]:
 
 
 def resource(of_stack: Stack, existing: Resource) -> dict[str, Any]:
-    """Format a resource, for all three operations that return one."""
+    """Format a resource for DescribeStackResource, DescribeStackResources and ListStackResources."""
     return {
         "StackId": of_stack.stack_id,
         "StackName": of_stack.name,
@@ -119,6 +124,7 @@ def _details(change: Change) -> list[dict[str, Any]]:
                 "Name": prop.name,
                 "RequiresRecreation": "Always" if prop.recreates else "Never",
             },
+            # A value is dynamic if it has a `Ref` or `Fn::GetAtt`, and so may change during the deployment.
             "Evaluation": "Dynamic" if prop.is_dynamic else "Static",
             "ChangeSource": "DirectModification",
         }
@@ -128,6 +134,7 @@ def _details(change: Change) -> list[dict[str, Any]]:
 
 
 def exports(exported: Exports) -> list[dict[str, str]]:
+    """Format the exported outputs of all stacks for ListExports."""
     return [{"ExportingStackId": owner.stack_id, "Name": name, "Value": value} for name, owner, value in exported.all()]
 
 

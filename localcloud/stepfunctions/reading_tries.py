@@ -1,4 +1,10 @@
-"""Read a state's `Retry` and `Catch`."""
+"""Read the `Retry` and `Catch` of a state in a Step Functions definition.
+
+`Fields` wraps one JSON object of the definition, and never raises. `wrong` and `required` record problems, so that all
+of them can be reported together, and `done` records one for each field that was not read. A reader such as `whole` (an
+integer) returns None if its field is missing or invalid. The results here are meaningful only if no problem was
+recorded.
+"""
 
 from localcloud import limits
 from localcloud.stepfunctions.definition import Catcher, Retrier
@@ -15,10 +21,12 @@ def read_retriers(fields: Fields) -> tuple[Retrier, ...]:
 def _retrier(fields: Fields, *, last: bool) -> Retrier:
     errors = _errors(fields, last=last)
     interval = fields.whole("IntervalSeconds", least=1)
+    # The upper bound is not a duration here. It is the one that integers without their own limit get, too.
     rate = fields.number("BackoffRate", least=1.0, most=float(limits.STATE_SECONDS))
     attempts = fields.whole("MaxAttempts")
     # AWS's maximum, which is 366 days.
     longest = fields.whole("MaxDelaySeconds", least=1, most=31_622_400)
+    # The interval is 1 second by default.
     if longest is not None and longest <= (interval or 1):
         fields.wrong("MaxDelaySeconds", "Expected more than IntervalSeconds")
     jitter = fields.raw("JitterStrategy", "NONE")
@@ -51,6 +59,7 @@ def _catcher(fields: Fields, *, last: bool) -> Catcher:
 
 
 def _errors(fields: Fields, *, last: bool) -> tuple[str, ...]:
+    """Return the names in `ErrorEquals`. `last` says whether this is the last entry of its `Retry` or `Catch`."""
     fields.required("ErrorEquals")
     names = fields.raw("ErrorEquals", [])
     if not isinstance(names, list) or not names or not all(isinstance(name, str) for name in names):

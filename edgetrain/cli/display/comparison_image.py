@@ -1,6 +1,8 @@
 """Plot the result of `edgetrain compare`: the score by epoch, and bars for time, data transfer and cost.
 
 The comparison trains one model in three *ways*: centrally, centrally with a larger batch, and federated.
+
+matplotlib is imported only when a figure is drawn, because that is slow.
 """
 
 from collections.abc import Callable, Sequence
@@ -23,6 +25,7 @@ STYLES: Final = {
 #: Width of the axis relative to the longest bar, with room for its label.
 BAR_ROOM: Final = 1.6
 BAR_NAMES: Final = {"central": "central", "large_batch": "large batch", "federated": "federated"}
+#: The names of the three bar charts in the figure's layout, in the order in which `_draw_bars` fills them.
 BARS: Final = ("seconds", "bytes", "dollars")
 #: Curves with more points than this are drawn without markers.
 MAX_MARKED: Final = 40
@@ -44,6 +47,7 @@ def draw_comparison(document: "ComparisonDocument", folder: Path) -> tuple[Path,
 
 
 def _draw_curves(axes: Any, document: "ComparisonDocument") -> None:
+    """Draw each way's test score over the epochs. A metric that is a fraction is shown in percent."""
     from edgetrain.contracts import metric_of
 
     is_share = metric_of(document.metric).is_share
@@ -51,6 +55,7 @@ def _draw_curves(axes: Any, document: "ComparisonDocument") -> None:
     for way in document.ways:
         colour, line, marker = STYLES[way.way]
         points = [(point.epochs, unit * point.score) for point in way.curve if point.score is not None]
+        # `times` is the factor by which the large batch exceeds the usual one.
         label = name_of(way, document.times)
         if way.score is not None:
             label += f": {scores.shown(document.metric, way.score)}"
@@ -59,6 +64,7 @@ def _draw_curves(axes: Any, document: "ComparisonDocument") -> None:
         marked = {"marker": marker, "markersize": 4} if len(points) <= MAX_MARKED else {}
         axes.plot(*zip(*points, strict=True), color=colour, linestyle=line, linewidth=2, label=label, **marked)
     if is_share:
+        # The margin keeps a curve at 100 % fully visible.
         axes.set_ylim(0, 102)
     axes.set_xlim(left=0)
     axes.set_xlabel("epochs over all clients' data")
@@ -81,6 +87,7 @@ def _draw_bars(rows: Sequence[Any], document: "ComparisonDocument") -> None:
             [BAR_NAMES[way.way] for way in ways], values, color=[STYLES[way.way][0] for way in ways], height=0.6
         )
         axes.bar_label(bars, [format(number, form) for number in values], padding=4)
+        # If all values are 0, the axis still needs a width.
         axes.set_xlim(0, max(values) * BAR_ROOM or 1)
         axes.set_title(title, fontsize=11, loc="left")
         axes.set_xticks([])

@@ -1,4 +1,8 @@
-"""Open a site's data: below a prefix of a bucket, or in a folder of a server."""
+"""Open a site's data: below a prefix of a bucket, or in a folder of a server.
+
+A *site* is an organisation that trains where its data are. Its *policy* has `rules` for each task, whose `data` is an
+S3 URL or a path. Either way, readers get a local folder.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -15,7 +19,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.failures import code_of, is_about_key, message_of
 
-#: Returns the folder with a task's files, and a hash over their versions.
+#: Takes a task's name and its rules. Returns the folder with its files, and a hash that changes when they do.
 OpenData = Callable[[str, TaskPolicy], tuple[Path, str]]
 
 
@@ -26,6 +30,7 @@ class Remedies(NamedTuple):
     key: str
 
 
+#: The remedies for a deployed site, whose function reads the data with its IAM role.
 FOR_THE_ROLE: Final = Remedies(
     bucket="expected an existing bucket in the site's region, whose policy does not deny the site's role",
     key=(
@@ -48,9 +53,13 @@ def explained(rules: TaskPolicy, remedies: Remedies) -> Iterator[None]:
 
 
 def in_buckets(bucket_of: Callable[[str], ObjectStore], copies: Path, remedies: Remedies = FOR_THE_ROLE) -> OpenData:
-    """Return a function that keeps a copy of each task's objects below the folder `copies`."""
+    """Return a function that keeps a copy of each task's objects below the folder `copies`.
+
+    `bucket_of` opens a bucket by its name. Each call copies only what has changed, and deletes what is gone.
+    """
 
     def open_data(task: str, rules: TaskPolicy) -> tuple[Path, str]:
+        # `in_s3` is None if `data` is not an S3 URL. This function is meant only for policies whose data are in S3.
         bucket, prefix = rules.in_s3 or ("", "")
         with explained(rules, remedies):
             return copies / task, mirror(bucket_of(bucket), prefix, copies / task)
@@ -71,7 +80,10 @@ def in_folders(beside: Path) -> OpenData:
 
 
 def as_placed(sentence: str, opened: Mapping[Path, TaskPolicy]) -> str:
-    """Replace the opened folders in a sentence by the places that the policy names."""
+    """Replace the opened folders in a message by the places that the policy names.
+
+    The site's owner knows the data by those, and not by the folder of a copy. `opened` has the rules of each folder.
+    """
     for folder, rules in opened.items():
         sentence = sentence.replace(str(folder), (rules.data or "").rstrip("/"))
     return sentence

@@ -3,6 +3,9 @@
 The *calendar* says what one step of the series is: a fixed time, some days, a working day, or some months. A *running
 total* is a reading that only rises until it is reset, as that of an electricity meter does. Both become settings of the
 task (ADR 81).
+
+A *log* is a table of readings in time, and its *clock* is the column of times. A *survey* looks only at the first few
+logs. A rate is in samples per second, so a step takes `1 / rate` seconds.
 """
 
 from collections import Counter
@@ -25,20 +28,24 @@ from edgetrain.inputs.tables.dates import START
 
 #: Logs with shorter steps, in seconds, follow no calendar. A day may have 23 hours.
 MIN_STEP: Final = 0.9 * DAY
-#: A step is whole if it is within this fraction of a day or a month. This share of the steps has to be.
+#: A step is *whole* if it is within this many days or months of a whole number of them.
 TOLERANCE: Final = 0.15
+#: More than this share of the steps has to be whole.
 MIN_WHOLE: Final = 0.8
-#: The shortest step with this share is the usual one. Longer ones skip absent rows.
+#: The *usual* step is the shortest one that makes up this share of all steps. Longer ones skip absent rows.
 MIN_USUAL: Final = 0.2
-#: A day off has at most this share of the rows of the fullest weekday, which has at least so many.
+#: A weekday is a day off if it has at most this share of the rows of the fullest weekday.
 MAX_ON_DAYS_OFF: Final = 0.05
+#: Days off are recognised only if the fullest weekday has at least this many rows.
 MIN_WEEKS: Final = 4
-#: A running total rises at least so often, and at most this share of its changes are small corrections.
+#: A running total rises at least this often, and at least this often for each reset.
 MIN_RISES: Final = 20
+#: Its other falls are *corrections*. Their number is at most this share of that of its rises.
 MAX_CORRECTIONS: Final = 0.005
 #: A fall below this share of the reading before it is a reset.
 RESET: Final = 0.5
-#: A counter with more resets has a season if most of its windows include one. A model then learns when it falls.
+#: A reading with more resets is not treated as a running total if half of its windows or more would include one. Its
+#: resets are then a regular pattern, which a model can learn.
 FEW_RESETS: Final = 3
 
 
@@ -59,6 +66,7 @@ def survey_calendar(logs: Logs, clock: Clock, *, is_rate_given: bool) -> Calenda
     )
     times = []
     for log in read_first_logs(logs):
+        # The `Counter` receives the numbers of irregular rows, which a survey does not report.
         local = RowParser(reading, Counter()).read_local_times(log)
         has_reading = ~log.numbers(log.place(label, "the column to forecast")).gaps
         times.append(np.unique(local[has_reading & ~np.isnan(local)]))
@@ -85,6 +93,7 @@ def recognise_calendar(logs: Sequence[Array]) -> Calendar | None:
     weekdays = (np.concatenate(logs) // DAY + START.weekday()).astype(np.int64) % len(WEEKDAYS)
     counts = np.bincount(weekdays, minlength=len(WEEKDAYS))
     working_days = np.flatnonzero(counts > MAX_ON_DAYS_OFF * counts.max()).tolist()
+    # Steps of a week or more skip weekdays anyway, and rows on a single weekday are a weekly series.
     if days < len(WEEKDAYS) and 1 < len(working_days) < len(WEEKDAYS) and counts.max() >= MIN_WEEKS:
         return Calendar(1 / DAY, "days", tuple(working_days))
     return Calendar(1 / (days * DAY), "days")
@@ -98,7 +107,7 @@ def _measure_steps(logs: Sequence[Array], unit: StepUnit) -> Array:
 
 
 def _measure_share(logs: Sequence[Array], unit: StepUnit, size: int) -> float:
-    """Return the share of the steps that have so many days or months."""
+    """Return the share of the steps that are `size` days or months long."""
     return float((np.abs(_measure_steps(logs, unit) - size) < TOLERANCE).mean())
 
 
@@ -116,8 +125,10 @@ def survey_total(logs: Logs, settings: Windows) -> bool:
     """Return whether the column that is forecast is a running total in the first logs."""
     series = []
     for log in read_first_logs(logs):
+        # The second result has the positions of the usable rows, in the order of time.
         rows = RowParser(settings, Counter()).order_whole(log)[1]
         place = log.place(settings.channels[0], "the column to forecast")
+        # With `alone=False`, the column's other cells may show which decimal mark a cell has.
         readings = read_channel(log, place, settings.decimal, alone=False)[rows]
         series.append(readings[~np.isnan(readings)])
     return is_running_total(series, settings.length)
@@ -125,7 +136,9 @@ def survey_total(logs: Logs, settings: Windows) -> bool:
 
 def is_running_total(series: Sequence[Array], length: int) -> bool:
     """Return whether readings rise and hardly ever fall, except when they are reset. A window has this `length`."""
-    series = [one[~DipFinder(RESET).mark(one)] for one in series]  # a meter's glitches are no resets
+    # After a deep fall, low readings are dropped until later ones confirm a reset. So a meter's glitch, such as a
+    # single zero, does not count as one.
+    series = [one[~DipFinder(RESET).mark(one)] for one in series]
     # `earlier` and `later` are the pairs of consecutive readings within each series.
     earlier = np.concatenate([np.empty(0), *(one[:-1] for one in series)])
     later = np.concatenate([np.empty(0), *(one[1:] for one in series)])

@@ -2,6 +2,10 @@
 
 A trainer is a user's own training code, for example in PyTorch. The graph that it exports may have any of the output
 formats in `models/detection/output_formats.py`, which are all read into the same candidate boxes.
+
+The formats are named after their libraries. "ultralytics" has raw candidates, of which several may cover one object, so
+that they `need_suppression`, or else final detections. "torchvision" has final detections, and "transformers" has
+logits and a box for each of a fixed number of *queries*.
 """
 
 from pathlib import Path
@@ -25,7 +29,10 @@ from edgetrain.models.inference.onnx_model import OnnxModel
 
 
 class OnnxDetector(OnnxModel):
-    """A graph that returns boxes, with the methods of `Detector`. Not thread-safe."""
+    """A graph that returns boxes. Not thread-safe.
+
+    It has `detect`, `labels` and `min_score` as `Detector` does, which runs LiteRT models, but no `spec`.
+    """
 
     def __init__(
         self,
@@ -51,6 +58,7 @@ class OnnxDetector(OnnxModel):
                 "as by output_names=[...]"
             )
         self._format = box_format
+        # The shape of one image as the graph gets it: [height, width, channels].
         self._size = shape
         self.labels = labels
         self.min_score = min_score
@@ -92,6 +100,7 @@ class OnnxDetector(OnnxModel):
 
         If the graph outputs final detections, this is only the best score, because their order varies.
         """
+        # This also checks the outputs, which is its only purpose for a transformer.
         candidates = self.find_candidates(example)
         # The queries of a transformer have no fixed order, so its logits are sorted. Raw candidates are in the order of
         # their anchors, and are compared as they are.

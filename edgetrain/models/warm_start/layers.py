@@ -3,6 +3,10 @@
 The spec's *plan* lists the model's operators as steps. A step's `sources` are the results that it reads: 0 is the
 model's input, and n is the result of the n-th step. Steps before the first trained layer often only select, scale or
 shift the input. Their combined effect is called a *scaling*, and `trace_inputs` computes it.
+
+A *warm start* carries the weights of an old version over to a new model, which may have other inputs or outputs. The
+modules next to this one use these layers to adapt the weights. Every result of a plan has the shape [height, width,
+channels], so a vector is [1, 1, n].
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -44,11 +48,16 @@ class Layer:
 
 def get_layer(spec: TaskSpec, step: PlanStep) -> Layer:
     """Return the layer of one of a plan's `LINEAR` steps."""
+    # `step.weights` has the positions of the kernel and of any bias among the task's weights.
     return Layer(*(spec.weights[at].name for at in step.weights))
 
 
 def make_scaling(shape: Sequence[int], scale: Array | float = 1.0, offset: Array | float = 0.0) -> Array:
-    """Return the scaling of an example whose numbers keep their places."""
+    """Return the scaling of an example of this `shape` whose numbers keep their places.
+
+    `scale` and `offset` are single numbers, or have one entry for each number of the flattened example.
+    """
+    # The shape gets leading axes of 1, up to three axes.
     image = (1, 1, 1, *shape)[-3:]
     return np.stack(np.broadcast_arrays(np.arange(np.prod(shape)), scale, offset), -1).reshape(-1, *image[1:], 3)
 
@@ -90,7 +99,8 @@ def trace_outputs(spec: TaskSpec) -> tuple[PlanStep, Array, Array]:
 def find_axes(old: TaskSpec, new: TaskSpec, sizes: tuple[int, int], keras_axis: int) -> list[tuple[str, int]]:
     """Return each weight and axis that has these two `sizes` in the two models.
 
-    Of Keras's kernels, only `keras_axis` counts.
+    `sizes` has the old size and the new one. In a Keras model, only `keras_axis` counts: -2 for a kernel's inputs, or
+    -1 for its outputs. A user's own trainer may lay out its weights in any way, so all of their axes count.
     """
     shapes = {tensor.name: tensor.shape for tensor in new.weights}
     return [
@@ -102,7 +112,7 @@ def find_axes(old: TaskSpec, new: TaskSpec, sizes: tuple[int, int], keras_axis: 
 
 
 def resize(shapes: Shapes, name: str, axis: int, size: int) -> None:
-    """Record that a change gives an axis of a weight this size."""
+    """Set the size of one axis of a weight in `shapes`, the shapes that the weights will have after their changes."""
     shape = [*shapes[name]]
     shape[axis] = size
     shapes[name] = tuple(shape)
@@ -110,8 +120,10 @@ def resize(shapes: Shapes, name: str, axis: int, size: int) -> None:
 
 def _pass_through(spec: TaskSpec, step: PlanStep, read: Sequence[Array]) -> Array | None:
     """Return the scaling that a step makes of those that it reads, or None if it computes something else."""
+    # A concatenation joins the channels. It is a scaling only if all of its sources are.
     if step.operator == "concatenate" and len(read) == len(step.sources):
         return np.concatenate(read, 2)
+    # A crop that reaches beyond its source is filled with zeros, which come from no input, so it is not a scaling.
     if step.operator == "crop" and step.shape is not None and min(step.start) >= 0:
         part = read[0][tuple(slice(at, at + size) for at, size in zip(step.start, step.shape, strict=True))]
         return part if part.shape[:-1] == step.shape else None
@@ -135,5 +147,6 @@ def _read_scaling(spec: TaskSpec, step: PlanStep) -> tuple[Array, Array] | None:
         return None
     if (other := spec.plan[step.sources[1] - 1]).operator != "constant":
         return None
+    # A constant has all of its values, or a single one that stands for all.
     values = np.reshape(other.values, other.shape if other.shape and len(other.values) > 1 else -1)
     return (np.ones(1), values) if step.operator == "add" else (values, np.zeros(1))

@@ -1,4 +1,8 @@
-"""`edgetrain.encode`: turn raw input into what a model's files take."""
+"""`edgetrain.encode`: turn raw input into what a model's files take.
+
+`open_predictor` returns the loaded model, followed by its folder and version, which are not needed here.
+`word_for_python` makes the messages of errors name Python's keywords instead of a command's options.
+"""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
@@ -65,12 +69,16 @@ def encode_columns(
 
 
 def _find_columns(predictor: Predictor) -> Columns | None:
+    """Return the columns of a model that takes a table's rows, or None. One with a `detector.json` has no `spec`."""
     return None if predictor.spec is None else find_input_columns(predictor.spec)
 
 
 def _encode(predictor: Predictor, data: Any) -> npt.NDArray[np.float32]:
+    """Return the examples [n, ...] of an input. `data` is the input, or `DataOptions` with it and its options."""
     columns = _find_columns(predictor)
-    if columns is not None and predictor.form is None and is_named(data):  # a Keras model that was given DataFrames
+    # A Keras model that was trained on DataFrames has columns, but no `form` with which its encoder could read a table.
+    # So a DataFrame or a dict (`is_named`) is encoded directly by the columns.
+    if columns is not None and predictor.form is None and is_named(data):
         # `alone` reads each row as it would be without the others, as a prediction does.
         return columns.encode(convert_to_table(f"the {type(data).__name__}", data), alone=True)
     encoder = predictor.encoder

@@ -1,6 +1,10 @@
 """Write a staged model's `model.onnx`, in one of two forms.
 
 It has either one `input` of encoded numbers, as the model's other files do, or an input for each column of a table.
+
+A model is *staged* while an export collects its files in a folder. `frozen` is the content of its `model.tflite`, which
+`predict` runs, and against which the graph's answers are checked. The exporters are imported only when they are needed,
+because they need optional packages.
 """
 
 from edgetrain import keys
@@ -30,6 +34,7 @@ def write_onnx(model: StagedModel, *, by_column: bool | None) -> None:
     # first written with one `input`. For columns, that graph is then read again and extended.
     if not spec.is_standalone:
         network = model.load_network()
+        # This hides TensorFlow's output on standard error, and restores the user's global random generators.
         with quiet(), random_state_kept():
             from edgetrain.tasks.export.onnx_files import write_onnx_file
 
@@ -44,6 +49,7 @@ def write_onnx(model: StagedModel, *, by_column: bool | None) -> None:
     if columns is None:
         body = export_trees(spec, model.weights, frozen)
     else:
+        # The third argument is the weights of a standalone model, or else the graph that was written above.
         body = export_by_column(spec, columns, model.weights if spec.is_standalone else path.read_bytes(), frozen)
     write_files(model.folder, {keys.ONNX_FILE: body})
 

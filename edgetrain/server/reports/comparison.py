@@ -1,4 +1,9 @@
-"""Compare several runs in one HTML file: their curves in one chart, and the differences between them."""
+"""Compare several runs in one HTML file: their curves in one chart, and the differences between them.
+
+`RunFacts` has all that was read about a run. For a private run, *redaction* removes whatever could reveal something
+about a single client, and the report shows `PRIVATE` in place of such figures. The argument `numbers` of `table` has
+the positions of the columns with numbers, and is unrelated to the module `numbers`.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Final
@@ -63,7 +68,7 @@ def _curves(runs: Sequence[RunFacts]) -> Markup:
             *(numbers.metric(name, round_.metrics.get(name), round_.metrics_deviation) for name in metrics),
         ]
         for run in runs
-        # A long run is thinned out to between 50 and 100 rows.
+        # A run of 100 rounds or more is thinned out to between 50 and 75 rows.
         for round_ in run.rounds[:: max(1, len(run.rounds) // 50)]
     ]
     return section(
@@ -86,8 +91,8 @@ def _points(run: RunFacts, name: str) -> list[Point]:
 def _by_examples(run: RunFacts, name: str) -> list[Point]:
     """Return the points of a metric over the passes through all examples, which measure work better than rounds.
 
-    A round counts its clients' examples once for each epoch, or once if it trains by `steps`. There are no points if
-    the numbers of examples are private or unknown.
+    A round counts its clients' examples once for each epoch, or once if it trains by `steps` or takes a single
+    step on all examples (`full_batch`). There are no points if the numbers of examples are private or unknown.
     """
     if run.is_private or not run.data.clients or not run.data.is_counted:
         return []
@@ -151,8 +156,8 @@ def _differences(runs: Sequence[RunFacts]) -> Markup:
 
 def _costs(runs: Sequence[RunFacts]) -> Markup:
     costs = [cost_of(run) for run in runs]
-    # Runs need not have the same lines. A line names its architecture, and is repeated in a run that was resumed with
-    # other memory.
+    # A *line* is one item of a run's estimate, and runs need not have the same ones: that of a function names its
+    # processor architecture. A run that was resumed with other memory has it twice, so equal lines are added.
     items = dict.fromkeys(line.what for cost in costs for line in cost.lines)
     rows: list[list[object]] = []
     for item in items:
@@ -161,6 +166,8 @@ def _costs(runs: Sequence[RunFacts]) -> Markup:
             dollars = sum(line.dollars for line in cost.lines if line.what == item)
             row.append(PRIVATE if run.is_private else numbers.dollars(dollars))
         rows.append(row)
+    # A private run's total can be shown, because it is estimated from the redacted rounds, in which every drawn client
+    # seems to have sent an update.
     rows.append([element("strong", "total"), *(element("strong", numbers.dollars(cost.dollars)) for cost in costs)])
     columns = ["item", *(run.run_id for run in runs)]
     return section(

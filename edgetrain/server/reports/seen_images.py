@@ -1,4 +1,4 @@
-"""Build the section of a detector's worst images, with their true and detected objects.
+"""Build the section of an HTML report that shows a detector's worst images, with their true and detected objects.
 
 The images are embedded in the page.
 """
@@ -14,10 +14,10 @@ from edgetrain.server.reports import numbers
 from edgetrain.server.reports.markup import Markup, element
 from edgetrain.server.reports.sections import section
 
-#: An example as a PNG, or as texts by the names of its columns.
+#: An example that a report shows: a PNG, or a table's row as texts by the names of its columns.
 ShownInput = bytes | Mapping[str, str]
 TITLE: Final = "Detections"
-#: Size of a drawing, for images of any size.
+#: The width and height of a drawing in SVG units. Every image is stretched to this square.
 SIDE: Final = 288
 #: A caption with more objects than this counts them by class.
 MAX_NAMED: Final = 4
@@ -67,6 +67,7 @@ def _key(kind: str, text: str) -> Markup:
 
 
 def _figure(image: SeenPicture, part: ShownPart, file: bytes, labels: Sequence[str]) -> Markup:
+    """Draw an image with its boxes. The caption counts the missed objects and wrong boxes, if they are known."""
     truths = _names_of(labels, image.truths, scores=False)
     detected = _names_of(labels, image.found, scores=True)
     drawing = element(
@@ -106,5 +107,5 @@ def _names_of(labels: Sequence[str], rows: Sequence[Sequence[float]], *, scores:
 
 
 def select_images(inputs: Mapping[int, ShownInput]) -> dict[int, bytes]:
-    """Return those inputs that are PNGs."""
+    """Return those of a report's examples, by row, that are PNGs. The result serves as the `files` of `seen`."""
     return {row: shown for row, shown in inputs.items() if isinstance(shown, bytes)}

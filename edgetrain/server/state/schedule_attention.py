@@ -1,4 +1,9 @@
-"""Show a task's schedules under *Needs attention* for as long as a pause or their last results call for it."""
+"""Show a task's schedules under *Needs attention* for as long as a pause or their last results call for it.
+
+*Needs attention* is the list of problems that operators are shown, and each of its entries is an `Attention`. A
+*schedule* retrains or evaluates a task regularly, and an *attempt* is one such occasion. A *finding* is one reason for
+attention. A task has at most one schedule of each name in `SUBJECTS`.
+"""
 
 from collections.abc import Iterator
 from typing import Final
@@ -8,8 +13,9 @@ from edgetrain.contracts.schedules import TaskSchedule
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.schedules import ScheduleStore
 
-#: The outcomes that need attention.
+#: The outcomes of an attempt that need attention, each with its words.
 PROBLEMS: Final = {"failed": "has failed", "budget_spent": "has spent its budget", "needs_person": "needs a person"}
+#: A schedule's name -> the subject of a sentence about it.
 SUBJECTS: Final = {
     "retrain": "The schedule",
     "evaluate": "The schedule that measures",
@@ -26,6 +32,7 @@ def update_attention(schedules: ScheduleStore, monitoring: MonitoringStore, chan
     rows = [changed, *(one for one in schedules.schedules(changed.task) if one.name != changed.name)]
     findings = [finding for one in rows if not one.is_removed for finding in _list_findings(one)]
     if not findings:
+        # None is the version: entries about schedules belong to no version.
         monitoring.clear_attention(changed.task, "schedule", None)
         return
     findings.sort(key=lambda one: (one.since, one.summary), reverse=True)
@@ -46,6 +53,8 @@ def _list_findings(schedule: TaskSchedule) -> Iterator[Attention]:
             since=since,
             is_alarming=True,
             summary=summary,
+            # The fleet's watcher alarms for each cause that it has not seen, so this text must stay the same while the
+            # finding lasts.
             causes=(f"{schedule.name} since {since}",),
         )
 

@@ -2,6 +2,12 @@
 
 `from_flower` returns the functions that a trainer's file has to define. Edgetrain learns from the signature of `train`
 which settings it uses, so the wrappers get made-up signatures (`_sign`). Flower itself is never imported here.
+
+A *trainer* is a user's own training code, with the functions `initial_weights`, `train` and `evaluate`. Its weights are
+a dict of arrays by name. Flower's are often a list, whose positions `numbered` turns into names. `like` checks that
+returned weights have the given names and shapes. *Settings* are the values that Edgetrain passes by keyword, such as
+`epochs` or `round` (`PARAMETERS`). A `Config` turns them into Flower's config: its `parameters` are the settings that
+it needs, and `values` returns its entries. `Misused` reports a mistake in the user's code.
 """
 
 import inspect
@@ -85,6 +91,7 @@ def from_flower(
 
     def initial_weights() -> Any:
         first = initial()
+        # Flower's class is recognised by its name, so that Flower need not be imported.
         if type(first).__name__ == "ArrayRecord":
             return {name: array.numpy() for name, array in first.items()}
         return numbered(first) if isinstance(first, list | tuple) else first
@@ -105,7 +112,9 @@ def _of_app(
         if len(reply.arrays) != 1:
             raise Misused(f"the ClientApp's train replies with {len(reply.arrays)} ArrayRecords: expected one")
         (arrays,) = reply.arrays
-        if list(arrays) == list(numbered(list(weights.values()))):  # the app has a list, and `initial` their names
+        # An app that works with a list replies with the names "0", "1" and so on. They are replaced by the weights' own
+        # names, in order.
+        if list(arrays) == list(numbered(list(weights.values()))):
             arrays = dict(zip(weights, arrays.values(), strict=True))
         return like("the ClientApp's train", arrays, weights), _report(reply.metrics) | {EXAMPLES: reply.examples}
 
@@ -122,7 +131,11 @@ def _of_app(
 
 
 def _reader(*, evaluates: bool) -> Function:
-    """Return the `read` for an app, which has its own test set."""
+    """Return the trainer's `read` for an app.
+
+    The app loads its data itself, so `read` returns only a `Node`, which identifies the client and its folder. If the
+    app does not evaluate, it returns None for the test set.
+    """
 
     def read(folder: Path, split: str, client: str, client_number: int | None, client_count: int | None) -> Node | None:
         return Node(folder, client, client_number, client_count) if evaluates or split == "train" else None
@@ -142,6 +155,7 @@ def _of_numpy_client(
 
     def train(weights: dict[str, Array], *data: Any, **settings: Any) -> Any:
         fit = _unwrapped(client(*data, **{name: settings[name] for name in of_client})).fit
+        # The empty dict is the run configuration, which only a `ClientApp` has.
         returned = fit(list(weights.values()), of_train.values(settings, {}))
         arrays, count, report = _three("fit", fit, returned, "parameters")
         if not isinstance(arrays, Sequence) or len(arrays) != len(weights):
@@ -154,9 +168,11 @@ def _of_numpy_client(
         try:
             return like("fit", dict(zip(weights, arrays, strict=True)), weights), _report(report)
         except Misused as error:
+            # The error is raised again with `fit` as the function at fault, so that its message names the user's line.
             raise Misused(str(error), fit) from error
 
     def evaluate(weights: dict[str, Array], *data: Any, **settings: Any) -> dict[str, Any]:
+        # An evaluation passes no settings to `client`, so its parameters keep their defaults.
         measure = _unwrapped(client(*data)).evaluate
         returned = measure(list(weights.values()), of_evaluate.values(settings, {}))
         loss, _, report = _three("evaluate", measure, returned, "loss")
@@ -169,7 +185,10 @@ def _of_numpy_client(
 
 
 def _sign(function: Function, wrapped: Function, first: Sequence[Parameter], settings: Mapping[str, Parameter]) -> None:
-    """Give a function these parameters. Messages about it name the line of the `wrapped` one."""
+    """Give a function the parameters `first`, followed by the `settings` as keywords.
+
+    Messages about it name the line of the `wrapped` function.
+    """
     for name, parameter in settings.items():
         if parameter.default is Parameter.empty:
             raise Misused(f"the parameter {name} needs a default, which an evaluation uses")
@@ -181,7 +200,8 @@ def _sign(function: Function, wrapped: Function, first: Sequence[Parameter], set
 def _report(metrics: Values) -> dict[str, Any]:
     """Return the metrics of a training, with its loss under that name."""
     loss = next(({"loss": metrics[name]} for name in LOSSES if name in metrics), {})
-    # These two names have a meaning in a trainer's report, so a client's metrics must not set them.
+    # In a trainer's report, these two names declare its number of examples and its steps of DP-SGD, so a client's
+    # metrics must not set them.
     return {name: value for name, value in metrics.items() if name not in (EXAMPLES, DP_SGD)} | loss
 
 

@@ -1,6 +1,7 @@
 """Erase the single examples that the results of runs and central trainings quote.
 
-These results do not record which client an example came from, so all of their examples are removed.
+A result may show test examples, such as the worst images or rows. Erasing a client's data has to remove these too.
+The results do not record which client an example came from, so all of their examples are removed.
 """
 
 from collections.abc import Callable
@@ -21,11 +22,15 @@ Record = TypeVar("Record", bound=Contract)
 def erase_run_results(runs: ObjectStore, run_id: str) -> None:
     """Remove the single examples from each `quality.json` and `reference.json` of a run.
 
-    One that was extended has several.
+    A run that was extended by further rounds has these files more than once.
     """
+    # The pattern also matches the beginning of the key of a copy that `_rewrite_record` has left. `match[0]` is then
+    # the record's own key, so an interrupted rewrite is finished even if the record is missing.
     matches = map(keys.ROUND_RESULT.match, runs.keys(keys.rounds_prefix(run_id)))
     for key in sorted({match[0] for match in matches if match}):
         if key.endswith(keys.REFERENCE_FILE):
+            # A reference has histograms of the test examples. Earlier releases also stored each column's smallest and
+            # largest value, which belong to single examples. `renew_ranges` computes the ranges from the histograms.
             _rewrite_record(runs, key, Reference, renew_ranges)
         else:
             _rewrite_record(runs, key, RunQuality, drop_examples)
@@ -34,7 +39,7 @@ def erase_run_results(runs: ObjectStore, run_id: str) -> None:
 def erase_training_results(federation: Federation, training_id: str) -> int:
     """Remove the single examples from `scored.json`, and delete the stored report and the job's output.
 
-    Returns the number deleted.
+    Returns the number of deleted keys.
     """
     _rewrite_record(federation.runs, keys.training_file(training_id, keys.SCORED_FILE), ScoredModel, drop_examples)
     reports = delete_prefix(federation.runs, keys.training_file(training_id, keys.TRAINING_REPORT_FILE))

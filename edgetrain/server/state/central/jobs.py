@@ -18,7 +18,8 @@ NO_JOB: Final = frozenset({"ValidationException", "ResourceNotFound"})
 class JobUsage:
     """A job's use of resources.
 
-    The seconds are None while it runs. On spot instances, fewer seconds are billed than the training has taken.
+    `seconds` and `billed_seconds` are for one of its `instances`, and are None while it runs. On spot instances, fewer
+    seconds are billed than the training has taken.
     """
 
     instance_type: str
@@ -44,6 +45,7 @@ class SageMakerJobs:
     def usage(self, name: str) -> JobUsage | None:
         """See `Jobs`."""
         try:
+            # `translated` turns throttling and outages into `TransientError`, and lets the codes in `NO_JOB` pass.
             with translated(f"training job {name}"):
                 description = self._client.describe_training_job(TrainingJobName=name)
         except ClientError as error:

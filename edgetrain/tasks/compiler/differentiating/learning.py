@@ -1,4 +1,8 @@
-"""Compute the loss of a traced model's output and its derivative, for any loss."""
+"""Compute the loss of a traced model's output and its derivative, for any loss.
+
+These functions build part of a TensorFlow graph with fixed shapes, so a short batch is filled with *padding*, which a
+*mask* marks. An example has one label, or one for each of its *steps*, such as time steps or pixels.
+"""
 
 import tensorflow as tf
 
@@ -27,18 +31,20 @@ def loss_and_derivative(
         answer: The model's output [batch, ...].
         y: The labels.
         mask: 1 for each example of the batch, and 0 for padding.
-        learning_rate: The factor by which the derivative is multiplied.
+        learning_rate: The factor by which the derivative is multiplied. The weights' gradients then include it, which
+            takes fewer products than multiplying each of them.
         factors: The weights of the labels [batch, *steps], with 0 for padding, if the task is weighted.
 
     Returns:
         The output reshaped into the rows that the loss takes, the masked mean of the loss, and the derivative with
-            respect to these rows.
+            respect to these rows. The caller continues the backward pass from the rows.
     """
     # With weights, each label gets a row, and its weight takes the place of the mask. `share` corrects the divisor.
     if factors is not None and name in FAST_LOSSES:
         rows = tf.reshape(answer, [factors.shape.num_elements(), -1])
         weights = tf.reshape(factors, [-1])
-        # A fast loss divides by the sum of its mask, and Keras by the number of labels.
+        # A fast loss divides by the sum of its mask, which here is that of the weights. Keras divides by the number of
+        # labels, which is that of the examples times their steps.
         labels = tf.maximum(tf.reduce_sum(mask), 1.0) * (weights.shape[0] // mask.shape[0])
         share = tf.maximum(tf.reduce_sum(weights), 1.0) / labels
         loss, derivative = FAST_LOSSES[name](rows, y, weights, learning_rate * share)
@@ -46,7 +52,8 @@ def loss_and_derivative(
     if name in DETECTOR_LOSSES:
         batch, height, width, channels = answer.shape
         image = ImageShape(height, width, channels, batch)
-        # The detectors' losses take the layout [height, width * batch, channels].
+        # The detectors' losses take the layout [height, width * batch, channels]. The block that converts to it has no
+        # weights, hence the empty list.
         rows = RowsBlock(image).forward(answer, [])
         return rows, *CentreLoss(image, name)(rows, y, mask, learning_rate)
     batch = answer.shape[0]
@@ -66,7 +73,11 @@ def loss_and_derivative(
 
 
 def mean_of(measure: KerasLoss, labels: Tensor, answer: Tensor, mask: Tensor, factors: Tensor | None = None) -> Tensor:
-    """Return the masked mean of a value for each example, with the weights `factors` for its labels."""
+    """Return the mean of a loss or a metric over a batch's examples, without its padding.
+
+    `factors` [batch, *steps] are the weights of the labels. `measure.each` returns a value for each example, or for
+    each step if it gets the shape of the steps.
+    """
     values = measure.each(
         _filled(labels, mask), _filled(answer, mask), () if factors is None else tuple(factors.shape[1:])
     )
