@@ -37,6 +37,7 @@ def start_coco(folder: Path, *, report_end: bool) -> None:
             stderr=output,
             # The process is detached from the terminal, so that it can outlive `edgetrain up --detach`.
             start_new_session=True,
+            # The model is downloaded from Hugging Face, whose progress bars would fill the log.
             env=os.environ | {"HF_HUB_DISABLE_PROGRESS_BARS": "1"},
         )
     console.note(f"The detector coco is being added in the background. Its progress and errors are in {log}")
@@ -51,6 +52,7 @@ def start_coco(folder: Path, *, report_end: bool) -> None:
 
 def main(folder: Path) -> int:
     """Add the detector, and print the outcome. Return exit code 0 if it is live."""
+    # This import and those in `_add_detector` are needed only in the separate process, and not by `start_coco`.
     from edgetrain.deployment import process
 
     running = process.status(folder)
@@ -59,6 +61,7 @@ def main(folder: Path) -> int:
         return 1
 
     def end_with_cloud() -> None:
+        # The status has the cloud's process id and start time, so a cloud that was restarted counts as stopped, too.
         while process.status(folder) == running:
             time.sleep(CHECK_SECONDS)
         _log(STOPPED)

@@ -8,7 +8,10 @@ from pathlib import Path
 
 
 def cache_folder(name: str) -> Path:
-    """Return `edgetrain/NAME` in the user's cache folder. It may not exist, and may not be writable."""
+    """Return `edgetrain/NAME` in the user's cache folder. It may not exist, and may not be writable.
+
+    A user without a home folder gets a private folder in the temporary directory, which is created here.
+    """
     base = os.environ.get("XDG_CACHE_HOME")
     if not base:
         try:
@@ -48,9 +51,11 @@ def _is_writable(folder: Path) -> bool:
 
 
 def _temporary_folder(name: str) -> Path:
-    """Return a private folder in the temporary directory. It must belong to this user and be writable by no other."""
+    """Return a private folder in the temporary directory. Raise `PermissionError` if it is not private."""
     own = Path(tempfile.gettempdir(), f"edgetrain-{os.getuid()}")
     own.mkdir(mode=0o700, exist_ok=True)
+    # Another user could have created this name first. So it has to be a real folder and no link, belong to this user,
+    # and give no permission to anyone else.
     status = own.lstat()
     if not stat.S_ISDIR(status.st_mode) or status.st_uid != os.getuid() or stat.S_IMODE(status.st_mode) & 0o077:
         raise PermissionError(f"{own} is not this user's own")

@@ -1,4 +1,8 @@
-"""Validate authorizers as API Gateway does."""
+"""Validate authorizers as API Gateway does.
+
+The rules are those of a Lambda authorizer (`REQUEST`) of an HTTP API. Unlike API Gateway, they refuse payload format
+1.0, and accept any settings of a JWT authorizer.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -7,11 +11,12 @@ from localcloud import limits
 from localcloud.http_api.catalogue import INVOCATIONS
 from localcloud.http_api.lambda_authorizers import SOURCE
 
+#: The only format of a Lambda authorizer's event and response that the embedded cloud implements.
 PAYLOAD: Final = "2.0"
 
 
 def authorizer_problem(settings: Mapping[str, Any]) -> str | None:
-    """Return the reason why API Gateway rejects these settings of an authorizer, or None."""
+    """Return why an authorizer's settings are rejected, or None. They have the names of API Gateway's JSON requests."""
     kind = settings.get("authorizerType")
     if kind == "JWT":
         return None
@@ -30,6 +35,10 @@ def authorizer_problem(settings: Mapping[str, Any]) -> str | None:
 
 
 def _sources_problem(sources: list[str], seconds: int) -> str | None:
+    """Return what is wrong with the identity sources, or with the `seconds` for which answers are cached, or None.
+
+    The sources are the parts of a request that identify its caller. They are the key of that cache.
+    """
     for source in sources:
         if not SOURCE.fullmatch(source):
             return (

@@ -1,4 +1,8 @@
-"""Conditional requests: evaluate `If-Match` and similar headers of reads and writes."""
+"""Conditional requests: evaluate `If-Match` and similar headers of reads and writes.
+
+The objects here are moto's, of which only `etag` and `last_modified` are read. `Request.header` returns an empty string
+for a missing header.
+"""
 
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
@@ -28,7 +32,7 @@ def check_write(request: Request, current: Any) -> None:
 
 
 def is_not_modified(request: Request, version: Any) -> bool:
-    """Return whether a read is answered with 304.
+    """Return whether a read of this `version` of an object is answered with 304 Not Modified.
 
     Raises:
         S3Error: PreconditionFailed.
@@ -48,7 +52,10 @@ def is_not_modified(request: Request, version: Any) -> bool:
 
 
 def _lists_etag(header: str, etag: str) -> bool:
-    """Return whether a list of ETags, quoted or not, contains this one or is `*`."""
+    """Return whether a list of ETags, quoted or not, contains this one or is `*`.
+
+    The prefix `W/` of a weak ETag is ignored.
+    """
     listed = {part.strip().removeprefix("W/").strip('"') for part in header.split(",")}
     return "*" in listed or etag.strip('"') in listed
 

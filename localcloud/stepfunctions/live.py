@@ -1,4 +1,10 @@
-"""Track running executions: their tasks, callers that wait for them, and how to stop them."""
+"""Track running executions: their tasks, callers that wait for them, and how to stop them.
+
+A `Run` is an execution in memory, and to *play* it is to run its states in an asyncio task. A `Machine` is a parsed
+definition, whose `flow` is its top-level sequence of states. A `Lane` writes a flow's events and remembers its
+position. The `Journal` keeps executions in SQLite, and collects changes until `flush`. A *map run* is one run of a
+Distributed Map state, whose items are executions too.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -26,6 +32,7 @@ class Live:
         self._loop = loop
         self._journal = journal
         self._ended = ended
+        # Both dictionaries are keyed by the execution's ARN. `_waiting` has the futures that `ended` has returned.
         self._running: dict[str, tuple[Run, asyncio.Task[None]]] = {}
         self._waiting: dict[str, list[asyncio.Future[ExecutionRow]]] = {}
 
@@ -52,12 +59,14 @@ class Live:
             self.play(run, run.lane(), program)
 
     async def _play(self, run: Run, lane: Lane, flow: Flow, timeout: int | None) -> None:
+        """Run the states in a further task, and end the execution as timed out after any `timeout`, in seconds."""
         around = run.around
         playing = self._loop.create_task(execute(run, flow, lane))
         try:
             # The state machine's TimeoutSeconds counts from the start or the last redrive, also across restarts.
             since = run.row.redriven or run.row.started
             left = None if timeout is None else max(since + timeout - around.clock(), 0)
+            # This returns when the task is done or the seconds have passed, and does not cancel the task.
             await around.wait(playing, left)
             if not playing.done():
                 # The end is recorded before the task is cancelled, which would otherwise record ABORTED.
@@ -68,6 +77,7 @@ class Live:
             await asyncio.gather(playing, return_exceptions=True)
 
     def _over(self, arn: str) -> None:
+        """Forget an execution whose task has finished, and pass its row to the callback and to all who wait for it."""
         del self._running[arn]
         self._journal.flush()
         row = self._journal.execution(arn)
@@ -101,7 +111,7 @@ class Live:
         return future
 
     def abort(self, arn: str) -> None:
-        """Stop an execution, if it is running. After the journal is frozen, this has no effect."""
+        """Stop an execution, if it is running. After `halt`, the journal no longer records that."""
         self.stop(arn, None, None)
 
     # --- ending
@@ -119,11 +129,12 @@ class Live:
 
     async def halt(self) -> None:
         """Cancel all tasks without recording an end, so that the next engine continues the executions."""
+        # A frozen journal ignores all changes, including the ABORTED that a cancelled task records.
         self._journal.freeze()
         for _, task in self._running.values():
             task.cancel()
         await self.settle()
 
     async def settle(self) -> None:
-        """Wait for the cancelled tasks."""
+        """Wait until all tasks have finished. It is meant for the time after `halt`, which has cancelled them."""
         await asyncio.gather(*(task for _, task in self._running.values()), return_exceptions=True)

@@ -17,7 +17,8 @@ from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
 from edgetrain.server.api.routes.base import SMALL_MB
 
-#: The authoriser is not a route.
+#: The function's name, from which its handler's folder follows. The other functions of the API are named in the table
+#: of routes, but the authoriser serves no route.
 AUTHORISER: Final = "AuthoriseDevice"
 
 
@@ -30,7 +31,16 @@ def create_device_authoriser(
     publisher: kms.IKey,
     lambdas: Path,
 ) -> LeastPrivilegeFunction:
-    """Return the function that API Gateway calls to check each token."""
+    """Return the Lambda authoriser that API Gateway calls to check a device's token.
+
+    Args:
+        scope: The parent construct.
+        target: The Python runtime and the processor architecture.
+        layers: Its Lambda layers, which have to include the one for verifying signatures.
+        storage: Has the state table, of which the function may read only the rows of enrolled devices.
+        publisher: The KMS key that signs models for devices. Only its id is used.
+        lambdas: The folder that contains the handlers' code.
+    """
     return LeastPrivilegeFunction(
         scope,
         f"{AUTHORISER}Function",
@@ -45,5 +55,6 @@ def create_device_authoriser(
         memory_mb=SMALL_MB,
         timeout=Duration.seconds(limits.API_FUNCTION_SECONDS),
         lambdas=lambdas,
+        # Idle devices call it, too, and an X-Ray trace costs more than such a call.
         is_traced=False,
     )

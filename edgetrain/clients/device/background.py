@@ -26,7 +26,9 @@ Sleep = Callable[[float], None]
 
 class Background:
     """Calls `train` in a thread while the context is active, and again after a failure.
-    `train` must pause with the function it gets.
+
+    `train` must pause with the function that it gets, which ends the pause when the context ends. An asynchronous
+    interrupt would not wake it from `time.sleep`.
     """
 
     def __init__(
@@ -40,7 +42,8 @@ class Background:
     ) -> None:
         """`say` receives the failures, and `pause` is the seconds after each.
 
-        The thread is one of `threads`, with this `name`.
+        The thread is one of `threads`, with this `name`. That object remembers the first error that ends one of its
+        threads, and its `check` raises that error in the caller's thread.
         """
         self._name = name
         self._train = train
@@ -65,11 +68,12 @@ class Background:
         The thread cannot just be left running, because Python may abort at its exit if a thread is still in LiteRT.
         """
         self._is_ending = True
-        if self._thread.is_alive():  # another thread may have got a dead one's number
+        if self._thread.is_alive():  # the id of a dead thread may belong to another one by now
             thread = ctypes.c_ulong(self._thread.ident or 0)
             ctypes.pythonapi.PyThreadState_SetAsyncExc(thread, ctypes.py_object(KeyboardInterrupt))
         self._stopped.set()
         self._thread.join(STOP_SECONDS)
+        # Report a thread that has died, unless that would hide the error that ends the context.
         if error is None:
             self._threads.check()
 
@@ -79,8 +83,10 @@ class Background:
             if sys.platform == "linux":  # elsewhere, it would apply to all threads
                 os.nice(NICENESS)
             self._train_to_the_end()
-            self._stopped.wait()  # the interrupt has to arrive in this block
+            # The thread stays until the context ends, so that the interrupt of `__exit__` arrives within this `try`.
+            self._stopped.wait()
         except KeyboardInterrupt:  # a device may leave at any time: the round continues without it
+            # An interrupt that is not from `__exit__` is a failure, which `WatchedThreads` has to see.
             if not self._is_ending:
                 raise
 
@@ -90,6 +96,7 @@ class Background:
         while True:
             try:
                 return self._train(self._sleep)
+            # Another thread of the device has died. A retry cannot repair that: the process has to end and restart.
             except ThreadDied:
                 raise
             except (Exception, SystemExit) as error:  # the operator's code may call `sys.exit`

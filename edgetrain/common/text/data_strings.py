@@ -3,6 +3,10 @@
 A file that a task's code names, such as `"weights.keras"`, is stored with the task. But classes, categories and names
 of columns are strings too, and they come from tables. A cell such as `"secrets.json"` must not cause a file of that
 name to be uploaded. So `python_sources.py` considers only the strings that `list_possible_paths` returns.
+
+Nothing is executed. `StaticValues` follows variables and imports through the syntax: its `follow` yields what a name
+refers to, and its `resolve` the constants that an expression may be. `AnyItem(x)` stands for any item that a loop over
+`x` gets, and `Imported` for an imported name.
 """
 
 import ast
@@ -44,7 +48,8 @@ def list_possible_paths(modules: Mapping[str, ParsedModule]) -> dict[str, set[st
 def _list_declarations(values: StaticValues, main: ast.Module, nodes: list[ast.AST]) -> Iterator[ast.AST]:
     """Yield the expressions by which a task describes its data."""
     classes = [node for node in nodes if isinstance(node, ast.ClassDef) and node.bases]
-    # A task that is a class does not take its module's variables, so the author may use their names for other things.
+    # A task is either a module's variables or a class. It counts as a class if one with a base class sets `labels`, and
+    # the task's file sets no `model`. The module's variables then mean nothing to Edgetrain, so they are not searched.
     is_class = any(values.list_assigned(one, "labels") for one in classes) and not values.list_assigned(main, "model")
     for scope in classes if is_class else [main, *classes]:
         yield from values.list_assigned(scope, LABEL_COLUMN)
@@ -56,11 +61,13 @@ def _list_declarations(values: StaticValues, main: ast.Module, nodes: list[ast.A
         if any(map(_is_description, values.follow(call.func))):
             yield from call.args
             yield from (keyword.value for keyword in call.keywords)
-        # Keras and scikit-learn take a list of words there. Keras takes a single string for a path.
+        # The argument `vocabulary` of Keras and scikit-learn is a list of words. Only its items are data, because Keras
+        # takes a single string as the path of a file.
         yield from (AnyItem(keyword.value) for keyword in call.keywords if keyword.arg == "vocabulary")
 
 
 def _is_description(function: ast.AST) -> bool:
+    """Return whether a called name was imported from Edgetrain, and is one of `DESCRIPTIONS`."""
     if not isinstance(function, Imported):
         return False
     return function.name.startswith("edgetrain.") and function.name.rpartition(".")[2] in DESCRIPTIONS
@@ -75,7 +82,7 @@ def _find_strings(values: StaticValues, expressions: Iterable[ast.AST]) -> Itera
 
 
 def _list_other_data(node: ast.AST, declared: set[str]) -> list[ast.expr | None]:
-    """Return a node's parts that cannot be opened where they are, or that repeat a list of `declared` data."""
+    """Return a node's parts that are data because of their position, or that repeat a list of `declared` strings."""
     match node:
         # A docstring, a key in brackets, or the pattern of a `case`.
         case ast.Expr(part) | ast.Subscript(slice=part) | ast.MatchValue(part):
@@ -83,6 +90,8 @@ def _list_other_data(node: ast.AST, declared: set[str]) -> list[ast.expr | None]
         # Both sides of a comparison, and the items in `x in ("a", "b")`.
         case ast.Compare(left, _, others):
             return [left, *others, *(item for other in others for item in getattr(other, "elts", ()))]
+        # Two or more items that are all declared as data repeat such a list. A single one still counts as a possible
+        # path. For a dict, `items` are the keys, with None for `**other`.
         case ast.List(items) | ast.Tuple(items) | ast.Set(items) | ast.Dict(items) if len(items) > 1:
             if all(isinstance(item, ast.Constant) and item.value in declared for item in items):
                 return [*items]

@@ -5,6 +5,9 @@ take most of the time. So they run once for each example. If a model has none, t
 
 *Rounded* features are multiples of `FEATURE_STEP`, and are stored in one byte each. Processes on one machine can also
 share features through a folder (`saved_features.py`).
+
+The *inputs of a step* are what the trained layers get: features, or else examples. `spec.seen` describes them for one
+example. *Views* are randomly altered copies of images, which differ each time and so cannot be cached.
 """
 
 import hashlib
@@ -39,7 +42,7 @@ from edgetrain.models.runtime.saved_features import SavedFeatures
 Rows = npt.NDArray[np.int64]
 #: Returns the input of a step for rows of n examples. Row n + i is image i, flipped horizontally.
 Seen = Callable[[Rows], Array]
-#: Replaces the most that a cache of features takes on disk.
+#: The environment variable that sets the largest size of a cache of features, in GiB.
 SIZE_VARIABLE: Final = "EDGETRAIN_FEATURES_GIB"
 
 logger = logging.getLogger(__name__)
@@ -53,7 +56,14 @@ class SharedCache(NamedTuple):
 
 
 class _Examples(NamedTuple):
-    """Examples, the key of each row, the same keys as a set, and the rows that may still fill a batch."""
+    """The examples of one call of `Features.of`.
+
+    Attributes:
+        x: The examples [n, ...].
+        keys: The key in the cache of each row, including those of flipped images.
+        needed: The same keys as a set. Their features are not replaced by others of this call.
+        spare: The rows whose features may still be computed ahead, to fill a batch that has room.
+    """
 
     x: Array
     keys: Sequence[bytes]
@@ -91,10 +101,11 @@ class Features:
         self._spec = spec
         self._shared = shared
         self._row_bytes = spec.feature_bytes
+        # The number of examples whose features fit into the cache.
         self._capacity = 0 if spec.features is None else min(_read_limit(most_bytes), _room()) // self._row_bytes
         #: An example's hash -> the place of its features, in rows of the file; the oldest first.
         self._places = OrderedDict[bytes, int]()
-        #: Hashes of examples whose features were computed and are not kept.
+        #: Hashes of examples whose features were computed and are not kept. Computing one again causes a note.
         self._lost = set[bytes]()
         #: Each note, and whether it is new.
         self._notes: dict[str, bool] = {}
@@ -128,7 +139,9 @@ class Features:
         if self._spec.features is None:
             if mirrored:
                 return partial(images_of, x)
-            # `take` is three times as fast for a batch, but would copy all of any other array first.
+            # For a batch, `take` is three times as fast as indexing. But it would first copy the whole of an array that
+            # is not contiguous and aligned.
+            # `x` may also be an array-like object that reads its rows on demand.
             is_plain = isinstance(x, np.ndarray) and x.flags.c_contiguous and x.flags.aligned
             return partial(x.take, axis=0) if is_plain else x.__getitem__
         # A row's key is the hash of its type and bytes. With `mirrored`, the keys of the flipped images follow.
@@ -165,6 +178,7 @@ class Features:
         shared = self._shared
         if shared is None or not (spec.has_rounded_features or self._row_bytes <= limits.SAVED_EXAMPLE_BYTES):
             return None
+        # Other features are identified by the program's file. `probe` is one example of fixed pseudo-random bytes.
         identity = shared.program
         if spec.has_rounded_features:
             probe = np.frombuffer(hashlib.shake_128(b"probe").digest(spec.x.size), np.uint8).reshape(1, *spec.x.shape)
@@ -172,11 +186,12 @@ class Features:
         return SavedFeatures.open(shared.folder, identity, _read_limit(limits.SAVED_FEATURES_BYTES))
 
     def _open(self) -> None:
+        """Begin an empty file, which stays in memory up to `limits.KEPT_FEATURES_BYTES` and then moves to the disk."""
         self._file = tempfile.SpooledTemporaryFile(limits.KEPT_FEATURES_BYTES)  # noqa: SIM115 (closed with this object)
         self._close = weakref.finalize(self, self._file.close)
 
     def _touch(self, key: bytes) -> bool:
-        """Mark an example's features as in use, and return whether they are kept."""
+        """Mark an example's features as recently used, and return whether this cache or the shared one has them."""
         if key in self._places:
             self._places.move_to_end(key)
             return True
@@ -184,7 +199,7 @@ class Features:
 
     def _read(self, examples: _Examples, rows: Rows) -> Float32:
         """Return the features of some rows: from the cache if they are there, and otherwise newly computed."""
-        features = aligned_zeros((len(rows), self._spec.seen.size), np.float32)  # TensorFlow would copy other arrays
+        features = aligned_zeros((len(rows), self._spec.seen.size), np.float32)  # an unaligned input would be copied
         missing: dict[bytes, list[int]] = {}  # a key -> its numbers among `rows`
         for number, row in enumerate(rows.tolist()):
             if (body := self._find(examples.keys[row], examples.needed)) is None:
@@ -230,6 +245,7 @@ class Features:
         batch = [*rows, *islice(others, max(0, self.at_once - len(rows)))]
         computed = self._computed(x, np.array(batch))
         for row, body in zip(batch, map(self._encode, computed), strict=True):
+            # Features go into the shared cache if it takes them, and otherwise into this one.
             if self._saved is None or not self._saved.write(keys[row], body):
                 self._store(keys[row], body, needed)
         return computed[: len(rows)]
@@ -239,6 +255,7 @@ class Features:
         if not self._spec.has_rounded_features:
             return features.astype("<f4", copy=False).tobytes()
         levels = features / np.float32(FEATURE_STEP)
+        # NaN and values beyond a byte are cast without a warning, because the comparison below refuses them.
         with np.errstate(invalid="ignore"):
             stored = levels.astype(np.int8)
         if (is_wrong := stored != levels).any():
@@ -286,6 +303,8 @@ class Features:
         """Return the features of rows."""
         if self.guard is not None:
             self.guard()
+        # The signature takes batches of exactly this size. The last one is padded with zeros, whose results are cut
+        # off.
         size = self._spec.features_batch
         parts = (images_of(x, rows[begin : begin + size]) for begin in range(0, len(rows), size))
         results = self._interpreters.map(

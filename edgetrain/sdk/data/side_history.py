@@ -5,6 +5,13 @@ tested on what it has trained on. Where that cannot be avoided or proved, the da
 
 The record is only a summary of the stored data sets, each of which is read once. A deleted data set leaves its sides
 behind (`stored_sides.py`). If the record is lost, the next import makes it again.
+
+The store `data` is DataBucket, and the *record* is one file there for each task (`keys.known_sides`). A `DataIndex`
+describes one stored data set, and its `source` is a dict with the settings of its import. The entry `hold_out` there
+has the fields of `ImportHoldOut`, as `wanted` has for a new import: `share` is the fraction that is tested, `together`
+is above 0 only if the user has chosen no test set, `last` tests the latest rows, and `by` is missing if the sides were
+drawn by position, and not by content. *Input settings* decide how examples are cut from files, such as the length of a
+window. A *caveat* is a sentence that is repeated with the results on a data set's test set.
 """
 
 import io
@@ -38,8 +45,9 @@ from edgetrain.storage.base import ObjectStore, find_record, read_record
 
 #: The entry of a data set's source with the id that it would have in a task without a history.
 FIRST_ID: Final = "first_id"
-#: The entry that says that its files have kept the sides that they had with other input settings.
+#: The entry of a source that says that the import has found the sides that its files had with other input settings.
 TRACED: Final = "traced_sides"
+#: The following texts are caveats, except `KEPT`, which is a note for an import that has kept earlier sides.
 UNREADABLE: Final = (
     "An earlier data set of this task can no longer be read, so versions that were trained on it may know test "
     "examples: compare versions on new files, with `edgetrain evaluate --data`."
@@ -68,8 +76,10 @@ RESTORED: Final = (
 
 
 class _Use(NamedTuple):
-    """A version, a run or a training, by the key of its record.
-    `dataset_id` is None unless it trains on data of the task.
+    """A version, a run or a training, by the key of its record. Uses sort by their time.
+
+    `dataset_id` is None unless it trains on data of the task. `spec_key` is the key of its `task.json` in ModelsBucket,
+    and None for a central training.
     """
 
     created_at: str
@@ -99,7 +109,7 @@ class SideHistory:
     ) -> KnownSides:
         """Return the sides for an import with the `wanted` hold-out.
 
-        They move only if the user asks for another share.
+        They move only if the share of the test set changes. `current` is the task's present data set, if it has one.
         """
         known = self.known
         latest = find_dataset(data, task, self.datasets[-1]) if self.datasets else None
@@ -108,22 +118,27 @@ class SideHistory:
             # `together` is set only for the default share. Sides move if there was no test set, if the user names
             # another share, or if the default follows a larger share than it would ever choose.
             if not had or not (wanted["together"] or _has_settings(latest, wanted, "share", "together")):
+                # `test_row_clients` means that whole clients were the test set, which counts as a share of 0.
                 known = known.with_share(0 if latest.test_row_clients else had, wanted["share"])
             elif wanted["together"] and latest.source.get("hold_out", wanted)["share"] > MAX_OF_A_CLIENT:
                 known = known.with_share(had, ImportHoldOut(**wanted).choose_share(count_examples(latest)))
         if (
+            # No model has used the current data set yet, but an import with the same settings keeps its sides, too, if
+            # drawing again would not repeat them: they came from this history (`FIRST_ID`), or were drawn by position.
+            # The history's own sides take precedence in the merge.
             current is not None
             and current.dataset_id not in self.datasets
             and "by" in wanted
             and _has_settings(current, wanted, "share", "seed", "last")
             and (FIRST_ID in current.source or "by" not in current.source["hold_out"])
-        ):  # nothing has trained on it yet, but the rule alone would not repeat its sides
+        ):
             known = (find_sides(data, current, known, is_trained=False) or NOTHING_KNOWN).merge(known)
         return known
 
     def allows(self, data: ObjectStore, index: DataIndex | None) -> bool:
         """Return whether a data set exists, and can be used again because no model has trained on what it holds out."""
-        # Only test examples are checked below, so a data set with validation examples must have been in use already.
+        # A retired data set has lost files to an erasure or a deletion. Only test examples are checked below, so a data
+        # set with validation examples must have been in use already.
         if (
             index is None
             or index.is_retired
@@ -136,7 +151,8 @@ class SideHistory:
     def describe_overlap(self, data: ObjectStore, index: DataIndex, *, is_excluded: bool = False) -> list[str]:
         """Return the caveats about a data set's test examples on which models of other data sets have trained.
 
-        `is_excluded`: its import has kept them out of the test set, so nothing is said if they cannot be counted.
+        `is_excluded` means that its import has kept all trained examples out of the test set. There is then no caveat
+        for an overlap that cannot be counted.
         """
         # Forecasts are tested on the latest period, so their overlap follows from the periods, and not from keys.
         if FORECASTS in index.source:
@@ -156,6 +172,7 @@ class SideHistory:
     ) -> list[Mapping[str, Any]]:
         """Return the input settings besides these with which a model has trained; with `clients`, on one of them."""
         others: list[Mapping[str, Any]] = []
+        # A task without input settings has no others. `dict.fromkeys` drops repeated ids, and keeps the order.
         for dataset_id in dict.fromkeys(self.datasets) if settings else ():
             earlier = find_dataset(data, task, dataset_id)
             if earlier is None or earlier.encoding is None or earlier.encoding.input_settings in (settings, *others):
@@ -184,7 +201,10 @@ class SideHistory:
         return bool(self.list_other_settings(data, index.task, settings, {one.client for one in index.client_tests}))
 
     def _tests_erased_client(self, data: ObjectStore, index: DataIndex) -> bool:
-        """Return whether a data set tests on a client that was erased from one with another test set."""
+        """Return whether a data set tests on a client that was erased from one with another test set.
+
+        An erasure also forgets that client's sides, so only equal checksums of its test examples rule out an overlap.
+        """
         tested = {one.client: one.sha256 for one in index.client_tests}
         for dataset_id in set(self.datasets) if tested else ():
             if (earlier := find_record(data, keys.dataset_index(index.task, dataset_id), DataIndex)) is not None:
@@ -194,6 +214,7 @@ class SideHistory:
         return False
 
     def _describe_trained(self, data: ObjectStore, index: DataIndex, *, is_excluded: bool) -> list[str]:
+        """Return a caveat if models of other data sets have trained on this one's test examples, or may have."""
         others = set(self.datasets) - {index.dataset_id}
         if not len(self.known) or not others:
             return []
@@ -217,6 +238,7 @@ class SideHistory:
             "source": {FIRST_ID: index.dataset_id, **index.source},
             "earlier_caveats": tuple(caveats),
         }
+        # The note `KEPT` would contradict the caveat `OTHER_SETTINGS`.
         if any(has_code(caveat, "other_input_settings") for caveat in caveats):
             index = index.with_notes([note for note in index.read_notes() if not has_code(note, "sides_kept")])
         return write_index(data, index.model_copy(update=changes))
@@ -256,6 +278,7 @@ def read_history(federation: Federation, task: str) -> SideHistory:
 
 
 def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> SideHistory:
+    """Return the history with the sides of the data sets of all versions, runs and trainings that it lacks."""
     data = federation.data
     uses = sorted(_list_new_uses(federation, task, set(history.uses)))
     known = history.known
@@ -293,6 +316,7 @@ def _get_share(index: DataIndex) -> float:
 
 
 def _has_settings(index: DataIndex, wanted: Mapping[str, Any], *names: str) -> bool:
+    """Return whether a data set was imported with the `wanted` values of these fields of the hold-out."""
     had = index.source.get("hold_out")
     return had is not None and all(had.get(name, 0) == wanted[name] for name in names)
 
@@ -336,6 +360,11 @@ def _decode_record(body: bytes) -> SideHistory:
 
 
 def _write_record(data: ObjectStore, task: str, history: SideHistory) -> None:
+    """Store the history as an `.npz` file.
+
+    `about` is JSON with all that is not an array. `entries` and `owned` are those of `KnownSides`. `images` has the
+    keys of the images, and `fingerprints` their thumbnails in the same order, one row of bytes each.
+    """
     known = history.known
     body = io.BytesIO()
     about = json.dumps([known.columns, history.datasets, history.uses, history.unreadable])

@@ -1,4 +1,9 @@
-"""The `Predictions` of a model with several heads: those of each head, and their columns in a table."""
+"""The `Predictions` of a model with several heads: those of each head, and their columns in a table.
+
+A *head* is one output of a Keras model with several outputs, and has its own kind of task and its own labels. In the
+`Predictions` of the `whole` model, `outputs` describes the heads, and `values` has the numbers of all heads in one row
+for each example. A head has `steps` if it predicts a class for each step of a sequence.
+"""
 
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -10,6 +15,7 @@ from edgetrain.common.decisions import decide_classes
 from edgetrain.models.inference.answers import split_head_values
 
 if TYPE_CHECKING:
+    # That module imports this one.
     from edgetrain.sdk.models.predictions import Predictions
 
 
@@ -18,6 +24,8 @@ def split_predictions(whole: "Predictions") -> dict[str, "Predictions"]:
     by_head = {}
     for head, values in split_head_values(whole.outputs, whole.kind, whole.values):
         classes = None
+        # `values` is [rows, *steps, labels]. With steps, a row has no single class. Heads have no thresholds, so the
+        # most likely class wins.
         if head.kind == "classification" and not head.steps:
             classes = tuple(head.labels[at] for at in decide_classes(values, None).tolist())
         by_head[head.name] = replace(
@@ -29,13 +37,15 @@ def split_predictions(whole: "Predictions") -> dict[str, "Predictions"]:
 def list_head_columns(whole: "Predictions") -> list[tuple[str, Array]]:
     """Return the titles and the cells of a CSV file's columns: each head's class, and its probabilities or numbers.
 
-    A head with a single output for two classes has only the probability of the second.
+    A head that is not `is_one_hot` has a single output for two classes, and gets only the probability of the second.
     """
     columns: list[tuple[str, Array]] = []
     for head in whole.outputs:
         name = head.name
+        # `heads` is the result of `split_predictions`.
         of_head = whole.heads[head.name]
         if of_head.kind != "classification":
+            # The labels of such a head already begin with its name. Its `values` are [rows, labels].
             columns += zip(of_head.labels, of_head.values.T, strict=True)
             continue
         # [rows, steps, labels]. A head with one class for each row has a single step, which its titles do not name.

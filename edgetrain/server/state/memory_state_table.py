@@ -1,4 +1,7 @@
-"""The state table in memory, for simulations. It follows the same rules as `DynamoStateTable`."""
+"""The state table in memory, for simulations. It follows the same rules as `DynamoStateTable`.
+
+The protocol `StateTable` in `state_table.py` describes each method. Nothing here is locked or persistent.
+"""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -12,8 +15,14 @@ from edgetrain.server.state.run_index import RunIndex
 class MemoryStateTable:
     """`StateTable` for a run in a single process, with the rows in dictionaries.
 
-    Receipts, refusals and `blocked` are keyed by (run id, round, client). `blocked` has the receipts that a seal no
-    longer admits. `versions` has, by task, the owner of each version number, from version 1 on.
+    Attributes:
+        run_rows: Each run's status and progress, by its id.
+        receipt_rows: The receipts, by (run id, round, client).
+        refusal_rows: Why an update does not count, by the same keys.
+        sealed: The sealed rounds, as (run id, round).
+        blocked: The keys of the receipts that were missing at a seal, and are refused from then on.
+        versions: For each task, the id of the run that has claimed each version number, from version 1 on.
+        budgets: The privacy budgets, by task.
     """
 
     run_rows: dict[str, RunRow] = field(default_factory=dict)
@@ -46,6 +55,8 @@ class MemoryStateTable:
 
     def runs(self, limit: int | None = None) -> list[RunRow]:
         """See `StateTable`."""
+        # `limit` selects by id, in which order DynamoDB reads the rows. Only the selected ones are sorted, newest
+        # first.
         first = set(sorted(self.run_rows)[:limit])
         rows = (row for row in self.run_rows.values() if row.run_id in first)
         return sorted(rows, key=lambda row: row.created_at, reverse=True)
@@ -57,6 +68,7 @@ class MemoryStateTable:
     def put_receipt(self, receipt: Receipt) -> Receipt:
         """See `StateTable`."""
         key = (receipt.run_id, receipt.round, receipt.client)
+        # A receipt that was stored before the seal stays valid, so a retry gets it back. The first one always counts.
         if key not in self.receipt_rows and key in self.blocked:
             raise UpdateLate("sealed", client=receipt.client)
         return self.receipt_rows.setdefault(key, receipt)

@@ -3,6 +3,10 @@
 Sites that are *peers* have pinned each other's public keys. They mask their updates against each other, without a mask
 keeper, and work only if exactly that group takes part. The sites enforce these rules themselves; checking them here
 turns a failed round into an early refusal that names the remedy.
+
+A *question* asks sites about their tables, outside a run. The *mask keeper* is the service that otherwise removes the
+masks from a sum. A site's `declared` is the part of its policy that it has reported to the deployment. The sites' own
+rules are in `clients/shared/peer_rules.py`, whose codes (`cohort`, `masks`, `noise`) the messages here quote.
 """
 
 from collections.abc import Sequence
@@ -15,11 +19,14 @@ from edgetrain.errors import EdgetrainError, InvalidRunInput
 
 #: Stands in for a site that has declared nothing.
 SILENT: Final = SiteDeclaration(tasks={})
+#: Ends the refusals that may rest on an outdated declaration, because a site has not reported its new policy yet.
 TELL: Final = "if that is done and deployed, `edgetrain site join` there tells this deployment"
 
 
 def group_of(sites: Sequence[SiteRow], error: type[EdgetrainError]) -> str | None:
     """Return the hash of the sites' names and keys if they are each other's peers, or None if none has peers.
+
+    The hash becomes part of the work's masks, and a site that has pinned other keys refuses that work.
 
     Raises:
         EdgetrainError: of the class `error`, if a site has other peers than these, or has pinned a wrong key.
@@ -46,6 +53,7 @@ def group_of(sites: Sequence[SiteRow], error: type[EdgetrainError]) -> str | Non
                     f"sites: {name} would refuse (masks: it has pinned another key than {peer} has): "
                     f"its owner has to get the key from that of {peer}, for `edgetrain site peer {peer} KEY`; {TELL}"
                 )
+    # Each key has just been compared with a pinned one, so none is None. `or ""` is for the type checker.
     return group_hash({name: declaration.key or "" for name, declaration in declared.items()})
 
 
@@ -62,6 +70,7 @@ def check_peer_run(wanted: RunInput, sites: Sequence[SiteRow]) -> str | None:
         raise InvalidRunInput(
             f"secure_aggregation is false: expected true, because {sites[0].name} would refuse (masks: it has peers)"
         )
+    # The quorum is `min_clients` if the user has set that, and otherwise the number of sites.
     if wanted.quorum < len(sites):
         raise InvalidRunInput(
             f"min_clients is {wanted.quorum}: expected {len(sites)} or none, "
@@ -72,7 +81,8 @@ def check_peer_run(wanted: RunInput, sites: Sequence[SiteRow]) -> str | None:
             "privacy.where is 'server': expected client, because the sites mask against each other, "
             "so no mask keeper adds noise"
         )
-    # The sites without a privacy budget, whose updates have no noise.
+    # The sites whose updates have no noise, because they have neither a budget for single examples (`budget`) nor one
+    # for the whole site (`has_site_budget`).
     exact = [
         row.name for row in sites if row.declared and row.declared.budget is None and not row.declared.has_site_budget
     ]
@@ -85,12 +95,17 @@ def check_peer_run(wanted: RunInput, sites: Sequence[SiteRow]) -> str | None:
 
 
 def _reweighting(wanted: RunInput) -> str | None:
-    """Return the setting by which a site's weight differs from its number of examples, and what is expected."""
+    """Return the setting by which a site's weight differs from its number of examples, and what is expected.
+
+    Return None if there is no such setting. Otherwise the text is the beginning of an error message.
+    """
     if wanted.privacy is not None:
+        # A private run gives all clients the same weight.
         return "privacy is set: expected none"
     if wanted.strategy.weighting != "examples":
         return f"strategy.weighting is {wanted.strategy.weighting}: expected examples"
     for name, most in {"max_examples": wanted.max_examples, "max_device_examples": wanted.max_device_examples}.items():
+        # A lower limit could cut the weight of a large site. Sites refuse it by this same comparison.
         if most < limits.DEFAULT_MAX_EXAMPLES:
             return f"{name} is {most}: expected none"
     return None

@@ -8,6 +8,9 @@ comparison with our own copy could not notice what the copy has lost (ADR 29). U
 - `adapted` shares the layers of `from_builder`, but has a single input and returns logits. The program is built from
   it.
 
+A program takes an example's inputs joined into one array, which `split_into_inputs` undoes for the user's model. A
+model's *ending* is the final softmax or sigmoid that `adapted` lacks.
+
 Importing this module imports TensorFlow.
 """
 
@@ -42,7 +45,8 @@ from edgetrain.tasks.keras_internals import (
 from edgetrain.tasks.models import restore_activations_temporarily, split_into_inputs
 
 Tensor = Any
-#: Methods of a model that a subclass may change, and that programs do not call.
+#: Methods of a model that a subclass may override, and that programs do not call. `checking` names them as a possible
+#: cause if a program differs from Keras.
 METHODS: Final = ("train_step", "compute_loss", "predict_step")
 
 
@@ -87,7 +91,9 @@ class Reference:
         self.compiled = compiled
         self.is_copied = original is not None
         self.loss: KerasLoss = keras_loss_of(adapted, spec)
+        # Runs the model's recurrent layers as traced loops, because their eager time steps are slow.
         self._loops = KerasLoops(self.model)
+        # A weighted program has a weight for each step of a sequence's labels, so the loss has to keep those axes.
         self._steps = spec.steps if spec.weighted else ()
         # A copy has other variables than its original, but in the same order.
         pairs = zip(from_builder.weights, self.model.weights, strict=True)
@@ -100,7 +106,11 @@ class Reference:
         return [name for name in methods if getattr(type(self.model), name) is not getattr(keras.Model, name)]
 
     def predict(self, x: Array, *, training: bool = False) -> Array:
-        """Return the model's output, as one row of numbers if it has several."""
+        """Return the model's output, as one row of numbers if it has several.
+
+        With `training`, layers such as Dropout and BatchNormalization behave as in a training step.
+        """
+        # The build's traces are of the layers of `adapted`, which the user's model does not share if it was copied.
         with self._compiled(has_own_loops=training or self.is_copied):
             parts = split_into_inputs(self.model, x)
             return np.asarray(
@@ -135,11 +145,13 @@ class Reference:
                     variable.assign(before[name])
             y: Any = labels.astype(np.float32)
             if self.compiled is not None:
+                # The user's loss needs labels in Keras's format: an array for each output, nested as the outputs are.
                 truths = [*map(np.asarray, self.compiled.outputs.truths(y))]
                 outputs = declared_outputs(self.model)
-                if outputs is None:  # a subclass
+                if outputs is None:  # a subclass of `keras.Model` declares no outputs
                     outputs = self.compiled.outputs.structure
                 y = tree.pack_sequence_as(outputs, truths)
+            # A model with nothing to train takes no step, so all its decreases are 0.
             if self.model.trainable_variables:
                 self.model.train_on_batch(split_into_inputs(self.model, x), y, sample_weight)
             decreases = {name: before[name] - variable.numpy() for name, variable in self._variables.items()}
@@ -152,11 +164,12 @@ class Reference:
         """Compile the user's model for one eager step of SGD, and restore its attributes and variables afterwards.
 
         The yielded list receives the loss and the model's output whenever Keras computes the loss. Random layers get
-        the same constant that the program gets in a check. Without `has_own_loops`, recurrent layers use the traces
-        that they have for the whole build.
+        the same constant that the program gets in a check. With `has_own_loops`, recurrent layers run the traces of
+        this object. Otherwise they keep those that `preparing.prepared` has given them for the whole build.
         """
         model = self.model
         losses = list[tuple[float, Array]]()
+        # `compile` replaces attributes such as the optimizer and the loss. Those of nested models are saved, too.
         saved_attributes = [
             (vars(layer), dict(vars(layer))) for layer in layers_within(model) if isinstance(layer, keras.Model)
         ]
@@ -167,6 +180,7 @@ class Reference:
             if len(outputs) > 1:  # one loss that stands for all outputs is repeated for each
                 loss = tree.map_structure(lambda _: loss, loss_weights if tree.is_nested(loss_weights) else outputs)
         try:
+            # The base class's method is called, because a subclass may define a `compile` with other arguments.
             keras.Model.compile(
                 model, keras.optimizers.SGD(1.0), loss, loss_weights, run_eagerly=True, jit_compile=False
             )
@@ -178,6 +192,7 @@ class Reference:
             )
             convolution = patch.object(tf.nn, "convolution", safe_convolution)
             loops = self._loops.traced() if has_own_loops else nullcontext()
+            # The ending may have been removed from a layer that `adapted` shares with this model, so it is put back.
             with restore_activations_temporarily(self.adapted), constant_noise(), convolution, loops:
                 yield losses
         finally:
@@ -206,7 +221,10 @@ class _RecordingLoss:
 
 
 class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
-    """A task's loss for the output of the user's model. Keras applies masks and weights."""
+    """A task's loss for the output of the user's model.
+
+    `call` returns the losses [batch, *steps], to which Keras applies masks and weights.
+    """
 
     def __init__(self, loss: KerasLoss, steps: tuple[int, ...]) -> None:
         super().__init__()
@@ -220,6 +238,7 @@ class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
         """Return the logits behind one output of the user's model, which may end in a softmax or a sigmoid."""
         if self._loss.ending is None:
             return output
+        # Keras usually keeps the input of that activation. If not, the logits are computed back from the probabilities.
         if (known := logits_of(output)) is not None:
             return known
         return recover_logits(output, self._loss.ending)
@@ -239,8 +258,11 @@ def safe_convolution(
     """Do what `tf.nn.convolution` does, but apply the strides of a one-pixel kernel by slicing the input.
 
     With few channels, oneDNN's gradient of such a kernel writes outside its memory, and the process aborts.
+
+    The default of `convolve` is bound on import, so it stays TensorFlow's own function while this one replaces it.
     """
     axes = len(kernel.shape) - 2
+    # The kernel is [*axes, in, out]. The slices assume that the channels come last, as in "NHWC" and by default.
     if strides is not None and set(kernel.shape[:axes]) == {1} and (settings.get("data_format") or "C").endswith("C"):
         x = x[(slice(None), *(slice(None, None, int(step)) for step in np.broadcast_to(strides, axes)))]
         strides = 1

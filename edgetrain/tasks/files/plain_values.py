@@ -1,8 +1,9 @@
 """Write the values of a task's attributes as JSON, and read them again with their types.
 
-`memory` stores values this way, because reading them runs no code of Keras or of the user. A value is *plain* if it
-consists only of numbers, strings, None, lists, tuples, dicts, `RECORDS` and contracts. Everything but a scalar becomes
-a list that begins with its type: `(1, 2)` is written as `["tuple", 1, 2]`.
+`memory.py` caches what executing a task's file has given. It stores values this way, because reading them runs no code
+of Keras or of the user. A value is *plain* if it consists only of numbers, strings, None, lists, tuples, dicts,
+`RECORDS` and *contracts*, which are the pydantic models in `edgetrain.contracts`. Everything but a scalar becomes a
+list that begins with its type: `(1, 2)` is written as `["tuple", 1, 2]`.
 """
 
 import json
@@ -40,6 +41,10 @@ class _NotPlain(Exception):
 
 
 def _encoded(value: Any) -> Any:
+    """Return a value in the form that is written as JSON. Raise `_NotPlain` if any part of it is not plain.
+
+    Types are compared exactly, because a user's subclass may have behaviour that its values do not restore.
+    """
     kind = type(value)
     if isinstance(value, np.str_ | np.bool_ | np.integer | np.floating):
         return value.item()
@@ -63,6 +68,7 @@ def _encoded(value: Any) -> Any:
 
 
 def _decoded(value: Any) -> Any:
+    """Return the value for which `_encoded` has given this form."""
     if not isinstance(value, list):
         return value
     name = value[0]
@@ -72,6 +78,7 @@ def _decoded(value: Any) -> Any:
     if name in CONTAINERS:
         return CONTAINERS[name](parts)
     if name in RECORDS:
+        # The stored attributes are those of a finished object, so its constructor is not called again.
         record = object.__new__(RECORDS[name])
         vars(record).update(parts[0])
         return record

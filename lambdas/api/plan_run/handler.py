@@ -2,6 +2,10 @@
 
 POST /plans and GET /plans/options are `edgetrain.server.api.runs.plan_run` and `plan_options`. This handler has two
 sets of stores: `STORES` are those that the steps of a run use, and `FLEET` are those of the other routes.
+
+To *plan* a run is to check its input and estimate its time and cost, without starting it. A schedule's run needs the
+same checks, so these routes share one function and its grants (`PLAN_RUN` in `server/api/runs/routes.py`). Each keyword
+of `serve_routes` is a route's name, and its value gets the request as the last positional argument.
 """
 
 from datetime import UTC, datetime
@@ -23,9 +27,12 @@ from edgetrain.server.validation.run import check_run
 
 STORES = round_stores()
 FLEET = Stores()
-# A route may read the seeds of masks, so it must not also be able to call the keeper of masks.
+# What the checks of a run look up. `STORES.memory` is the memory size of the functions that would run it. `describe`
+# finds a run's execution, to see whether that run still reserves privacy budget. This function can read records with
+# the encrypted seeds of secure aggregation's masks, so it may not call the mask keeper, which could decrypt them.
 CONTEXT = StoredContext(STORES, STORES.memory, describe=describe_executions(), asks_keeper=False)
-# Without `reads_examples`, a plan measures on generated examples instead of the test set.
+# Where the planned run would take place. The handler does not know in which cloud it is, so it always estimates for
+# AWS. It may read no examples, so it measures the speed of training on generated ones.
 PLATFORM = Platform(
     architecture=STORES.architecture,
     memory=STORES.memory,
@@ -33,6 +40,7 @@ PLATFORM = Platform(
     reads_examples=False,
     concurrency_quota=STORES.concurrency_quota,
 )
+# Checks the input of a schedule's runs, with access to the enrolled devices and the sites.
 CHECKER = RunChecker(STORES, partial(check_run, CONTEXT), FLEET.devices.enrolled, CONTEXT.site)
 NOW = partial(datetime.now, UTC)
 handler = serve_routes(
@@ -44,6 +52,7 @@ handler = serve_routes(
         plan_run,
         CONTEXT,
         partial(estimate, STORES, PLATFORM),
+        # These two report that the fleet is too small for a round, and how the model would differ from the live one.
         partial(lack_of_devices, FLEET.devices.enrolled, FLEET.tickets),
         partial(find_live_change, STORES.models),
     ),

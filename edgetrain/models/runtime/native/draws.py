@@ -19,7 +19,11 @@ MIN_DRAWS: Final = 4096
 
 
 def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[np.float32], threads: int = 1) -> None:
-    """Do what `draws.random(dtype=np.float32, out=out)` does, for a contiguous vector."""
+    """Do what `draws.random(dtype=np.float32, out=out)` does, for a contiguous vector.
+
+    `library` is the loaded engine in C, which may divide the work among `threads`. The numbers do not depend on that.
+    """
+    # The compiler's checks pass a stand-in that has only the method `random`.
     bits = getattr(draws, "bit_generator", None)
     if type(bits) is not np.random.PCG64 or len(out) < MIN_DRAWS:
         draws.random(dtype=np.float32, out=out)
@@ -33,6 +37,7 @@ def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[
     state_high, state_low = divmod(state["state"]["state"], 2**64)
     increment_high, increment_low = divmod(state["state"]["inc"], 2**64)
     words = (ctypes.c_uint64 * 4)(state_low, state_high, increment_low, increment_high)
+    # C does not change the state in `words`, so the generator is advanced by the same number of steps afterwards.
     library.draws_fill(words, out[first:].ctypes.data, pairs, threads)
     bits.advance(pairs)
     draws.random(dtype=np.float32, out=out[first + 2 * pairs :])

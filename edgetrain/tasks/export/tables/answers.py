@@ -1,4 +1,15 @@
-"""Convert a model's output into the answers of `predict`, in an ONNX graph."""
+"""Convert a model's output into the answers of `predict`, in an ONNX graph.
+
+The graph of an exported table model has to answer as Edgetrain's own predictions do, so this module repeats
+`convert_outputs` (`models/inference/answers.py`) and `decide_classes` (`common/decisions.py`) with ONNX's operators. A
+`Tensor` is a name in the graph: `graph.apply` adds an operator, and `graph.store` a constant.
+
+An `AnswerPart` is the answer of one head, or of a model without heads. It is `count` numbers of the output from
+position `first` on, in the shape [*steps, width]. `steps` is empty unless each step of a sequence has an answer.
+
+A *refused row* is one that a prediction would refuse, for instance for a gap that cannot be filled. A graph cannot
+raise an error, so the model's output for such a row is NaN.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -8,7 +19,7 @@ import numpy as np
 from edgetrain.models.inference.answer_parts import CLASSES, AnswerPart
 from edgetrain.tasks.export.tables.writer import GraphWriter, Tensor
 
-#: Predictions compute in this type, so a threshold decides alike.
+#: Edgetrain's predictions compute in this type, too, so a probability near a threshold gives the same class.
 DOUBLE: Final = np.float64
 
 
@@ -19,7 +30,7 @@ def add_answer(graph: GraphWriter, output: Tensor, part: AnswerPart, names: Mapp
         graph: The graph that is being written.
         output: The model's whole output [rows, numbers]. A row of NaN gets an empty class.
         part: Which of these numbers to use, and what they mean.
-        names: The name in the graph of each output.
+        names: The graph's name for each output, by the part's `prefix` followed by one of its `contents`.
     """
     numbers = graph.apply("Gather", output, graph.store(range(part.first, part.first + part.count), np.int64), axis=1)
     values = _compute_values(graph, graph.cast(graph.reshape(numbers, -1, *part.steps, part.width), DOUBLE), part)
@@ -54,7 +65,7 @@ def _apply_sigmoid(graph: GraphWriter, logits: Tensor) -> Tensor:
 
 
 def _decide_classes(graph: GraphWriter, probabilities: Tensor, part: AnswerPart) -> Tensor:
-    """Return the names of the classes that `decide_classes` chooses."""
+    """Return the names [rows, *steps] of the classes that `decide_classes` chooses for these probabilities."""
     names = np.array(part.labels, object)
     ratios = probabilities
     if part.thresholds is not None:
@@ -65,6 +76,7 @@ def _decide_classes(graph: GraphWriter, probabilities: Tensor, part: AnswerPart)
         ratios = graph.apply("Div", probabilities, graph.store(part.thresholds, DOUBLE))
         ratios = graph.apply("Gather", ratios, graph.store(order, np.int64), axis=-1)
     best = graph.apply("ArgMax", ratios, axis=-1, keepdims=0)
+    # All probabilities of a refused row are NaN, so the first one shows it.
     is_refused = graph.apply("IsNaN", graph.apply("Gather", probabilities, graph.store(0, np.int64), axis=-1))
     # A refused row gets the position behind the last class, where the table has an empty name.
     chosen = graph.apply("Where", is_refused, graph.store(len(names), np.int64), best)
