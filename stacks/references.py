@@ -2,6 +2,10 @@
 
 The source stack stores its values in Systems Manager. The reading stack declares them as parameters of its template,
 which CloudFormation fetches once, before it changes any resource.
+
+CloudFormation refuses to change or delete an exported value while another stack imports it. The *values* here are CDK
+tokens for resources' names and ARNs. `source.resolve` turns them into the template's expressions, such as a `Ref`, so a
+hash of those depends on which resources are meant, and not on their physical names.
 """
 
 import hashlib
@@ -13,7 +17,8 @@ from aws_cdk import CfnOutput, CfnParameter, Fn, Stack
 from aws_cdk import aws_ssm as ssm
 from constructs import Construct
 
-#: With ARNs of 120 characters, their list stays below 1,024.
+#: With ARNs of 120 characters, the joined values of one parameter stay below 1,024 characters. Another number would
+#: change the groups, and so the names of the outputs that earlier templates read.
 VALUES_PER_PARAMETER: Final = 8
 SEPARATOR: Final = ","
 
@@ -31,6 +36,7 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
         # Another list of resources gets another name, so that no template selects from a list that it does not know.
         digest = hashlib.sha256(json.dumps(source.resolve(group)).encode()).hexdigest()[:8].upper()
         name = f"/edgetrain/{source.stack_name}/{digest}"
+        # Another reading stack may already have asked for the same group.
         if source.node.try_find_child(f"Names{digest}") is None:
             joined = Fn.join(SEPARATOR, group)
             description = "Edgetrain: names of this stack's resources, for the templates of other stacks"

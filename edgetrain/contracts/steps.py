@@ -2,6 +2,11 @@
 
 They have only ids, keys and counts, and never weights: a state's payload is small, and is kept in the execution's
 history. Each step reads everything else from the run's stored records (`records.py`, `rounds.py`).
+
+In a round, SelectClients draws the *cohort*, the clients that take part. Those that Lambda functions train are divided
+into *batches*, which are the items of *the map*, a Distributed Map state that invokes TrainClient for each. A *run
+without rounds* only evaluates an existing version. `optional` and `exclude_if` leave a field out of the JSON while it
+has its default, so the state machine has to test whether it is present.
 """
 
 from typing import Any, Final, Literal
@@ -44,9 +49,11 @@ class RunPosition(Contract):
     run_id: Identifier
     next_round: int = Field(ge=1)
     more_rounds: bool
+    # Step Functions ends an execution after 25,000 history events, so a long run continues in further executions.
     hand_over: bool = False
     #: True if each of the run's rounds must reserve a share of a privacy budget first. It is omitted for other runs.
     is_private: bool = Field(default=False, exclude_if=lambda is_private: not is_private)
+    # Present after the last round, if sites or devices are to evaluate the model.
     last_evaluation: LastEvaluation | None = optional()
 
 
@@ -77,6 +84,8 @@ class SelectedCohort(Contract):
 
     run_id: Identifier
     round: RoundNumber
+    # The key in RunsBucket of the JSON list of batches, of which the map trains `max_concurrency` at a time.
+    # `timeout_seconds` limits one invocation of TrainClient.
     batches_key: str
     max_concurrency: int
     timeout_seconds: int
@@ -112,6 +121,7 @@ class TrainClientRequest(Contract):
 class BatchOutcome(Contract):
     """The output of one item of the map: whether Lambda throttled the batch for more than a moment."""
 
+    # The batch's position in the map. A batch that has failed has an empty output, and so None.
     index: int | None = None
     throttled: bool = False
 
@@ -165,6 +175,7 @@ class PublishedModel(Contract):
     manifest_key: str
     promote: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
     metrics: dict[str, float] | None = optional("What a run without rounds has measured.")
+    # The state MeasureVersion runs this input, if the new and the live version have to be measured for a comparison.
     evaluation: dict[str, Any] | None = optional("The input of a run without rounds that PromoteResult needs first.")
 
 
@@ -174,6 +185,7 @@ class PromoteResultRequest(Contract):
     run_id: Identifier
     version: int
     error: str | None = optional()
+    # Present if that state has failed, so that PromoteResult has to decide without the comparison.
     failed_evaluation: dict[str, str | None] | None = optional("The `Error` and any `Cause` of MeasureVersion.")
 
 
@@ -182,6 +194,7 @@ class FailRunRequest(Contract):
 
     execution_arn: str
     input: Any = None
+    # `error` and `cause` are the `Error` and `Cause` of Step Functions. `input` is the execution's own, unchecked.
     error: str = "States.Unknown"
     cause: str = ""
 

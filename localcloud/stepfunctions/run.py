@@ -1,4 +1,10 @@
-"""A running execution: the environment of its states, and its end."""
+"""A running execution: the environment of its states, and its end.
+
+A *flow* is a sequence of states: the whole machine, a branch or an iteration. Its `Place` is its current position,
+which is saved so that it can continue after a restart or a *redrive*, the retry of a failed execution. A `Lane` writes
+one flow's events into the execution's `History`. A `Document` is a JSON value with its text. An `ExecutionRow` is the
+journal's row of an execution, and its `key` is the execution's number there.
+"""
 
 import asyncio
 import random
@@ -43,7 +49,17 @@ class Executions(Protocol):
 @dataclass(frozen=True, kw_only=True)
 class Surroundings:
     """Objects that all executions share.
-    `clock` returns epoch seconds, and `wait` waits for a future or a timeout (`calls.until`).
+
+    Attributes:
+        journal: Stores executions, events and positions in SQLite.
+        integrations: The interface to the cloud's services, which Task states call.
+        calls: Runs such blocking calls on worker threads.
+        clock: Returns epoch seconds.
+        wait: Waits until a future is done or some seconds have passed (`calls.until`). Either may be None.
+        random: The source of random numbers.
+        executions: The other executions.
+        tokens: The tasks that wait for a response to their task token.
+        activities: The tasks that wait for a worker to poll for them.
     """
 
     journal: Journal
@@ -55,12 +71,14 @@ class Surroundings:
     executions: Executions
     tokens: Tokens
     activities: Activities
-    #: Interrupted executions by key. A map run removes the ones that it continues.
+    #: The items of map runs (Distributed Map) that were interrupted, by key. A map run removes the ones that it
+    #: continues.
     left: "dict[int, Run]" = field(default_factory=dict)
     #: Background tasks. The reference prevents their garbage collection.
     background: "set[asyncio.Task[None]]" = field(default_factory=set)
 
 
+#: An execution's final status -> the type of its last event.
 _EVENTS = {
     "SUCCEEDED": "ExecutionSucceeded",
     "FAILED": "ExecutionFailed",
@@ -71,12 +89,12 @@ _EVENTS = {
 
 @dataclass(kw_only=True)
 class Run:
-    """An execution. Its end is recorded once, and later calls have no effect."""
+    """An execution. Its end is recorded once, and later calls of `end` have no effect."""
 
     around: Surroundings
     row: ExecutionRow
     input: Document
-    #: For a resumed execution: its last event, and the positions of its flows.
+    #: For a resumed execution: the id of its last event, and the positions of its flows.
     last: int = 0
     places: tuple[Place, ...] = ()
     history: History = field(init=False)
@@ -121,6 +139,7 @@ class Run:
         self.output = output
         details = output_details(output) if output is not None else failure_details(error, cause)
         self.history.add(_EVENTS[status], after, at, details)
+        # A closed history ignores the events and positions that cancelled flows still write.
         self.history.closed = True
         shown = failure_details(error, cause)
         self.around.journal.end_execution(

@@ -8,6 +8,10 @@ At a site, the courier talks to the operator and the worker reads the data. They
 
 Both are stored as one line of JSON, followed by the bytes of the model or of the update. A device uses the same orders
 and outputs within one process.
+
+Work is training, an evaluation, or a question about the site's tables. `SiteTerms` say which, and `RoundTerms` how to
+train. `layout` has the keys in the store. `read_order` and `find_output` read a whole object, whereas the functions
+that begin with `open_` leave large tensors in the store until they are needed.
 """
 
 import hashlib
@@ -53,6 +57,7 @@ def make_model_order(
         first: the run's initial weights, if a site is to train from them for a comparison.
     """
     return ModelOrder(
+        # A ticket includes all fields of `RoundTerms`, and `terms` returns only those.
         terms=RoundTerms(**ticket.terms()),
         program=copy(ticket.program),
         spec=copy(ticket.spec),
@@ -60,6 +65,7 @@ def make_model_order(
         first=None if first is None else copy(first),
         strategy=None if ticket.strategy is None else copy(ticket.strategy),
         last_update=ticket.last_update,
+        # Whether a tally may also count the examples that were left out.
         wants_omissions=ticket.wants_omissions,
     )
 
@@ -78,6 +84,7 @@ def make_order(ticket: str, client: str, terms: SiteTerms, model: ModelOrder | N
     # `results.py` adds the policy and the data.
     parts = [ticket, terms.model_dump_json()]
     if model is None:
+        # The empty part only adds a line break. Without it, the results that are already stored would have other names.
         parts.append("")
     else:
         parts += [hash_program(model), model.terms.model_dump_json(), model.weights_sha256]
@@ -91,7 +98,10 @@ def make_order(ticket: str, client: str, terms: SiteTerms, model: ModelOrder | N
 def describe_work(
     attempt: str, terms: SiteTerms, work: Ticket | ModelOrder | None, spec: StoredFile | None
 ) -> AuditedWork:
-    """Describe work for the audit log. `spec` is the log's copy of its `task.json`."""
+    """Describe work for the audit log. `spec` is the log's copy of its `task.json`.
+
+    `work` is the ticket or the order's model, and None for work without a model.
+    """
     training: RoundTerms | None = None
     if isinstance(work, Ticket):
         training = RoundTerms(**work.terms())
@@ -114,7 +124,7 @@ def parse_spec(text: bytes) -> TaskSpec:
     """Parse a program's `task.json`.
 
     Raises:
-        WorkRefused: a newer version of Edgetrain has written it.
+        WorkRefused: it is invalid, which is taken to mean that a newer version of Edgetrain has written it.
     """
     try:
         return parse_record(text, "task.json", TaskSpec)
@@ -126,7 +136,7 @@ def parse_spec(text: bytes) -> TaskSpec:
 
 
 def describe_update(body: bytes, examples: int) -> SentUpdate:
-    """Describe an update, without its loss."""
+    """Return the checksum, size and number of examples of an update's file. The optional loss is left unset."""
     return SentUpdate(sha256=hashlib.sha256(body).hexdigest(), size=len(body), examples=examples)
 
 
@@ -171,6 +181,7 @@ def open_result(
     if found is None or found[0].attempt == attempt:
         return order, found
     try:
+        # The worker confirms a result by storing its name under this key.
         name = store.get(layout.confirmed(attempt)).decode()
     except ObjectNotFound:
         return order, None
@@ -193,7 +204,7 @@ def open_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes | Byte
 
 
 class _ObjectTail:
-    """An object from byte `start` on. It is looked up when it is first read."""
+    """A `ByteSource` for a stored object from byte `start` on. The object is looked up when it is first used."""
 
     def __init__(self, store: ObjectStore, key: str, start: int) -> None:
         self._store = store
@@ -217,6 +228,7 @@ class _ObjectTail:
 
 def _read_or_open(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, bytes | ByteSource]:
     """Return a stored record with its tensors: small ones as bytes, and large ones as a source that is read later."""
+    # An object of at most `limits.TRANSFER_PART_BYTES` is read to its end. A larger one is left after its first line.
     beginning = bytearray()
     for piece in store.pieces(key):
         beginning += piece

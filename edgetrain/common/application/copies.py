@@ -63,6 +63,7 @@ def cached_application() -> Path:
 
 def _prune(current: Path) -> None:
     """Delete the cached copies that were used longest ago, so that `KEPT` stay, including the current one."""
+    # A hidden folder may be a copy that another process is still writing.
     others = [path for path in current.parent.iterdir() if path != current and not path.name.startswith(".")]
     for old in sorted(others, key=lambda path: path.stat().st_mtime, reverse=True)[KEPT - 1 :]:
         shutil.rmtree(old, ignore_errors=True)
@@ -80,6 +81,8 @@ def write_application(folder: Path) -> None:
     recover_folder(folder)
     with explain_write_errors(folder):
         obsolete = _list_unchanged_files(folder) - files.keys()
+        # The new files are written into `update.staged`. They move into the folder, and the `obsolete` ones are
+        # deleted, only if the block ends without an error.
         with update_folder(folder) as update:
             _write(files, _format_checksums(files), update.staged)
             update.obsolete.extend(obsolete)
@@ -88,7 +91,7 @@ def write_application(folder: Path) -> None:
 
 
 def _remove_sourceless_parents(folder: Path, name: str) -> None:
-    """Delete the folders of a deleted file that have no source without it."""
+    """Delete the folders above the deleted file `name` that now have only bytecode and file managers' files."""
     # From the innermost folder outwards, without `folder` itself.
     for parent in Path(name).parents[:-1]:
         path = folder / parent
@@ -121,6 +124,7 @@ def _list_unchanged_files(folder: Path) -> frozenset[str]:
     written = _read_sums(folder)
     if not written:
         raise UsageError(f"{folder} is not empty: choose a new or empty folder")
+    # A file that the user has added counts as a change. One that was deleted does not, and is written again.
     changed = [
         name
         for name, path in _list_copied_files(folder)

@@ -1,8 +1,9 @@
 """Find the literals that an expression may stand for, without executing anything.
 
 Values are followed through variables, imports and containers. With `NAMES = ["a", "b"]` and `labels = sorted(NAMES)`,
-any item of `labels` resolves to the nodes of `"a"` and `"b"`. The order of statements is ignored, so the result is
-every possible value. `data_strings.py` uses this to find the strings that are a task's classes and columns.
+any item of `labels` resolves to the nodes of `"a"` and `"b"`. The order of statements is ignored, so every assignment
+gives a possible value. What is computed, passed as an argument or appended is unknown, and yields nothing.
+`data_strings.py` uses this to find the strings that are a task's classes and columns.
 
 `Imported` and `AnyItem` are extra kinds of node for what Python's syntax has no expression for. `pending` holds the
 variables that are being followed, and stops circles.
@@ -17,8 +18,9 @@ from typing import Final, NamedTuple
 
 FUNCTIONS: Final = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 SCOPES: Final = (ast.Module, ast.ClassDef, *FUNCTIONS, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
-#: Functions that return the items of their argument, and do nothing else with them.
+#: Functions that return a container with the items of their first argument. Only the last part of a name is compared.
 COLLECTORS: Final = ("tuple", "list", "set", "frozenset", "sorted", "reversed", "array")
+#: The name under which a scope's `from MODULE import *` are recorded, as if they were assigned to a variable.
 STAR: Final = "*"
 #: A value that passes through more variables is unknown. This bounds the recursion.
 MAX_VARIABLES: Final = 20
@@ -47,8 +49,8 @@ class AnyItem(ast.expr):
 
 #: A variable, by its scope and its name.
 Variable = tuple[ast.AST, str]
-#: A value, with the variables that led to it.
-#: Its parts are resolved without these, because `x = list(x)` would lead in a circle.
+#: A value, with the variables that led to it. These stay pending while its parts are resolved, because `x = list(x)`
+#: would otherwise lead in a circle.
 Reached = tuple[ast.AST, frozenset[Variable]]
 
 
@@ -61,6 +63,7 @@ class StaticValues:
         self._modules = modules
         # Each node -> the scope around it. `ast.walk` yields a node before its children, so its entry exists in time.
         self._scopes: dict[ast.AST, ast.AST] = {}
+        # Each variable -> all expressions that are assigned to it.
         self._assigned: dict[Variable, list[ast.AST]] = defaultdict(list)
         for tree, package in modules.values():
             for node in ast.walk(tree):
@@ -169,15 +172,18 @@ class StaticValues:
                 yield _list_of(AnyItem(iterable)), pending
             case ast.Call(ast.Name("zip"), iterables):
                 yield _list_of(ast.Tuple([AnyItem(iterable) for iterable in iterables])), pending
+            # The 0 stands for any of the positions, whose real values are not followed.
             case ast.Call(ast.Name("enumerate"), [iterable, *_]):
                 yield _list_of(ast.Tuple([ast.Constant(0), AnyItem(iterable)])), pending
             case ast.Call(ast.Attribute(owner, "keys" | "values" | "items" as view), []):
+                # A loop over a dict gets its keys, and its values are `owner[key]` for any of them.
                 key = AnyItem(owner)
                 value = ast.Subscript(owner, key)
                 yield _list_of({"keys": key, "values": value, "items": ast.Tuple([key, value])}[view]), pending
             case _:
                 for function, _ in self._follow(call.func, pending):
                     if isinstance(function, ast.FunctionDef):
+                        # `_list_assignments` records a function's results as the values of a variable `return`.
                         for result, passed in self._follow_variable(function, "return", pending):
                             yield from self._resolve(result, passed)
 
@@ -252,12 +258,15 @@ def _select(container: ast.AST, key: ast.expr) -> list[ast.expr]:
             ]
         case ast.List(), ast.Slice():
             return [_list_of(AnyItem(container))]
+        # The slice is empty for a position beyond the end. `-1` is not a constant in Python's syntax, so it may give
+        # any item, as does every other key.
         case ast.List(items), ast.Constant(int(position)) if not any(isinstance(item, ast.Starred) for item in items):
             return items[position : position + 1]
     return _list_items(container)
 
 
 def _may_equal(one: ast.expr, other: ast.expr) -> bool:
+    """Return whether two keys can be equal. Only two different constants certainly are not."""
     if isinstance(one, ast.Constant) and isinstance(other, ast.Constant):
         return one.value == other.value
     return True

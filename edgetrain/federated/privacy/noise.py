@@ -6,7 +6,7 @@ Here the proposals are strips of a width w that is a power of two: strip k has a
 and a number in it is accepted with exp(-j (2 k w + j) / (2 sigma^2)), j being its position in the strip.
 
 The numbers have positions, as a model's parameters have. They are drawn in blocks,
-each from its own part of a stream of SHAKE-128, so that a range has the same numbers however it is requested.
+each from its own streams of SHAKE-128, so that a range has the same numbers however it is requested.
 Only integers, decimals and operations that IEEE 754 rounds identically everywhere are used:
 a seed gives the same bits on every machine. The distribution differs from the exact one by less than 2^-50.
 """
@@ -31,6 +31,8 @@ MAX_SIGMA: Final = 2.0**52
 MAX_SIGMAS: Final = 10
 #: A strip is at most this fraction of sigma wide, so that most proposals are accepted.
 STRIPS_IN_SIGMA: Final = 8
+#: The strips' weights are computed as decimals with this precision, because the last bits of a float's `exp` depend on
+#: the machine.
 DIGITS: Final = Context(prec=50)
 
 
@@ -70,6 +72,8 @@ def _block(seed: bytes, index: int, sigma: float) -> Int64:
 def _accepted(words: "_Words", proposals: int, sigma: float) -> Int64:
     """Make a number of proposals. Returns the accepted ones, in order."""
     width, thresholds = _strips(sigma)
+    # A uniform word falls between two thresholds, which chooses each strip with a probability in proportion to its
+    # weight.
     strips = np.searchsorted(thresholds, words.draw(proposals), side="right").astype(np.int64)
     # One word gives both the sign, by its highest bit, and the position in the strip, by its lowest bits.
     bits = words.draw(proposals)
@@ -99,6 +103,7 @@ def _happens(words: "_Words", exponents: Float64) -> npt.NDArray[np.bool_]:
     left = np.flatnonzero(~large)
     number = 1
     while len(left):
+        # A uniform word of 64 bits is below this bound with the probability x / number.
         below = (exponents[left] / number * 2.0**64).astype(np.uint64)
         left = left[words.draw(len(left)) < below]
         # Each draw that succeeds changes whether the failing one will have an odd number.
@@ -114,6 +119,7 @@ def _strips(sigma: float) -> tuple[int, UInt64]:
     while width * 2 * STRIPS_IN_SIGMA <= sigma:
         width *= 2
     scale = DIGITS.multiply(Decimal(2), DIGITS.power(Decimal(sigma), Decimal(2)))
+    # The strips cover the magnitudes from 0 to beyond `MAX_SIGMAS` times sigma. The sign is drawn separately.
     starts = range(0, int(MAX_SIGMAS * sigma) + width + 1, width)
     weights = [DIGITS.exp(DIGITS.divide(Decimal(-start * start), scale)) for start in starts]
     return width, np.array([*_thresholds(weights)], np.uint64)
@@ -137,7 +143,10 @@ class _Words:
         self._draws = 0
 
     def draw(self, count: int) -> UInt64:
-        """Return the next words, each of 64 bits."""
+        """Return the next words, each of 64 bits.
+
+        Each call has its own stream, so the words depend on how they are divided among calls.
+        """
         self._draws += 1
         stream = hashlib.shake_128(self._key + self._draws.to_bytes(4, "big"))
         return np.frombuffer(stream.digest(8 * count), "<u8").astype(np.uint64, copy=False)

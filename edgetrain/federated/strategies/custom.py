@@ -2,6 +2,10 @@
 
 Lambda functions get only this file, so it may import only NumPy, Python's standard library,
 and the interfaces of strategies.
+
+A *strategy* decides how a round's updates become the next model (docs/strategies.md). The check of the imports finds
+missing packages early, and is not a sandbox. `call_user_code` turns an error in the user's code into `StrategyInvalid`
+with its line, and `CheckedStrategy` wraps the user's object, checks its results and fills in missing methods.
 """
 
 import ast
@@ -18,10 +22,12 @@ from edgetrain.federated.strategies.checked import CheckedStrategy, call_user_co
 #: Packages outside the standard library, and the modules of Edgetrain, that a strategy's file may import.
 ALLOWED_PACKAGES: Final = {"numpy"}
 INTERFACES: Final = {f"edgetrain.federated.strategies.{name}" for name in ("base", "client", "rule")}
-#: A class with one of these methods is a strategy.
+#: A class with one of these methods is a strategy. `apply` is the server's step, `client` changes a client's training,
+#: and `combine` and `weigh` make a robust rule that replaces the mean.
 METHODS: Final = ("apply", "client", "combine", "weigh")
 #: The maximum size of its source, in bytes.
 MAX_BYTES: Final = 100_000
+#: The name of the module in which the file runs. It tells the file's own classes from imported ones.
 MODULE: Final = "own_strategy"
 
 
@@ -75,11 +81,13 @@ def _load_strategy_class(code: bytes, file: str) -> type[Any]:
         )
     module = ModuleType(MODULE)
     sys.modules[MODULE] = module  # dataclasses look up the types of fields there
-    # Everybody who can write to ModelsBucket can already replace the clients' programs.
+    # A run reads this code from ModelsBucket. Running it gives no new power to those who can write there, because they
+    # can already replace the clients' programs.
     call_user_code(file, lambda: exec(compile(tree, file, "exec"), vars(module)))  # noqa: S102
     classes = [value for value in vars(module).values() if isinstance(value, type) and value.__module__ == MODULE]
     strategies = [cls for cls in classes if any(callable(getattr(cls, name, None)) for name in METHODS)]
-    # A dataclass with both methods of the server comes first, so that it may have helpers with these names.
+    # A dataclass with both `init` and `apply` is preferred, so that the file's other classes may have methods with the
+    # names in `METHODS`.
     complete = [
         cls for cls in strategies if dataclasses.is_dataclass(cls) and hasattr(cls, "init") and hasattr(cls, "apply")
     ]

@@ -4,6 +4,10 @@ A robust rule needs all clients' values of a parameter at once. So AggregateTile
 parameters, and calls `combine_updates` for each. Every call first reads all updates completely to find the invalid
 ones, so that all ranges count the same clients. If the rule compares updates, as Krum does, they are read once more for
 their distances. `ConcatenatedSource` joins the ranges' results for `make_next_model`.
+
+An update's *deltas* are its changes of the parameters. `rule` is the robust rule, whereas `rules` are the checks and
+the format of updates. Their `statistics` name the tensors with the moving means and variances of normalisation layers.
+Weighted means are summed exactly, as integers in steps of 2^-`fraction_bits`.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -26,8 +30,9 @@ from edgetrain.federated.weights import split_into_chunks
 
 #: Numbers of all updates that are in memory together: 128 MiB.
 NUMBERS_AT_ONCE: Final = 1 << 25
+#: Updates that are read in parallel.
 READS_AT_ONCE: Final = 16
-#: Bits of an update's largest weight, for which int64 has room.
+#: The largest weight of an update is 2 to this power, or less if the weighted sum would otherwise overflow int64.
 WEIGHT_BITS: Final = 20
 
 
@@ -58,6 +63,7 @@ def combine_updates(
     readers = [valid[client] for client in sorted(valid)]  # so that a tie does not depend on the updates' order
     if not readers:
         for start, stop in split_into_chunks(len(parameters)):
+            # A float64 zero is eight zero bytes.
             sink.write(memoryview(bytes(8 * (stop - start))))
         return set(valid), refused
     weights = _weigh_updates(readers, specs, number_format, rule, statistics)
@@ -70,7 +76,8 @@ def combine_updates(
                 if name in statistics:
                     combined = _compute_median(deltas)
                 else:
-                    # The rule gets only the updates with a weight. The others were read if the median needs them.
+                    # The rule gets the deltas of only those updates whose weight is above 0, but the weights of all.
+                    # The other updates were dropped above, unless the median of the statistics needs them.
                     has_only_weighted = len(deltas) < len(weights) or weights.all()
                     chosen = deltas if has_only_weighted else deltas[weights > 0]
                     combined = rule.for_tensor(name).combine(chosen, weights, number_format.fraction_bits)
@@ -111,6 +118,7 @@ def _weigh_updates(
 
     def read_without_statistics() -> Iterator[Float32]:
         for start, deltas in _read_ranges(readers, range(sum(spec.size for spec in specs))):
+            # Each `part` is the place of a statistic in this range. Zeros there add nothing to a distance.
             for part, _ in locate_wanted_tensors(specs, statistics, start, start + deltas.shape[1]):
                 deltas[:, part] = 0
             yield deltas
@@ -122,6 +130,7 @@ def _weigh_updates(
         + fraction_bits
         + compute_exact_log2(number_format.max_abs_delta, "max_abs_delta")
     )
+    # Sums are kept within 2^62, which leaves int64 its sign and one spare bit.
     largest = 2.0 ** min(WEIGHT_BITS, 62 - bits_of_sum)
     weights: Int64 = np.rint(shares / shares.max() * largest).astype(np.int64)
     return weights
@@ -132,6 +141,7 @@ def _read_ranges(readers: Sequence[Reader], parameters: range) -> Iterator[tuple
 
     The array is reused for the next range.
     """
+    # `MAX_NUMBERS` is the longest range for which `compute_squared_distances` does not overflow.
     size = max(1, min(MAX_NUMBERS, NUMBERS_AT_ONCE // len(readers), len(parameters)))
     held = np.empty((len(readers), size), np.float32)
     with ThreadPoolExecutor(READS_AT_ONCE, thread_name_prefix="reading") as pool:

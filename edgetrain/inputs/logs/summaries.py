@@ -1,6 +1,8 @@
 """Reduce each window of a log to a few numbers, whose distributions are monitored for drift.
 
-`inputs/summaries.py` says what depends on these formulas.
+A *window* is a stretch of a log that makes one example, and a *channel* is one of its columns of readings. A *step* is
+the difference between two consecutive readings. Stored references rely on these formulas, so a changed summary needs a
+new name (`inputs/summaries.py`).
 """
 
 from typing import Final
@@ -19,16 +21,17 @@ RECENT_STEPS: Final = 4
 
 
 def summarize(settings: Windows, x: Array) -> dict[str, Array]:
-    """Return the summaries of the windows `x`, by name.
+    """Return the summaries of the windows `x` [examples, length, channels], by name. Each is an array [examples].
 
     Each channel has its mean, its standard deviation, and its roughness: its mean step divided by that deviation. Each
     sensor also has the root mean square of the length of its axes' vector, which stays the same if it is turned.
+    All but the mean are natural logarithms, for which `take_log` adds a tiny number, so that 0 is allowed.
 
     A forecast depends on neither level nor unit, so its channels have only their relative steps.
     """
     if settings.is_forecast:
         return {RELATIVE_STEP_OF + name: measure_relative_step(x[..., at]) for at, name in enumerate(settings.channels)}
-    # [channels, examples, length]
+    # [channels, examples, length], copied so that the readings of each window and channel are adjacent in memory.
     channels = np.moveaxis(x, -1, 0).astype(float, order="C")
     deviations = take_log(channels.std(-1))
     roughness = take_log(np.abs(np.diff(channels)).mean(-1)) - deviations

@@ -2,6 +2,11 @@
 
 These functions only parse: the result is a table, an array, image files or recordings, which `Predictor.predict` then
 encodes. Only `read_body` enforces the limits on a request's size.
+
+A `Predictor` is a loaded model. Its `interface` describes its input and output, and its `form` the task's columns, if
+it takes rows. The *encoder* has the readers for the model's kind of input, such as tables, logs or sound. An *instance*
+is one input in JSON. `InputOrigin` carries an input's name for messages, and the caller's options. `as_input_invalid`
+converts the errors of the readers, which imports use too, into `InputInvalid`.
 """
 
 import io
@@ -40,7 +45,7 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.predictor import Predictor, open_encoder
 
 JSON: Final = "application/json"
-#: What `deployment.predict` sends: examples that are already encoded.
+#: NumPy's `.npy` format, in which the Python API sends examples that are already encoded to an endpoint.
 NPY: Final = "application/x-npy"
 INSTANCES: Final = "instances"
 
@@ -66,6 +71,7 @@ def read_body(
     # The standard library's parser for mail headers gives the type in lower case, without its parameters.
     header = Message()
     interface = predictor.interface
+    # Without a value, the parser would assume `text/plain`. The made-up type is refused below.
     header["Content-Type"] = media_type or "none/none"
     content_type = header.get_content_type()
     charset = find_charset(media_type)
@@ -98,17 +104,22 @@ def read_body(
             f"the content type is {shortened(media_type) or 'missing'}: expected {describe_media_types()}",
             code=WRONG_INPUT_TYPE,
         )
+    # Options that would have no effect on this input are refused. `QUERY_READING` names those for tables.
     if unused := [name for name in origin.options if not takes_option(encoder, inputs, name)]:
         raise InputInvalid(f"{unused[0]} is for the rows of a log: leave it out")
     has_reading = origin.reading != Reading() or separator is not None
     if has_reading and not all(takes_option(encoder, inputs, name) for name in QUERY_READING):
         raise InputInvalid(f"{', '.join(QUERY_READING)} and separator are for the rows of a table: leave them out")
-    # A file's reader has already used the options. Parsed JSON and arrays get them only now.
+    # A file's reader has already used the options. Parsed JSON and arrays get them only now. `limit_request` refuses an
+    # input that would cause more work than its size shows.
     return encoder.limit_request(encoder.apply_options(inputs, origin) if content_type in (JSON, NPY) else inputs)
 
 
 def takes_option(encoder: InputEncoder, inputs: Inputs, name: str) -> bool:
-    """Return whether a data option has an effect on how this input is read."""
+    """Return whether a data option has an effect on how this input is read.
+
+    Only tables and recordings are read with options, and each kind of input lists the ones that it takes.
+    """
     return isinstance(inputs, Table | TableFile | Recordings) and name in encoder.kind.reading_options
 
 
@@ -131,6 +142,7 @@ def parse_instances(
     """
     if not instances:
         raise InputInvalid(f"{where} is empty: expected at least {describe_expected_instance(interface)}")
+    # What error messages call each instance.
     rows = [f"{where}, {unit} {first + at}" for at in range(len(instances))]
     # A task that was generated from arrays has columns called `x[0]`, `x[1]` and so on, and reads a list as such a row.
     if are_positions(column.name for column in interface.columns):

@@ -1,6 +1,11 @@
 """Open a published version, a client's own model or a saved folder as a `ModelSource`.
 
 A source knows how to write a model's files into an empty folder. `saving.py` makes each format from those files.
+
+Writing those files is called *staging*. A version's `Manifest` lists its files. A *trainer* is a task's own training
+code, such as PyTorch's, and a source's field `trainer` is the `Exporter` that converts its weights. The *architecture*
+is a Keras model stored as data, from which other formats can be made without the task's code. `BUCKET` is the subfolder
+of a saved model that has objects of ModelsBucket, under their keys.
 """
 
 import shutil
@@ -46,7 +51,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.models.int8_images import Images
     from edgetrain.sdk.session import Session
 
-#: The files that describe or test the shared weights, or were made from them.
+#: The files that describe or test the shared weights, or were made from them. A client's own model must not have them.
 OF_SHARED_WEIGHTS: Final = (keys.MANIFEST_FILE, keys.KERAS_FILE, keys.ARCHIVE_FILE, *ONNX_FILES)
 
 
@@ -54,6 +59,7 @@ def open_version(session: "Session", manifest: Manifest, typed: str) -> ModelSou
     """Return a published version. `typed` is its task's name or file, as the user gave it."""
     federation = session.federation
 
+    # These images calibrate an export to int8. Their readers are imported only for such an export.
     def fetch_images(spec: TaskSpec) -> "Images":
         from edgetrain.sdk.models.int8_images import fetch_imported_images
 
@@ -75,6 +81,7 @@ def download_model(federation: "Federation", manifest: Manifest, folder: Path) -
 
 
 def _stage_published(federation: "Federation", manifest: Manifest, folder: Path) -> None:
+    """Write a version's files and its manifest into a folder, with its program's architecture if it needs that."""
     stage_version(federation, manifest, folder)
     if (architecture := find_architecture(federation.models, manifest)) is not None:
         write_files(folder, {keys.ARCHITECTURE_FILE: architecture})
@@ -83,7 +90,7 @@ def _stage_published(federation: "Federation", manifest: Manifest, folder: Path)
 def find_architecture(models: ObjectStore, manifest: Manifest) -> bytes | None:
     """Return the architecture that is stored with a version's program.
 
-    None: there is none, or the version has its own model.
+    Return None if there is none, or if the version's own files include an architecture or a Keras file.
     """
     program_id = manifest.lineage.get("program_id")
     if program_id is None or any(file.name in (keys.ARCHITECTURE_FILE, keys.KERAS_FILE) for file in manifest.files):
@@ -97,6 +104,7 @@ def remake_model_file(shared: bytes, spec: TaskSpec, weights: Weights) -> bytes:
 
     Trees are exported anew, because their number can differ.
     """
+    # A standalone model is a forest, and not a network.
     if spec.is_standalone:
         from edgetrain.models.runtime.learners import StandaloneProgram
 
@@ -118,7 +126,8 @@ def personalize(
 ) -> ModelSource:
     """Return a client's own model: the files of the `shared` one, `without` some, with the result of `weights`.
 
-    `describe` is called after `weights`, and returns what the folder says about itself.
+    `weights` gets the staged shared model. `describe` is called after it, and returns the content of
+    `keys.CLIENT_FILE`, which marks the folder as this client's.
     """
 
     def stage(folder: Path) -> None:
@@ -128,6 +137,7 @@ def personalize(
         files = {keys.CLIENT_FILE: f"{describe().model_dump_json(indent=2)}\n".encode()}
         if not are_equal(personal_weights, model.weights):  # exporting trees takes longer than making them personal
             files[keys.WEIGHTS_FILE] = encode(personal_weights)
+            # `frozen` is the content of the shared `model.tflite`, which some models lack.
             if model.frozen is not None:
                 files[keys.MODEL_FILE] = remake_model_file(model.frozen, model.spec, personal_weights)
         for name in (*OF_SHARED_WEIGHTS, *without):
@@ -136,6 +146,7 @@ def personalize(
 
     # An attached `model.onnx` has the shared weights, so `attached` now returns an empty dict, and `export` runs again.
     trainer = shared.trainer and replace(shared.trainer, attached=dict)
+    # `clients` are the personal models that are saved with a shared one. A personal model has none.
     return replace(shared, stage=stage, trainer=trainer, client=client, clients={})
 
 
@@ -143,6 +154,8 @@ def stage_named_files(folder: Path, spec: TaskSpec, delivery: Delivery, note: Ca
     """Write the files that a trainer names into a staged folder, where `edgetrain evaluate` finds them.
 
     One that has changed since the training is left out with a `note`, because the trained weights matter more.
+
+    `delivery` returns a file's content by its checksum, and `verified` raises `changed` if that content does not match.
     """
     for name, file in contents_of(spec.trainer).items():
         path = folder / BUCKET / keys.trainer_file(spec.task, file.sha256)
@@ -167,9 +180,11 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
     Raises:
         UsageError: the folder has no model.
     """
+    # This is `folder` itself, except for some simulations of earlier releases, whose model is below `BUCKET`.
     version = find_version_folder(folder)
     task = None if typed is None else partial(session.task, typed)
     name = read_task_name(version)
+    # Other formats need the task's code only if the folder has no architecture.
     if task is None and name in task_names() and not (version / keys.ARCHITECTURE_FILE).is_file():
         task = partial(session.task, name)  # an installed task needs no file
     trainer = None
@@ -197,8 +212,9 @@ def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str 
 
     The user's files are left out.
     """
-    # A changed file is usually the user's, and is left out. A changed part of the model is listed, so that the caller
-    # refuses it. None as a checksum means that the file is not checked.
+    # `find_own_files` has the files that Edgetrain has written and that are unchanged, because a changed file is
+    # usually the user's. But a changed part of the model itself (`PARTS`) is listed, too, so that the caller refuses
+    # it. None as a checksum means that the file is not checked.
     checksums: dict[str, str | None] = {**find_own_files(folder)}
     checksums |= {name: sha256 for name, sha256 in (read_checksums(folder) or {}).items() if name in PARTS}
     files = {name: (folder / name, sha256) for name, sha256 in checksums.items()}
@@ -213,9 +229,12 @@ def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str 
             raise UsageError(f"{version / keys.MANIFEST_FILE} names a file in another folder: save the model again")
         files |= {entry.name: (version / entry.name, entry.sha256) for entry in manifest.files}
         files.setdefault(keys.MANIFEST_FILE, (version / keys.MANIFEST_FILE, None))
-        # This is the folder of the files that a trainer names. Each of them has its checksum as its name.
+        # This is the folder of the files that a trainer names; "any" only completes the key. Each of them has its
+        # checksum as its name.
         named = Path(BUCKET, keys.trainer_file(manifest.task, "any")).parent
         files |= {f"{named}/{name}": (folder / named / name, name) for name in list_files(folder / named)}
+    # Unless the model's own files include an architecture, the first one is taken: the simulation's, or else one that
+    # is stored with a program.
     for bucket in filter(None, (folder, shared)):
         architectures += bucket.glob(f"{BUCKET}/{keys.program_file('*', '*', keys.ARCHITECTURE_FILE)}")
     for file in filter(Path.is_file, architectures):

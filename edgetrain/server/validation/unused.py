@@ -1,4 +1,9 @@
-"""List the settings that have no effect in some runs. `make generate` writes this table into the manual."""
+"""List the settings that have no effect in some runs. `make generate` writes this table into the manual.
+
+A `Draft` is what is known of a new run: at least its `input`. A `Feature` is a property that a run may have, with a
+`name` for sentences and the test `is_in`. `SIMULATION` is the feature of being simulated. `FLAGS` has the command-line
+option of each field that has one.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -13,7 +18,8 @@ from edgetrain.server.validation.run_options import FLAGS
 class Unused:
     """A field of the input that has no effect in a run with a feature.
 
-    It is accepted, so that one input serves several kinds of runs.
+    It is accepted, so that one input serves several kinds of runs. `why` completes the sentence "`field` has no effect
+    in `within`, because ...".
     """
 
     field: str
@@ -21,6 +27,7 @@ class Unused:
     why: str
 
 
+# The input's `devices` counts sites, too. So a run that has `sites`, or no `devices`, has no real devices.
 _ONLY_FUNCTIONS: Final = Feature("a run without devices or sites", lambda run: not run.input.devices)
 UNUSED: Final = (
     Unused("device_wait_seconds", _ONLY_FUNCTIONS, "a round waits only for them"),

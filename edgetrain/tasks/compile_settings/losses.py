@@ -2,6 +2,14 @@
 
 If one of the losses that a task can name does the same, the task gets that name, and its program may use a fast form.
 Otherwise Keras's own functions become a `WeightedSum`, which is traced into the program.
+
+A *fast form* is a hand-written forward and backward pass in place of TensorFlow's gradients. A task's *kind* is
+`classification` (one class of several), `multilabel` (independent yes-or-no labels) or `regression`. A model's *ending*
+is its final softmax or sigmoid, which the program usually leaves out, so that it works on logits. Each output of a
+model with several is a *head*. Labels are *sparse* if they are class numbers, and not one-hot.
+
+`loss_named` converts Keras's name of a loss into Edgetrain's, or None, and `LOSSES` has the kind for each of those.
+`CLASSES` is the name of the softmax cross-entropy. `OF_LOGITS` are the hinge losses, which take raw scores.
 """
 
 from dataclasses import dataclass, replace
@@ -21,15 +29,19 @@ from edgetrain.tasks.kinds import CLASSES, LOSSES, OF_LOGITS, loss_named
 
 #: Reductions that are the mean over a batch.
 MEANS: Final = ("sum_over_batch_size", "mean", "auto")
-#: Examples with which a function is tried. No model is likely to have this many classes or steps.
+#: The batch size with which a user's loss is tried. No model is likely to have this many classes or steps, so the
+#: batch's axis can be recognised in the result.
 TRIED: Final = 23
 
 
 @dataclass(frozen=True)
 class CompiledLoss:
-    """A task's `loss`, a name if it has a fast form, and the format of the labels.
+    """What a model's `compile` means for its task.
 
-    `wants_probabilities`: Keras would read the model's output as probabilities.
+    Attributes:
+        loss: Edgetrain's name of the loss, or else the sum of Keras's functions.
+        outputs: The model's outputs, with the task's kind and the format of their labels.
+        wants_probabilities: Whether Keras would read the model's output as probabilities. It is set only for a name.
     """
 
     loss: str | WeightedSum
@@ -53,6 +65,7 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
     # is decided whether a name can stand for them.
     given, weights = compiled_with(model)
     entries = zip(outputs.for_each(given, "loss"), outputs.for_each(weights, "loss_weights"), strict=True)
+    # The position of each output that has a loss -> that loss and its weight.
     losses = {
         at: (_resolve_loss(loss), 1.0 if weight is None else float(weight))
         for at, (loss, weight) in enumerate(entries)
@@ -84,7 +97,8 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
         raise TaskInvalid(
             f"the model is compiled with {names[0]}, and the task's kind is {kind}: expected classification"
         )
-    # A named loss for classes takes logits, but a regression's output keeps its final activation.
+    # A named loss for classes would get logits. So no name fits if the loss has to see the output of the ending: a
+    # hinge loss, which would not apply the ending itself, or a loss for classes in a regression, whose output keeps it.
     needs_ending = (
         ending and name and (name in OF_LOGITS or (outputs.kind == "regression" and LOSSES[name] != "regression"))
     )
@@ -92,6 +106,7 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
         of_probabilities = LOSSES[name] != "regression" and name not in OF_LOGITS
         return CompiledLoss(name, outputs, of_probabilities and not _config(first).get("from_logits"))
     terms = [
+        # An object's `call` returns the loss of each example, whereas calling the object would average over the batch.
         Term(at, loss.call if isinstance(loss, keras.losses.Loss) else loss, weight)
         for at, (loss, weight) in losses.items()
     ]
@@ -129,6 +144,7 @@ def _describe_head(outputs: Outputs, at: int, loss: Any) -> Head:
     )
     if (ignored := _config(loss).get("ignore_class")) is not None:
         raise TaskInvalid(f"the loss of head {head.name} has ignore_class={ignored}: expected a class for every label")
+    # Only a head with an output for each class can take its labels in two formats.
     if not head.is_one_hot:
         return head
     alone = Outputs((head.name,), (head.shape,), head.kind)
@@ -171,7 +187,7 @@ def _has_defaults(loss: Any) -> bool:
 def _infer_kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
     """Return the kind of task by the losses' names, or else by the model's last activation.
 
-    Several outputs are a row of numbers.
+    Several outputs are joined into one row: of labels if all have a binary loss and end alike, and else of numbers.
     """
     kinds = {LOSSES.get(loss_named(name) or "") for name in names}
     size = outputs.shapes[0][-1]
@@ -179,12 +195,14 @@ def _infer_kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
         is_binary = kinds == {"multilabel"} and {*outputs.endings} in ({"sigmoid"}, {None})
         return "multilabel" if is_binary else "regression"
     by_ending: dict[str | None, Kind] = {"softmax": "classification", "sigmoid": "multilabel"}
+    # A user's own loss has the kind None. The ending then decides, and a single number without one is a regression.
     kind = kinds.pop() or by_ending.get(ending) or ("regression" if size == 1 else None)
     if kind is None:
         raise TaskInvalid(
             "the model is compiled with a loss of your own, which does not show what the labels are: "
             'expected kind = "classification" or kind = "regression" as well'
         )
+    # A sigmoid on an output with several axes and more than two channels predicts numbers from 0 to 1, and not labels.
     if kind == "multilabel" and size > 2 and len(outputs.shapes[0]) > 1 and ending == "sigmoid":
         return "regression"  # such as the colours of each pixel
     if kind == "multilabel" and size <= 2:  # a binary loss on one or two outputs means two classes
@@ -200,6 +218,7 @@ def _takes_class_numbers(loss: Any, outputs: Outputs) -> bool:
     shape = (TRIED, *outputs.shapes[0])
     ones = tf.constant(np.ones(shape, np.float32))
     try:
+        # The labels are all ones, and the predictions are equal probabilities. Only the result's shape matters.
         values = (loss.call if isinstance(loss, keras.losses.Loss) else loss)(ones, ones / shape[-1])
     except (ValueError, tf.errors.InvalidArgumentError):
         return True

@@ -1,4 +1,8 @@
-"""Upload the results of a job's program to S3: the model, other output, and checkpoints while it runs."""
+"""Upload the results of a job's program to S3: the model, other output, and checkpoints while it runs.
+
+The job is a SageMaker training job that the embedded cloud runs as a local process. Its `Plan` has the request's
+settings, such as the places in S3 for `output` and `checkpoints`. A `Place` is a bucket with a key or a prefix.
+"""
 
 import logging
 import os
@@ -32,6 +36,7 @@ def store_archive(folder: Path, name: str, plan: Plan, storage: Storage) -> None
     content = sorted(folder.iterdir()) if folder.is_dir() else []
     if not content:
         return
+    # The archive is written next to the folder, so that it is not part of its own content.
     archive = folder.parent / f".{name}"
     with tarfile.open(archive, "w:gz", compresslevel=COMPRESSION) as packed:
         for path in content:
@@ -52,6 +57,10 @@ class Checkpoints:
 
     A file is uploaded once it stays unchanged between two checks, so that a half-written one is not. A deleted file is
     deleted in S3, too.
+
+    The job calls `fetch` before its program, and `start` with it. `leave` only stops the uploads, and `finish` also
+    makes the last ones. These four do nothing in S3 if the job has no place for checkpoints. `base` is the job's local
+    folder.
     """
 
     def __init__(self, plan: Plan, base: Path, storage: Storage) -> None:
@@ -96,7 +105,8 @@ class Checkpoints:
         settled = {name: state for name, state in now.items() if self._seen.get(name) == state}
         self._seen = now
         self._copy(settled)
-        if settled == now:  # not before the files that replace them are there
+        # Old checkpoints are deleted only once all files are in S3, including those that replace them.
+        if settled == now:
             self._delete_others(now)
 
     def finish(self) -> None:
@@ -118,7 +128,7 @@ class Checkpoints:
                 logger.warning("training job %s: %s", self._plan.name, error)
 
     def _files(self) -> dict[str, tuple[int, int]]:
-        """Return all current files. The program may rename or delete files and folders meanwhile."""
+        """Return each file's modification time and size. The program may rename or delete files meanwhile."""
         sizes = {}
         for folder, _, names in os.walk(self._folder):
             for name in names:
@@ -140,6 +150,7 @@ class Checkpoints:
             del self._copied[name]
 
     def _copy(self, files: dict[str, tuple[int, int]]) -> None:
+        """Upload those of the files whose time or size has changed since their last upload. Raises `OutputFailed`."""
         assert self._plan.checkpoints is not None  # noqa: S101 (the caller has checked it)
         for name, state in files.items():
             if self._copied.get(name) == state:

@@ -3,6 +3,11 @@
 `read` turns a client's folder into any object whose `len` is its number of examples. That number weights the client's
 update. A common mistake is to return `(x, y)` or a dict of columns, whose length would count as a few examples. Most of
 this module recognises such results, so that they are refused.
+
+A *trainer* is a user's own training code in a task's file. A `Reading` has the arguments for one call of its `read`:
+the folder, the *split* (training or test examples), and the client, as a `Reader`. The returned object is not kept.
+`OwnData` only describes it, and `read_again` makes it anew whenever the trainer needs it. `Misused` is the error for a
+mistake in the user's code.
 """
 
 from collections.abc import Callable, Mapping, Sequence, Sized
@@ -19,7 +24,7 @@ SPLIT: Final = "split"
 OFFERED: Final = (SPLIT, "client", "client_number", "client_count")
 #: A tuple or a dict of at most this many collections has the columns or the splits of the data, not their examples.
 MAX_COLUMNS: Final = 8
-#: The items that show what a collection has.
+#: How many of a collection's first items are inspected to find out what kind of items it has.
 LOOKED_AT: Final = 20
 
 
@@ -56,11 +61,15 @@ def read_again(read: Callable[..., Any], data: OwnData) -> Any:
             f"read returns {len(whole):,} examples for {data.reading.folder}, and has returned {data.count:,} before: "
             "expected the same ones each time, and files that do not change meanwhile"
         )
+    # `data` may stand for only some of the items, such as those that are held out.
     return data.given(whole)
 
 
 def call_read(read: Callable[..., Any], reading: Reading) -> Sized:
-    """Call `read` with seeded generators. None is no examples.
+    """Call `read`, and return its result, or an empty tuple for None.
+
+    The global random generators always get the same seed, so that a `read` that shuffles or splits at random returns
+    the same examples each time.
 
     Raises:
         Misused: the result has no length, or one that does not count examples.
@@ -101,6 +110,7 @@ def _has_columns(returned: Sized) -> bool:
     # Arrays are columns if they have one length but different ranks, like x [n, 28, 28] and y [n].
     if all(shapes):
         return len({shape[0] for shape in shapes}) == 1 and len({len(shape) for shape in shapes}) > 1
+    # Other collections are columns if they have one length above 1, and hold different kinds of items.
     return len({*map(len, returned)}) == 1 and len(returned[0]) > 1 and _are_unlike_columns(returned)
 
 
@@ -131,4 +141,5 @@ def _is_table(returned: Mapping[Any, Any]) -> bool:
 
 
 def _is_collection(member: object) -> bool:
+    """Return whether an object has items. A text or an array without axes counts as a single value."""
     return isinstance(member, Sized) and not isinstance(member, str | bytes) and getattr(member, "ndim", 1) != 0

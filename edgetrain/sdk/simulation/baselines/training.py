@@ -1,4 +1,9 @@
-"""Train further models with a finished run's program and first weights. Nothing is written into the run's stores."""
+"""Train further models with a finished run's program and first weights. Nothing is written into the run's stores.
+
+A simulation compares its result with *baselines*: models that one client trains alone, or that one *pooled owner*
+trains on the examples of all clients. A *personal model* is one that a client trains for itself. `Examples` are a pair
+of the inputs `x` and the labels `y`, which are arrays by name.
+"""
 
 import tempfile
 import time
@@ -41,8 +46,9 @@ from edgetrain.storage.base import write_record
 class Recipe:
     """How a model is trained: with this run input and these client settings, for `rounds` rounds.
 
-    With `is_local`, a single client can do that without a server. With `stops_early`, a learner on few examples
-    leaves out the rounds that hardly lower its loss.
+    With `is_local`, the recipe needs no optimiser on the server, so a single owner's model is trained directly, without
+    the steps of a run. With `stops_early`, a learner (trees or a solved layer) on few examples leaves out the rounds
+    that hardly lower its loss.
     """
 
     input: RunInput
@@ -65,6 +71,8 @@ class SideRuns:
         self.spec = program.spec
         self.index = read_run_index(stores, run)
         self._first = stores.models.get(locate_first_weights(run))
+        # `spec.x` is an example's input, and `spec.seen` the output of the frozen layers for it. A detector always
+        # keeps its images.
         shrinks = self.spec.kind != "detection" and self.spec.seen.size < self.spec.x.size
         self._backbone = program if shrinks and isinstance(program, TrainingProgram) else None
         self.program = program if self._backbone is None else self._backbone.skip_frozen_layers()
@@ -104,7 +112,7 @@ class SideRuns:
         return model
 
     def train_in_parts(self, recipe: Recipe, examples: Examples, parts: int) -> Tensors:
-        """Return the global model of so many random parts of the examples, which take turns: each round has one."""
+        """Divide the examples at random among `parts` clients, and return the model of a run with one in each round."""
         names = [f"part{number}" for number in range(parts)]
         owners = np.random.default_rng(recipe.input.seed).permutation(len(examples[0])) % parts
         turns = tuple((names[number % parts],) for number in range(recipe.rounds))
@@ -118,12 +126,16 @@ class SideRuns:
         # Whichever program the clients ask for, they get this one, which takes the examples as `read` returns them.
         programs = HoldingCache(lambda *_: self.program)
         with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
+            # This store deletes the tensors of earlier rounds in `after_round`. `is_private` says that nothing else
+            # uses the folder. The program is still read from the real run's store.
             runs = TidyFolder(Path(folder, "runs"))
             stores = folder_stores(Path(folder), MemoryStateTable(), is_private=True)
             stores = replace(stores, runs=runs, models=self._stores.models)
             self._start(stores, recipe, [self._store(stores, *client) for client in clients])
 
             def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
+                # All clients of the round train in this process, as one batch, and with a deadline that is never
+                # reached.
                 (batch,) = join_batches(batches, 1)
                 deadline = time.time() + PATIENCE_SECONDS
                 request = TrainClientRequest(run_id=run_id, round=cohort.round, batch=batch, deadline=deadline)
@@ -132,14 +144,18 @@ class SideRuns:
             for number in range(1, recipe.rounds + 1):
                 train_round(stores, RoundRequest(run_id=run_id, round=number), train)
                 runs.after_round(run_id, number)
+            # A global model may also carry tensors of the strategy or the learner, which are not weights.
             return drop_auxiliary_tensors(weights.decode(runs.get(keys.global_model(run_id, recipe.rounds))))
 
     def _store(self, stores: RoundStores, client: str, examples: Examples) -> ClientData:
+        """Write a client's examples as an import would, and return its entry for the index of the data."""
         x, y = examples
+        # `OwnData` only refers to the data that a task's own trainer reads, so that reference is stored.
         body = x.encoded() if isinstance(x, OwnData) else weights.encode({"x": x, **y})
         member = store_part(
             stores.data, keys.client_data(self.run.task, self.run.dataset_id, client), client, body, len(x)
         )
+        # With `counts_own_data`, only the trainer's results have the true number of examples.
         return member.model_copy(update={"is_counted": not self.spec.counts_own_data})
 
     def _start(self, stores: RoundStores, recipe: Recipe, members: Sequence[ClientData]) -> None:
@@ -147,7 +163,7 @@ class SideRuns:
         sizes = [member.num_examples for member in members]
         fitted = {
             "clients_per_round": min(recipe.input.clients_per_round, len(members)),
-            # A pooled owner may have more examples than the run allows. The limit rises to the next power of two.
+            # A pooled owner may have more examples than the run allows. The limit has to be a power of two.
             "max_examples": max(recipe.input.max_examples, 1 << (max(sizes) - 1).bit_length()),
             "secure_aggregation": False,
             # Both become None, because the run's values may not fit these clients.
@@ -162,7 +178,8 @@ class SideRuns:
             # It stays None unless the run's strategy needs the total.
             "examples": self.run.examples and sum(sizes),
             "masks": None,
-            "learner": self.spec.learner,  # a private run of `Linear` has none
+            # A private run may have trained the layer of `Linear` by DP-SGD, and then has no learner in its record.
+            "learner": self.spec.learner,
         }
         write_record(stores.runs, keys.run_record(self.run.run_id), self.run.model_copy(update=changes))
         # The steps find the index in this cache, so it need not be stored.

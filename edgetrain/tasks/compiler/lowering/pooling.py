@@ -1,4 +1,11 @@
-"""Max-pooling, fused with a convolution or separate. Equal maxima share the gradient evenly."""
+"""Max-pooling, fused with a convolution or separate. Equal maxima share the gradient evenly.
+
+This is part of the hand-written forward and backward pass for simple networks, which uses only operators that LiteRT
+runs fast. A batch of images is stored as [height, width * batch, channels], which is `ImageShape.rows`.
+
+The gradient needs a mask of the maxima. So the input is multiplied by `SCALE`, a huge power of two, which makes exp(z -
+max) vanish for all other elements. `window` takes a range of an axis, and pads it with zeros beyond the end.
+"""
 
 from dataclasses import dataclass, field
 
@@ -26,8 +33,10 @@ class Pool:
 def pool_max(z: Tensor, shape: ImageShape, pool: Pool) -> tuple[Tensor, Tensor, Tensor]:
     """Return the maximum over each window of z (already scaled by SCALE), with what its gradient needs.
 
-    These are the maxima [height', width' * batch, channels], the mask and 1 / number of ties,
-    both with a window's elements on axes 1 and 3.
+    Returns:
+        The maxima [height', width' * batch, channels], which are still scaled; the mask of the maxima
+        [height', pool.height, width', pool.width, batch * channels]; and 1 / the number of equal maxima in each
+        window, whose axes 1 and 3 have length 1. height' and width' are the sizes after pooling.
     """
     out = pool.out(shape)
     # This cuts off the rows and columns that fill no whole window.
@@ -41,7 +50,10 @@ def pool_max(z: Tensor, shape: ImageShape, pool: Pool) -> tuple[Tensor, Tensor, 
 
 
 def pool_gradient(d: Tensor, mask: Tensor, share: Tensor, shape: ImageShape, pool: Pool) -> Tensor:
-    """Return the gradient of the pool's input, given that of the maxima. A dropped remainder gets zeros."""
+    """Return the gradient of the pool's input, given that of the maxima. A dropped remainder gets zeros.
+
+    `d` has the shape of the maxima, `mask` and `share` are from `pool_max`, and `shape` is that of the input.
+    """
     d = mask * (tf.reshape(d, share.shape) * share)
     out = pool.out(shape)
     d = tf.reshape(d, [out.height * pool.height, out.width * pool.width * shape.batch, shape.channels])
@@ -50,7 +62,11 @@ def pool_gradient(d: Tensor, mask: Tensor, share: Tensor, shape: ImageShape, poo
 
 @dataclass
 class PoolBlock:
-    """Max-pooling that does not follow a convolution."""
+    """Max-pooling that does not follow a convolution.
+
+    It implements the protocol `Block`, but has no weights, and so ignores `weights` and returns no gradients for them.
+    `forward` leaves in `saved` what `backward` needs. The input's gradient is returned even without `need_input`.
+    """
 
     shape: ImageShape
     pool: Pool

@@ -1,4 +1,10 @@
-"""Compare a table's ONNX graph with the version's `model.tflite`, on made-up rows."""
+"""Compare a table's ONNX graph with the version's `model.tflite`, on made-up rows.
+
+An export calls these checks before it writes the graph, whose serialised form is `body`. The `reference` runs the
+`model.tflite`, and `forest` has the model's trees, or is None for a network. A graph takes either *encoded* examples,
+which are the model's own input [rows, numbers], or one input for each of the table's columns. A *gap* is an empty cell.
+The encoding fills it, and some columns also mark it in an extra number.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -23,16 +29,18 @@ from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.onnx_model import FATAL_LOG_LEVEL, load_onnx_runtime
 from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
 
+#: The number of made-up rows. Their seed is fixed, so that the same export always passes or fails.
 ROWS: Final = 200
 SEED: Final = 29
 #: The share of the made-up cells that are gaps, and that of a text's buckets that are set.
 GAP_SHARE: Final = 0.1
 WORD_SHARE: Final = 0.02
-#: The share of the largest answer by which a row's may differ. Trees only add in another order;
-#: runtimes rearrange a network.
+#: By how much an answer may differ, as a fraction of the largest answer. For trees, only the order of the additions
+#: differs. A network needs more, because each runtime rearranges its operators.
 TREE_TOLERANCE: Final = 1e-4
 NETWORK_TOLERANCE: Final = 5e-3
-#: A network may also differ by this multiple of what the last bit of its large inputs changes, such as time stamps.
+#: Rounding matters more for inputs above `LARGE_NUMBER`, such as time stamps. So a network's answers may also differ by
+#: `LAST_BITS` times the change that results from raising those inputs to the next float32.
 LAST_BITS: Final = 4
 LARGE_NUMBER: Final = 2**16
 
@@ -43,6 +51,7 @@ def check_encoded_graph(body: bytes, spec: TaskSpec, reference: FrozenModel, for
     Raises:
         ProgramInvalid: it does not run, or gives other results than the `reference`.
     """
+    # If the task's inputs have no names, each one is treated as a column of numbers.
     columns = find_columns(spec) or Columns(*(Number(str(at)) for at in range(spec.x.size)))
     x = _make_up_examples(columns, spec, forest)
     (actual,) = _run(body, {"input": x}).values()
@@ -58,18 +67,21 @@ def check_column_graph(
 
     def predict(x: Array) -> list[Array]:
         values = convert_outputs(interface, _run_reference(reference, x).reshape(len(x), *interface.steps, -1))
+        # One array for each of the model's heads, or a single one if it has none.
         return [expected for _, expected in split_head_values(spec.heads, spec.kind, values)] or [values]
 
     x = _make_up_examples(columns, spec, forest)
     try:
         predict(x)
-    except DataInvalid:  # some numbers are the ids of an Embedding, which has a row for 0
+    except DataInvalid:
+        # The model takes some numbers as the ids of an Embedding, for which random ones are invalid. 0 is always valid.
         x[:, [*columns.locate_numbers()]] = 0
     # The rows become the graph's inputs, and are encoded again as a prediction would, so both sides get the same cells.
     inputs = split_by_column(columns, x)
     x = _encode_inputs(columns, inputs)
     wanted = predict(x)
-    # Trees have to take the same side of every split.
+    # `nudged` are the answers after the change that `LAST_BITS` describes. Trees get no such allowance, because they
+    # have to take the same side of every split.
     nudged = predict(np.where(np.abs(x) > LARGE_NUMBER, np.nextafter(x, np.inf), x)) if forest is None else wanted
     outputs = _run(body, inputs)
     parts = list_answer_parts(spec, reference)
@@ -81,6 +93,8 @@ def check_column_graph(
         values = outputs[names[part.prefix + part.contents[-1]]]
         _compare(values, expected, allowed)
         if CLASSES in part.contents:
+            # The classes have to follow from the graph's own probabilities. The reference's might be just across a
+            # threshold.
             classes = np.array(part.labels, object)[decide_classes(values, part.thresholds)]
             if (outputs[names[part.prefix + CLASSES]] != classes)[np.isfinite(values).all(-1)].any():
                 raise ProgramInvalid(f"{keys.ONNX_FILE} is not written, because it would choose other classes")
@@ -97,6 +111,8 @@ def _encode_inputs(columns: Columns, inputs: Mapping[str, Array]) -> Array:
     parts = []
     for column_input in list_inputs(columns):
         cells = inputs[column_input.name]
+        # The inputs for dates and texts are encoded already. Numbers and categories go through a table of one column,
+        # in which `alone` reads each row without regard to the others, as a prediction does.
         if not column_input.is_encoded:
             table = Table("made-up rows", "", (column_input.name,), [cells], np.arange(ROWS), missing=missing)
             cells = Columns(column_input.column).encode(table, [0], alone=True)
@@ -114,6 +130,7 @@ def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -
     x = x.clip(-MAX_FLOAT, MAX_FLOAT).astype(np.float32)
     if forest is not None:
         for index, feature in enumerate(list_features(spec)):
+            # `MAX_FLOAT` is the threshold of nodes that do not compare a number, such as leaves.
             thresholds = forest.threshold[(forest.feature == index) & (forest.threshold < MAX_FLOAT)]
             if len(thresholds):
                 above = np.nextafter(thresholds, np.inf)
@@ -126,13 +143,14 @@ def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -
 
 
 def _shape_column(rng: np.random.Generator, wanted: ColumnInput, numbers: Array, columns: Columns) -> None:
-    """Change a column's random numbers, `numbers`, into ones that its encoding can give."""
+    """Change a column's random `numbers` [rows, width] in place, into ones that its encoding can give."""
     column = wanted.column
     if isinstance(column, Category):
         # Each row is one-hot. The draw -1 sets no input, which stands for an unknown category.
         numbers[:] = rng.integers(-1, wanted.width, ROWS)[:, None] == np.arange(wanted.width)
         return
     if isinstance(column, Text):
+        # A text's words are hashed into buckets. A few of these are set, and scaled to a vector of about length 1.
         numbers[:] = (rng.random(numbers.shape) < WORD_SHARE) / np.sqrt(WORD_SHARE * wanted.width)
     is_gap = rng.random(ROWS) < GAP_SHARE
     if isinstance(column, Number) and column.mean is None:  # it takes no gaps
@@ -144,6 +162,7 @@ def _shape_column(rng: np.random.Generator, wanted: ColumnInput, numbers: Array,
 
 
 def _run_reference(reference: FrozenModel, x: Array) -> Array:
+    """Return the output of `model.tflite` for each encoded row, before any final softmax or sigmoid."""
     output = reference.output(LOGITS)
     return np.stack([reference.run(example, output) for example in x])
 
@@ -152,6 +171,7 @@ def _run(body: bytes, inputs: Mapping[str, Array]) -> dict[str, Any]:
     """Return a graph's outputs by name."""
     onnxruntime = load_onnx_runtime()
     options = onnxruntime.SessionOptions()
+    # Failures are reported by the error below, so ONNX Runtime need not print them.
     options.log_severity_level = FATAL_LOG_LEVEL
     options.intra_op_num_threads = 1
     try:
