@@ -82,7 +82,8 @@ def _release(version: str) -> tuple[int, ...]:
 def install_command() -> str:
     """Return the command that installs all dependencies, with Edgetrain from the same origin as now.
 
-    Edgetrain is on no public index: its name could install somebody else's package.
+    Edgetrain is on no public index, where its bare name could install an unrelated package. So the command names the
+    origin, or says that it is for the user's own index.
     """
     origin = _origin()
     if origin is None:  # installed by name, so an index has it
@@ -97,6 +98,7 @@ def install_command() -> str:
     wanted = shlex.quote(str(path))
     if not origin.get("dir_info", {}).get("editable"):
         return f"pip install {wanted}"
+    # An editable installation in the `.venv` of its own checkout is a developer's, which the Makefile sets up.
     return "make install" if Path(sys.prefix) == path / ".venv" else f"pip install --editable {wanted}"
 
 

@@ -15,10 +15,11 @@ from edgetrain.contracts.base import Contract, Identifier, optional
 
 #: The name of the only tensor in a learner's update.
 SUMS: Final = "sums"
-#: The entry of a version's lineage with the `LearnerSpec` of its solved layer,
-#: which its `task.json` lacks for earlier devices' sake.
+#: The key under which a version's lineage (its record of origin) has the `LearnerSpec` of a `Linear` layer. The
+#: published `task.json` has no learner, so that devices with earlier releases can run the model as an ordinary network.
 SOLVED_LAYER: Final = "solved_layer"
-#: Some of the rounds up to this one add no tree: they find scales and thresholds, or learn the linear part.
+#: For `Trees`, some of the rounds up to this one add no tree: they find scales and thresholds, or learn the linear
+#: model from which the trees start. So a run does not count them as rounds without improvement.
 LAST_ROUND_WITHOUT_TREE: Final = 8
 
 
@@ -85,8 +86,10 @@ class Linear(LearnerSettings):
 class RescaledLinear(Linear):
     """`Linear` for a model in which a build has found a `Rescaling` behind the layer, or `backbones.forecast`."""
 
+    # The model multiplies the layer's output by `scale` and adds `offset`, so the solved layer has to undo both.
     scale: float = 1.0
     offset: float = 0.0
+    # For a forecast: the layer predicts the change since the last reading, in units of the window's usual change.
     is_relative: bool = Field(default=False, exclude_if=lambda is_relative: not is_relative)
 
 
@@ -98,6 +101,7 @@ class LearnerSpec(Contract):
     """A task's learner, and the size of its updates."""
 
     name: Identifier
+    # The fields of the learner's `LearnerSettings`.
     settings: dict[str, bool | int | float | str | None] = Field(default_factory=dict)
     sums: int = Field(ge=1, le=limits.MAX_SUMS, description="The number of integers in an update.")
     max_term: int = Field(
@@ -113,7 +117,11 @@ class LearnerSpec(Contract):
         return (2**63 - 1) // self.max_term
 
     def count_masked_bytes(self, examples: int) -> int:
-        """Return the bytes that a masked sum needs in a round with at most this many examples: 6 if it fits, or 8."""
+        """Return the bytes that a masked sum needs in a round with at most this many examples: 6 if it fits, or 8.
+
+        The result is the size of each integer in an update with secure aggregation, whose sums wrap around at that
+        size.
+        """
         # 6 bytes are 48 bits, of which one is the sign.
         return 6 if examples * self.max_term < 2**47 else 8
 

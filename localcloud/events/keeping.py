@@ -1,4 +1,8 @@
-"""Save the creation times of schedules, so that `rate(1 day)` keeps its rhythm across restarts."""
+"""Save the creation times of schedules, so that `rate(1 day)` keeps its rhythm across restarts.
+
+A schedule is the expression of an EventBridge rule. The `Store` is the embedded cloud's data on disk. Its `put` and
+`drop` only queue a change, and `settle` returns once that is written.
+"""
 
 import json
 from collections.abc import Callable
@@ -8,6 +12,7 @@ from typing import Final
 from localcloud.durable import Store
 from localcloud.durable.store import Row
 
+#: The kind of these rows in the store. A row's owner is the rule's ARN, and its name is empty.
 SCHEDULE: Final = "schedule"
 
 
@@ -17,6 +22,7 @@ class ScheduleKeeper:
     def __init__(self, store: Store, clock: Callable[[], datetime] = lambda: datetime.now(UTC)) -> None:
         self._store = store
         self._clock = clock
+        # A rule's ARN -> its expression, and the time at which that was set.
         self._known: dict[str, tuple[str, datetime]] = {}
         for row in store.rows(SCHEDULE):
             kept = json.loads(row.text)

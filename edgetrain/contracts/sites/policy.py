@@ -3,6 +3,14 @@
 It says which code may run on the data, and what may leave. The site checks all work against it, and the operator cannot
 change it. The same format serves three places, and the validators refuse settings that do not fit the place: a site in
 an AWS account (it has an `account`), a site on a server (a `name`, but no account), and a device (neither).
+
+The *invitation* is the operator's file for a new site, with the site's name and the API's URL. *Masks* are random
+numbers that hide an update or a tally until it is summed with others. They are made either for the *mask keeper*, a
+service that reveals only sums, or among *peers*, sites that have pinned each other's keys. A *trainer* is a task's own
+training code. A site in an account trains in a Lambda function, or with `instance_type` in SageMaker *jobs*.
+
+There are two privacy budgets: `max_example_epsilon` protects single examples by DP-SGD, and `max_epsilon` the whole
+site.
 """
 
 import hashlib
@@ -19,14 +27,14 @@ from edgetrain.contracts.privacy.peers import PeerKey
 from edgetrain.contracts.privacy.uses import DEFAULT_DELTA
 from edgetrain.contracts.sites.data import SiteData
 
-#: What may leave besides updates: tallies of the test set, exact or with noise; a site's own metrics;
-#: answers about tables; the loss.
-#: And a learner's sums in place of an update, and the counts of a device's input and answers.
+#: What may leave besides updates. `metrics` and `noisy_metrics` are tallies of the test set, exact or with noise, and
+#: `own_metrics` are the site's own results. `statistics` are answers about its tables, and `loss` is the training loss.
+#: `sums` are a learner's sums in place of an update. `counts` are histograms of a device's inputs and answers.
 Share = Literal["metrics", "noisy_metrics", "own_metrics", "statistics", "loss", "sums", "counts"]
 #: A bucket and a prefix. The prefix becomes part of a grant, so it has none of IAM's special characters.
 IN_S3: Final = re.compile(r"s3://(?P<bucket>[a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:/(?P<prefix>[^*?$]*))?")
 KEY_ARN: Final = re.compile(r"arn:aws:kms:[a-z0-9-]+:[0-9]{12}:key/[\w-]+")
-#: Settings that only a site in an AWS account has.
+#: Settings that only a site in an AWS account has, because they configure its CloudFormation stack.
 OF_STACKS: Final[tuple[str, ...]] = ("memory_mb", "disk_mb", "data_key", "wakes_per_day", "instance_type")
 #: The largest disk of a Lambda function.
 FUNCTION_DISK_MB: Final = 10_240
@@ -128,6 +136,8 @@ class SitePolicy(Contract):
     )
     tasks: Annotated[dict[Identifier, TaskPolicy], Field(min_length=1, max_length=limits.MAX_SITE_TASKS)]
 
+    # The keys become the resources of IAM grants. This check runs before pydantic's own, so that a wrong value gets one
+    # message, and not one for each type of the union.
     @field_validator("data_key", mode="before")
     @classmethod
     def _names_keys(cls, given: object) -> object:
@@ -140,6 +150,7 @@ class SitePolicy(Contract):
 
     @model_validator(mode="after")
     def _fits_its_place(self) -> Self:
+        # A site in an AWS account reads from S3, and needs the values of its invitation. Any other reads a folder.
         for name, task in self.tasks.items():
             if self.account is not None and task.in_s3 is None:
                 raise ValueError(
@@ -163,6 +174,7 @@ class SitePolicy(Contract):
 
     @model_validator(mode="after")
     def _pays_for_its_noise(self) -> Self:
+        # These settings need the budget for single examples. Exact metrics would reveal what noisy ones hide.
         for name, task in self.tasks.items():
             if task.declared_examples is not None and self.max_example_epsilon is None:
                 raise ValueError(f"tasks.{name}.declared_examples is for DP-SGD: set max_example_epsilon, or remove it")
@@ -177,6 +189,8 @@ class SitePolicy(Contract):
 
     @model_validator(mode="after")
     def _fits_a_device(self) -> Self:
+        # `counts` and `test_recent` are only for devices, whose policies have no name. A test set of fewer than
+        # `min_group` examples could never be reported.
         for name, task in self.tasks.items():
             if self.name is not None and ("counts" in task.shares or task.test_recent):
                 setting = "counts in shares" if "counts" in task.shares else "test_recent"
@@ -195,6 +209,7 @@ class SitePolicy(Contract):
 
     @model_validator(mode="after")
     def _fits_its_machine(self) -> Self:
+        # Some settings are only for a Lambda function, and others only for jobs, which `instance_type` chooses.
         if self.instance_type is not None and "memory_mb" in self.model_fields_set:
             raise ValueError(
                 f"memory_mb is for the function, and a job has the memory of {self.instance_type}: remove it"
@@ -222,6 +237,7 @@ class SitePolicy(Contract):
             raise ValueError("peers are for a site, and name is missing: expected that of the invitation")
         if self.name in self.peers:
             raise ValueError(f"peers.{self.name} is this site itself: expected only the other sites")
+        # Each key -> the first peer that has it.
         owners: dict[str, str] = {}
         for name, key in self.peers.items():
             if owners.setdefault(key, name) != name:
@@ -238,6 +254,8 @@ class SitePolicy(Contract):
 
     def as_deployed(self) -> str:
         """Return the policy as JSON, without defaults and without the path of the invitation."""
+        # This text configures the site's stack, and is hashed. The invitation's path matters only on the owner's
+        # machine.
         return self.model_dump_json(exclude={"invitation"}, exclude_defaults=True)
 
     @property

@@ -24,8 +24,10 @@ SMALL_MB: Final = 512
 class StateSpec:
     """The needs of one state's function.
 
-    In `access`, a write-once object also needs the permission to read, because a put that finds the object reads it.
-    `runs_models` adds the layers for inference and images, and `counts_privacy` the layer for privacy accounting.
+    `access` lists the objects and rows that it may read and write. An object that is written once also needs the
+    permission to read, because a put that finds the object reads it.
+    `runs_models` adds the Lambda layers for inference and images. `counts_privacy` adds the layer for privacy
+    accounting instead, and takes precedence if both are set.
     `environment` is added to the variables that name the buckets and the state table.
     With `writes_model_files`, /tmp is as large as the memory, through which the files pass.
     With `reads_quota`, the function may read the account's quota of concurrent executions.
@@ -51,7 +53,17 @@ def create_state_functions(
     lambdas: Path,
     network: Network | None = None,
 ) -> dict[str, LeastPrivilegeFunction]:
-    """Create a Lambda function for each entry of `states`, and return them by the state's name."""
+    """Create a Lambda function for each entry of `states`, and return them by the state's name.
+
+    Args:
+        scope: The parent construct.
+        states: The specifications by the state's name, from which the handler's folder follows.
+        target: The Python runtime and the processor architecture.
+        layers: The Lambda layers to choose from. Its `plain` are those that every function needs.
+        storage: The buckets and the state table.
+        lambdas: The folder that contains the handlers' code.
+        network: The VPC in which the functions run, if any.
+    """
     # A name grants nothing: the function's role determines which of the stores it may use.
     stores = {
         "DATA_BUCKET": storage.data.bucket_name,
@@ -59,12 +71,14 @@ def create_state_functions(
         "MODELS_BUCKET": storage.models.bucket_name,
         "LEDGER_TABLE": storage.state_table.table_name,
     }
+    # Selecting a layer creates it, so this is done only if a function needs it.
     accounting = layers.select_layers("accounting") if any(spec.counts_privacy for spec in states.values()) else ()
 
     def choose_layers(spec: StateSpec) -> Sequence[lambda_.ILayerVersion]:
         if spec.counts_privacy:
             return accounting
-        # Clients augment images, and a live detector gets test images of another size.
+        # Running models also needs the layer for images: clients augment them, and test images are resized for a live
+        # detector that takes another size.
         return layers.select_layers("runtime", "pictures") if spec.runs_models else layers.plain
 
     return {

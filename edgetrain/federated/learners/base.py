@@ -3,6 +3,9 @@
 A *learner* replaces gradient descent for models that need only sums over the examples: boosted trees and a solved
 linear layer (docs/adr/0074). Each example's *terms* are integers, so the total is the same however the examples are
 divided among clients, and it can be masked like any update.
+
+*Both sides* are the clients, which call `compute_sums`, and the server, which calls `compute_next_model`. An example's
+terms are what it adds to each of the sums, and the *total* is the sum over all clients of a round.
 """
 
 from abc import ABC, abstractmethod
@@ -15,8 +18,8 @@ from edgetrain.common.array_types import Array, Float32, Int64
 from edgetrain.contracts import AUXILIARY, TaskSpec
 from edgetrain.contracts.drift import Counts
 
-#: Read-only tensors by name, with the types of `TensorSpec`.
-#: Every client of a round gets all of them, so none may hold totals.
+#: Read-only tensors by name, with the types of `TensorSpec`. Every client of a round gets all of them, so none may hold
+#: the totals, which would show a client the sums of the others.
 Model = Mapping[str, Array]
 #: Prefix of the tensors that only further rounds need, such as unfinished trees.
 #: They are neither evaluated nor published.
@@ -43,8 +46,8 @@ class Batch:
     x: Float32
     #: [examples, *spec.y[0].shape]: a class's number, or a number for each label.
     y: Float32
-    #: The product of `sample_weight` and a fixed `class_weight`.
-    #: Classes can be `balanced` only from totals, which a learner does itself.
+    #: [examples]: the product of `sample_weight` and a fixed `class_weight`, or None if all examples count alike. A
+    #: `class_weight` of `balanced` is not included, because it depends on the totals, so the learner applies it itself.
     weights: Float32 | None = None
     #: What the learner has left here for these examples in any earlier round or run, or nothing.
     #: No result may depend on it.
@@ -61,14 +64,18 @@ class BatchSums(NamedTuple):
 class Learner(ABC):
     """Both sides are pure, and keep no state between rounds but the model. For the attributes see `LearnerSpec`."""
 
+    #: The number of integers in an update.
     sums: int
+    #: The largest magnitude that one example adds to one of them.
     max_term: int
+    #: A run's default number of rounds.
     rounds: int
+    #: Set if further rounds would add nothing.
     max_rounds: int | None = None
     #: False allows faster arithmetic whose last bits depend on the processor, for models that are only measured.
     is_exact: bool = True
-    #: True promises that all rounds have the same examples, so that they need not be described again.
-    #: Both sides must agree on it.
+    #: True promises that all rounds have the same examples, so that trees need not count their values again in later
+    #: rounds. Both sides must agree on it.
     has_same_examples: bool = False
 
     @abstractmethod
@@ -99,6 +106,7 @@ class Learner(ABC):
         """Return whether further rounds on the same examples would hardly change the `model` that `step` has made."""
         return False
 
+    # The histograms are those of a table's columns of numbers. A small group has fewer than `min_group` examples.
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:  # noqa: ARG002 (for subclasses)
         """Return the histograms of the round's examples, without small groups, if its `total` shows them."""
         return None

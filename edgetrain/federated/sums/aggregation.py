@@ -10,6 +10,10 @@ bits. These integers are added in int64, modulo 2^64.
 Working memory is a few chunks, whatever the model's size and the number of updates: the outer loop goes over chunks of
 the parameters, and the inner one reads that chunk of each update. Parameters are numbered across all tensors in the
 global model's order.
+
+An update is a safetensors file, whose `Header` lists its tensors. Its *deltas* are the values d. The round's
+`NumberFormat` has f as `fraction_bits`, and the largest allowed d and n as `max_abs_delta` and `max_examples`. It is
+chosen so that no sum overflows, and each contribution is below 2^51.
 """
 
 from collections import deque
@@ -53,7 +57,7 @@ CACHED_CHUNK: Final = 1 << 17
 Weighting = Literal["examples", "uniform"]
 #: A function with the arguments and the result of `add_scaled`.
 AddScaled = Callable[[Float32, np.float64, float, Int64, Float64], bool]
-#: A function that reads a piece, the piece's first element, and its number of elements: `read(first, into)`.
+#: One read that is to be made: a function `read(first, into)`, the number of the first parameter, and how many to read.
 Read = tuple[Callable[[int, Float32], None], int, int]
 
 
@@ -69,7 +73,7 @@ class Sink(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Update:
-    """A client's sealed update: the receipt's values, and the bytes."""
+    """An update that the round's seal lists: the values of its receipt, and access to the bytes of its file."""
 
     client: str
     num_examples: int
@@ -87,7 +91,8 @@ class TileSum:
     examples: int
     accepted: tuple[str, ...]
     refused: tuple[UpdateRefused, ...]
-    #: Of the accepted updates, if their norm had a bound.
+    #: The Euclidean norms of the accepted updates. They are empty if there was no checking pass, which a bound on the
+    #: norm always causes.
     norms: tuple[float, ...] = ()
 
 
@@ -120,7 +125,9 @@ class UpdateRules:
     """Everything that an update is checked against, and how it is read.
 
     `statistics` names the tensors that have their own bound, such as the moving means and variances of normalisation
-    layers. `kept` names those that clients keep to themselves, for which an update has zeros.
+    layers. `kept` names those that clients keep to themselves, for which an update has zeros. `specs` are the model's
+    tensors in order, and `max_norm` is the largest Euclidean norm of an update. `open_reader` checks a header's tensors
+    and decodes the update, so another format of updates needs another function there.
     """
 
     specs: Sequence[TensorSpec]
@@ -137,6 +144,9 @@ def add_scaled(delta: Float32, scale: np.float64, bound: float, total: Int64, sc
 
     Adding `MAGIC` and reading the bits as int64 rounds and converts in one operation. The caller subtracts the surplus
     `MAGIC_BITS` once for all updates.
+
+    `delta` and `total` are vectors of one length. `bound` is the largest magnitude allowed in `delta`. `scratch` is
+    working memory for `BLOCK` numbers, or for all of a shorter `delta`. After False, `total` is partly changed.
     """
     for start in range(0, len(delta), BLOCK):
         block = delta[start : start + BLOCK]
@@ -338,7 +348,10 @@ def _write_sum(opened: Sequence[_OpenedUpdate], rules: UpdateRules, sink: Sink, 
     number_format = rules.number_format
     statistics = rules.statistics
     unit = compute_split_unit(number_format)
-    bound = unit / 2 if statistics else number_format.max_abs_delta  # with statistics all was checked before
+    # With statistics, all values were checked before. The bound then only has to admit their remainders, which are at
+    # most half of the `unit` by which they are divided.
+    bound = unit / 2 if statistics else number_format.max_abs_delta
+    # The summed quotients of all statistics. `split_off_wholes` leaves the remainders in the chunk.
     wholes = np.zeros(count_wanted_parameters(specs, statistics), np.int64)
     parameters = sum(spec.size for spec in specs)
     chunk = CHUNK if ahead else min(CHUNK, CACHED_CHUNK)
@@ -364,7 +377,7 @@ def _write_sum(opened: Sequence[_OpenedUpdate], rules: UpdateRules, sink: Sink, 
                 if not add(delta, scale, bound, sums, scratch):
                     return False
             if stop == parameters:
-                parts.close()  # releases the buffers: the sink may copy the sums
+                parts.close()  # frees the read buffers before the sink needs memory for its copy of the sums
             sink.write(sums.astype("<i8", copy=False).data.cast("B"))
     if len(wholes):
         sink.write(wholes.astype("<i8", copy=False).data.cast("B"))

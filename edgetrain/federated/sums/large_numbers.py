@@ -3,7 +3,13 @@
 These numbers have the magnitude of the data, and would overflow the fixed-point sums. So each is divided by the *split
 unit*, a power of two. The rounded quotient is its *whole*, and the remainder its *rest*, which is in the range of
 weights. Both are summed in int64, and together give the same integer as the number itself, S = sum_k rint(n_k d_k 2^f).
-Partial sums have the wholes after the rests.
+
+In that formula, client k has n_k examples and has changed the number by d_k, and f is the round's `fraction_bits`. One
+*step* of the fixed-point format is 2^-f. The range of weights is `max_abs_delta`, the most that an update may change
+one.
+
+A tile's stored sum has the rests in their parameters' places, and all wholes at its end. The *wanted* tensors below are
+those with such large numbers. Parameters are numbered across all tensors, in the order of `specs`.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -16,15 +22,16 @@ import numpy.typing as npt
 from edgetrain.common.array_types import Float32, Int64
 from edgetrain.contracts import NumberFormat, TensorSpec
 
-#: Largest whole of a client, times its examples: a sum over the largest cohort stays inside int64.
+#: The limit for a client's whole times its number of examples, so that the sum over a round's clients stays inside
+#: int64. `bounds.py` refuses larger values.
 MAX_WHOLE: Final = 2.0**49
 
 
 def compute_split_unit(number_format: NumberFormat) -> float:
     """Return the divisor that splits a large moving mean or variance into its whole and its rest.
 
-    It is twice the bound of a weight, so that rests are within that bound, and it is an even number of fixed-point
-    steps.
+    It is twice the bound of a weight, so that rests are within that bound. It is also at least two fixed-point steps,
+    and so an even number of them: rounding half to even then treats a rest exactly as it would the unsplit number.
     """
     return 2 * max(number_format.max_abs_delta, 2.0**-number_format.fraction_bits)
 
@@ -55,6 +62,7 @@ def join_rests_and_wholes(rests: Int64, wholes: Int64, number_format: NumberForm
     if not wholes.any():
         return rests
     steps = count_steps_per_unit(number_format)
+    # The result may exceed int64, so it is computed with Python's integers, which are exact.
     pairs = zip(rests.tolist(), wholes.tolist(), strict=True)
     return np.array([float(rest + whole * steps) for rest, whole in pairs])
 
@@ -66,6 +74,7 @@ def locate_wanted_tensors(
 
     The first locates the overlap relative to `start`. The second locates it in the concatenation of all wanted tensors.
     """
+    # The number of parameters in the wanted tensors before the current one.
     before = 0
     for spec, end in zip(specs, accumulate(spec.size for spec in specs), strict=True) if wanted else ():
         if spec.name not in wanted:

@@ -2,6 +2,10 @@
 
 Only the parts that determine the pixels and their orientation are passed to a decoder: colour profiles, comments,
 previews and further images may be decompression bombs, and nothing here uses them.
+
+A JPEG consists of *segments*, each introduced by a *marker*. Its pixels are in one *scan*, or in several if it is
+progressive. Only its header and what follows the image's end are filtered: segments between scans stay. A PNG consists
+of *chunks*. EXIF data are kept, because they have the orientation. `limits.IMAGE_PARTS` bounds every loop.
 """
 
 import re
@@ -20,8 +24,8 @@ SIGNATURES: Final = {JPEG: b"\xff\xd8\xff", PNG: b"\x89PNG\r\n\x1a\n"}
 STRAY_BYTES: Final = 16
 #: The next marker of a JPEG's header: stray bytes, one or more 0xFF, and the marker's code, which is the group.
 MARKER: Final = re.compile(rb"(?:[^\xff]|\xff\x00){,%d}\xff++([^\x00\xff])" % STRAY_BYTES)
-#: The next marker in a scan's data, in which 0xFF is written as FF 00 and restarts may occur.
-#: With `\xff+` it takes 20 times as long.
+#: The next marker in a scan's data, in which 0xFF is written as FF 00, and restart markers (D0 to D7) are skipped. It
+#: matches only the last 0xFF before the code, because a pattern with `\xff+` takes 20 times as long.
 MARKER_IN_SCAN: Final = re.compile(rb"\xff([\x02-\xcf\xd8-\xfe])")
 START_OF_SCAN: Final = 0xDA
 END_OF_IMAGE: Final = 0xD9
@@ -98,6 +102,7 @@ def _jpeg(body: bytes) -> Essence:
         if marker == START_OF_SCAN:
             if size is None:
                 raise damaged("its pixels begin before their number is known")
+            # The scans begin with the two bytes of this marker.
             return Essence(JPEG, size[0], size[1], b"".join([*kept, _scans(body, match.end() - 2)]))
         # The length counts its own two bytes, but not the two of the marker before `begin`.
         begin = match.end()
@@ -106,6 +111,8 @@ def _jpeg(body: bytes) -> Essence:
         if length < 2 or at > len(body):
             raise damaged("it ends within its header")
         if marker in START_OF_FRAME:
+            # The fixed fields of this segment take eight bytes. A second size could differ from the one that is
+            # checked.
             if size is not None or length < 8:
                 raise damaged("its size is not said once")
             # After the length and a byte of precision come the height and then the width, each in two bytes.
@@ -118,7 +125,7 @@ def _jpeg(body: bytes) -> Essence:
 
 
 def _scans(body: bytes, begin: int) -> bytes:
-    """Return the scans from byte `begin` to the image's end. Some phones append a video."""
+    """Return the scans from byte `begin` to the image's end. What follows, such as a phone's video, is dropped."""
     at = begin
     scans = 0
     for _ in range(limits.IMAGE_PARTS):

@@ -1,4 +1,8 @@
-"""Read the rows of a Parquet file. pyarrow is imported only for such a file, because devices lack it."""
+"""Read the rows of a Parquet file. pyarrow is imported only for such a file, because devices lack it.
+
+A `Row` is a row's number and its cells as Python values. A `Block` has many rows as one array for each column, which is
+faster for large files. Each function imports what it needs of pyarrow.
+"""
 
 from collections.abc import Iterator
 from itertools import islice
@@ -18,7 +22,8 @@ if TYPE_CHECKING:
 
 #: Rows that are read from a Parquet file at a time.
 PARQUET_ROWS: Final = 1_000
-#: For a value that Python's types cannot hold, such as a date after the year 9999, or text that is not UTF-8.
+#: What pyarrow raises for a value that Python's types cannot hold, such as a date after the year 9999, or text that is
+#: not UTF-8.
 PARQUET_CELL_ERRORS: Final = (OverflowError, ValueError)
 #: Whole numbers below this keep all their digits as floats.
 MAX_WHOLE: Final = 1e15
@@ -41,9 +46,10 @@ def read_parquet_rows(path: Path) -> Iterator[Row]:
 
 
 def read_parquet_pieces(path: Path, begin: int, *, min_rows: int, piece_bytes: int) -> Iterator[Rows]:
-    """Yield the rows after the one with this number.
+    """Yield a file's rows in pieces, for a caller that wants those after the row `begin`.
 
-    A file of at least `min_rows` gives blocks of about `piece_bytes`.
+    If `begin` is 0, a file of at least `min_rows` gives blocks of about `piece_bytes`. Otherwise the pieces are lists
+    of all rows, including the names. Raises `DataFileInvalid` if the file is damaged.
     """
     from pyarrow import ArrowException
 
@@ -51,11 +57,13 @@ def read_parquet_pieces(path: Path, begin: int, *, min_rows: int, piece_bytes: i
     # Blocks cannot skip rows. These lists have all rows, and the caller drops those up to `begin` by their numbers.
     if begin or file.metadata.num_rows < min_rows:
         rows = read_parquet_rows(path)
+        # This calls the function until it returns an empty list.
         yield from iter(lambda: [*islice(rows, PARQUET_ROWS)], [])
         return
     number = 0
     # The rows of a block, at eight bytes for each cell.
     size = piece_bytes // (8 * len(file.schema_arrow)) + 1
+    # The columns are decoded in this thread, without Arrow's pool of threads. `track` shows the progress.
     batches = file.iter_batches(size, use_threads=False)
     try:
         for batch in track(f"Reading {path.name}", batches, file.metadata.num_rows // size + 1):
@@ -66,7 +74,11 @@ def read_parquet_pieces(path: Path, begin: int, *, min_rows: int, piece_bytes: i
 
 
 def _convert_to_array(column: Any) -> Array:
-    """Return a Parquet file's column as that of a `Block`."""
+    """Return a Parquet file's column as that of a `Block`.
+
+    Numbers become float64, with NaN for a null, unless they are integers that would lose digits. Texts and time stamps
+    become an array of text, in which a null is empty. Any other column keeps its Python objects.
+    """
     from pyarrow import types
 
     if types.is_floating(column.type) or types.is_integer(column.type):
@@ -101,6 +113,8 @@ def _open(path: Path) -> "ParquetFile":
     from pyarrow.parquet import ParquetFile
 
     try:
+        # These options read the file through a small buffer, and not whole column chunks in advance, which saves
+        # memory.
         file = ParquetFile(path, buffer_size=2**16, pre_buffer=False)
         list(file.schema_arrow.names)  # damaged names show only when they are decoded
     except (ArrowException, OSError, UnicodeDecodeError) as error:

@@ -9,6 +9,12 @@ Parquet and typed CSV have a program's rows, among which no titles, units, remar
 2. `read_rows` yields the rest in pieces.
 3. `join_pieces` drops remarks and empty rows (`select_rows`), and makes the columns of a `Table`.
 4. The user's options are applied, and rows of totals are removed.
+
+*Typed CSV* is a file in which a device has stored a program's rows, and which a tag in its name identifies
+(`typed_csv.py`). A `Sheet` is a workbook's sheet, or a text split by one of its possible separators. Its `doubt` is a
+remark about a guess, such as the encoding, for the end of error messages. A `Row` is a line's number and its cells. A
+*piece* is either a list of rows, or a `Block`, which has an array for each column: of bytes (dtype "S"), of texts
+("T"), of floats or of objects. A *gap* is a cell without a value.
 """
 
 import re
@@ -57,7 +63,7 @@ JOINED: Final = "Lines that quotes join into one row (if they are separate rows,
 #: The words of the options -> their meaning.
 DATE_ORDERS: Final[Mapping[str | None, bool]] = {"day-first": True, "month-first": False}
 DECIMAL_MARKS: Final[Mapping[str | None, Mark]] = {"point": ".", "comma": ","}
-#: The lines that are not rows, by the remark about them.
+#: The lines that a note is to name, by the remark about them. All but those of `JOINED` are left out of the table.
 Skipped = dict[str, list[int]]
 
 
@@ -71,6 +77,9 @@ class Reading:
 
     names: Collection[str] = ()
     words: Collection[str] = ()
+    # The user's options follow. None leaves the choice to the file's content. `header` says whether a row has the
+    # names, and `totals` whether a last row that may be a total is skipped. `missing` are further texts that mean a
+    # gap. `day_first` is the order in dates, and `decimal` the decimal mark.
     encoding: str | None = None
     header: bool | None = None
     totals: Totals | None = None
@@ -80,17 +89,18 @@ class Reading:
     # New names of columns, by their old ones; and for a column, new values by their old ones (`renaming.py`).
     rename_columns: Mapping[str, str] = field(default_factory=dict)
     rename_values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    #: Set for predictions, to the names of the task's columns of numbers.
-    #: No row is then left out because of the other rows.
+    #: The names of the task's columns of numbers if the file is read for a prediction, and otherwise None. In a
+    #: prediction, no row is left out because of the other rows.
     measured: Collection[str] | None = None
     #: The names of the task's columns of free text.
     texts: Collection[str] = ()
-    #: The last line of a log may be cut off. The default is None, because False would change the ids of data sets.
+    #: Whether the file is a log, whose last line may be cut off. The default is None, because any other value, even
+    #: False, would become part of the ids of data sets and so change them.
     is_log: bool | None = None
 
     @classmethod
     def from_options(cls, options: ReadingOptions) -> Self:
-        """Return the meaning of the user's options, from whichever entrance they come.
+        """Return the meaning of the user's options, whether from a command, from Python or from a policy.
 
         An option that is not given has to become None or empty here. Any other value is part of a data set's id.
 
@@ -117,7 +127,9 @@ class Reading:
         missing = {*table.missing, *(text.strip().lower() for text in self.missing)}
         decimal = self.decimal
         if table.is_typed_csv and decimal is not None and SEPARATOR_BY_MARK[decimal] != table.separator:
-            decimal = None  # the option describes the folder's other files
+            # A typed file's separator shows its decimal mark, so the option must be for the folder's other files.
+            decimal = None
+        # `_read` caches the columns that were parsed as numbers, which the new options make invalid.
         return replace(table, missing=missing, decimal=decimal, day_first=self.day_first, _read={})
 
     def apply_to_typed_rows(self, table: Table) -> Table:
@@ -158,7 +170,7 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
     Raises:
         NoTable: it has none.
         TooWide: text has more than `max_columns`.
-        DataFileInvalid: it is damaged, a row has another width, or it has two readings; the message names the remedy.
+        DataFileInvalid: it is damaged, a row has another width, or it is ambiguous; the message names the remedy.
     """
     layout = find_layout(path, reading, body, max_columns=max_columns)
 
@@ -176,7 +188,8 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
     table = reading.apply(replace(table, notes=[*table.notes]))
     totals = reading.totals
     if table.is_typed_csv and totals == "skip":
-        # A policy needs the option for the owner's spreadsheets, which are in the same folder.
+        # This is only noted, and not refused, because a device's policy may need the option for the owner's
+        # spreadsheets in the same folder.
         remark = f"{option('totals', 'skip')} does not apply to the rows that a device has stored"
         table.notes.append((remark, table.name))
         totals = "keep"
@@ -188,7 +201,7 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
 
 def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_columns: int | None = None) -> Layout:
     """Find the table in a file, by its first rows. Raises as `read_table` does."""
-    # The file may still have the old names and values, so these help to find the header and the code page, too.
+    # An old name that is a number stands for a column without a name, and so is not searched for in the header.
     names = (*reading.names, *(name for name in reading.rename_columns if not name.isdigit()))
     words = (*reading.words, *(old for changes in reading.rename_values.values() for old in changes))
     if body is None and (typed := recognise_typed_csv(path)) is not None:
@@ -197,9 +210,13 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
     if body is None and is_parquet(path):
         return _make_typed_layout(path, sheets[0], names, has_names=reading.header is not False)
     if reading.texts and sheets and sheets[0].separator and _has_only_text(sheets[0], reading):
-        sheets = sheets[:1]  # its spaces and semicolons separate nothing
+        # The file is one column of free text, whose spaces and semicolons separate nothing. So no other separator is
+        # tried.
+        sheets = sheets[:1]
+    # `top` are the first rows of the chosen sheet, and `others` the names of the workbook's sheets that are skipped.
     sheet, top, others = choose_sheet(str(path), sheets, names)
     header = read_header(str(path), sheet, top, names, has_names=reading.header)
+    # `is_written` is False if the file has no header, in which case no row can describe the columns.
     below = [row for row in top if row[0] > header.line and header.is_written]
     described = _descriptions(below) if reading.measured is None else _units(below, header, reading)
     # Without a header, `header.line` is the last line before the rows, and so is one of those above the table.
@@ -272,6 +289,7 @@ def _is_cut_off(row: Row, before: Row, header: Header) -> bool:
     if is_open or not any(texts) or len(texts) > len(header.names) or _is_remark(texts, len(header.names), len(texts)):
         return False
     end = texts[-1]
+    # The last cell is only the beginning of the text above it, as `2024-05` is of `2024-05-17`.
     is_part = end not in ("", above) and above.startswith(end) and not is_number(above)
     return any(header.names[len(texts) :]) or is_part or (is_number(above) and UNFINISHED.fullmatch(end) is not None)
 
@@ -292,7 +310,8 @@ def join_pieces(
     # Look ahead at two pieces: `second` is empty if the table has only one.
     first, *second = [*islice(selected, 2)] or [[]]
     columns: Sequence[Cells]
-    # A small table becomes plain arrays. Any other is packed as bytes, which may go to the disk.
+    # A small table becomes plain arrays. Any other is packed as bytes, which the `spool` moves to the disk once its
+    # allowance of memory is used up.
     if isinstance(first, list) and not second and spool.reserve(CELL_BYTES * width * len(first)):
         lines = np.array([line for line, _ in first], np.int64)
         columns = [
@@ -309,6 +328,7 @@ def join_pieces(
 
 
 def _make_block(rows: Rows, sheet: Sheet) -> Block:
+    """Return a piece by column. The cells of a text file become arrays of text, and other cells keep their types."""
     if isinstance(rows, Block):
         return rows
     lines, cells = zip(*rows, strict=True)
@@ -424,6 +444,7 @@ def _has_only_text(sheet: Sheet, reading: Reading) -> bool:
 
 
 def _notes(path: Path, sheet: Sheet, skipped: Skipped) -> list[tuple[str, str]]:
+    """Return a pair of the remark and the place, such as a file's lines, for each kind of skipped lines."""
     return [(remark, describe_rows(path.name, sheet.unit, lines)) for remark, lines in skipped.items() if lines]
 
 
@@ -455,6 +476,7 @@ def _units(rows: Sequence[Row], header: Header, reading: Reading) -> list[Row]:
 
     def describes(row: Row) -> bool:
         cells = [cell for place in places if place < len(row[1]) and not is_gap(cell := row[1][place], reading.missing)]
+        # `EVERY` has the spellings of yes and no, and `NO_NUMBER` the words for a gap among numbers.
         words = [word for cell in cells if (word := plain(read_cell_text(cell))) not in (*EVERY, *NO_NUMBER)]
         return len(words) == len(cells) > 1 and not any(STARTS_AS_NUMBER.match(word) for word in words)
 
@@ -471,7 +493,11 @@ def _may_be_asked(text: str, reading: Reading, *, is_whole: bool) -> bool:
 
 
 def _is_remark(texts: Sequence[str], width: int, cells: int) -> bool:
-    """Return whether a row is a comment, or a single text that is not a row with other separators."""
+    """Return whether a row is a comment, or a single text that is not a row with other separators.
+
+    `texts` are the row's cells that are not empty, `cells` is the number of all its cells, and `width` that of the
+    table's columns.
+    """
     if texts[0].startswith("#") and cells != width:
         return True
     parts = SEPARATORS.split(texts[0])

@@ -1,6 +1,11 @@
 """The last step of a simulation: save the model, compare it with the baselines, and save what that has added.
 
 The model is saved first, because all that follows takes time, may be stopped with Ctrl-C, or runs the user's code.
+
+*Baselines* are further models, such as those of each client alone or of all data pooled, that show what federating is
+worth. With the option `personal`, the *local step* makes a model for each client after the rounds. A *trainer* is a
+task's own training code, whose `export` writes the model in the user's format. The outcome's `facts` are what the HTML
+report is made from.
 """
 
 from collections import Counter
@@ -39,11 +44,14 @@ def finish_run(
     Returns:
         The result; and the error that has kept the model from being saved, if any, for the caller to raise.
     """
+    # The simulation's stores may be temporary, so the clients' own weights are copied out of them.
     outcome = keep_client_states(run, outcome)
     images = images_of(run.workspace.stores.data, outcome.facts)
+    # The result refers to this object, so it gets the later page with the baselines, too.
     page = ReportPage(report(outcome.facts, images, notes=run.index.notes))
     result = make_result(run, outcome, page, reporter)
 
+    # A source writes the files to be saved, and its `clients` are the personal models among them.
     source = open_result(result)
     if outcome.local_step is not None:  # it takes time, so its models are saved only after the shared one is safe
         source = replace(source, clients={})
@@ -53,6 +61,7 @@ def finish_run(
         _show_closing_notes(run, outcome, result, reporter)
         measured = _measure_baselines(run, outcome, baselines, reporter) if save_error is None else None
         if measured is not None:
+            # `result.baselines` reads them from this document.
             result.run = outcome.document.model_copy(update={"baselines": measured})
             page.html = report(outcome.facts, images, worth=result.baselines, notes=run.index.notes)
     except KeyboardInterrupt:
@@ -63,11 +72,13 @@ def finish_run(
 
     if claimed is not None and save_error is None:
         _save_additions(result, outcome, claimed.path, reporter)
+        # Until now, the next simulation could have replaced the folder's content.
         claimed.mark_finished()
     return result, save_error
 
 
 def _show_closing_notes(run: PreparedRun, outcome: Outcome, result: Result, reporter: Reporter) -> None:
+    """Show the notes about the finished run, except those that the user has seen at its start."""
     for note in list_closing_notes(result, run.task, outcome.spec, run.index):
         if note not in run.first_notes:
             reporter.note(note)
@@ -76,6 +87,7 @@ def _show_closing_notes(run: PreparedRun, outcome: Outcome, result: Result, repo
 def _measure_baselines(
     run: PreparedRun, outcome: Outcome, is_asked: bool | None, reporter: Reporter
 ) -> Baselines | None:
+    """Train and measure the baselines, or return None if there are to be none. `is_asked` is the user's choice."""
     document = outcome.document
     finished = FinishedRun(
         stores=run.workspace.stores,
@@ -83,6 +95,7 @@ def _measure_baselines(
         facts=outcome.facts,
         weights=outcome.weights,
         own=outcome.personal_models,
+        # The published model may be that of an earlier, better round, and the baselines follow that number.
         rounds=document.model.round or len(document.rounds),
         options=run.options,
         has_owners=run.has_owners,
@@ -97,6 +110,7 @@ def _save_additions(result: Result, outcome: Outcome, folder: Path, reporter: Re
 
     Each case saves the whole result again, which includes the baselines.
     """
+    # `save_results` has left the trainer's `export` out, because it runs the user's code.
     if outcome.exporter is not None:
         result.save(folder)
     elif outcome.local_step is not None:

@@ -1,4 +1,10 @@
-"""`GET /plans/options`: what an administrator can choose for a new run, and its defaults."""
+"""`GET /plans/options`: what an administrator can choose for a new run, and its defaults.
+
+The web app fills its form for a new run from this answer. A task's *spec* is its `task.json`, whose `client` has the
+default training settings. A task may have a *trainer*, which is the user's own training code, or a *learner* (trees or
+a solved layer), which takes no gradient steps. `fresh` returns a 200 response that must not be cached, and `shown`
+quotes a caller's value safely for a message.
+"""
 
 import time
 from collections.abc import Callable
@@ -44,6 +50,7 @@ from edgetrain.server.validation.client_settings import merged_settings
 from edgetrain.server.validation.private_defaults import find_dp_sgd
 from edgetrain.storage.base import find_record
 
+#: Tasks whose records are read in parallel.
 TASKS_AT_ONCE: Final = 8
 
 
@@ -67,10 +74,12 @@ def get_plan_options(
     check_admin(request)
     query = read_query(request, OptionsQuery)
     if query.data is not None:
+        # "fleet" is the scope that a script needs in place of the operator's role. `next` continues a long description.
         check_operator(request, "fleet")
     elif query.next is not None:
         raise RequestRefused("next is given without data: expected both, or neither", code="parameter_invalid")
     joined = [row for row in sites.sites() if row.left_at is None and row.suspended_at is None]
+    # `trained_tasks` are those with a training program, whether or not a run has trained them.
     names = [task for task in trained_tasks(stores.models) if query.task in (None, task)]
     current_specs = map_at_once(partial(find_current_spec, stores.models), names, TASKS_AT_ONCE)
     specs = {task: spec for task, spec in zip(names, current_specs, strict=True) if spec is not None}
@@ -92,10 +101,12 @@ def get_plan_options(
 def _describe_task(
     stores: RunRecordStores, task: str, spec: TaskSpec, sites: list[SiteRow], devices: int
 ) -> StartableTask:
+    """Return a task's entry. `sites` are all active sites, and `devices` is the number that may train this task."""
     index = find_index(stores.data, task)
     budget = stores.state_table.privacy_budget(task)
     task_budget = None
     if budget.epsilon is not None:
+        # What is spent also depends on the private rounds in which each device has taken part.
         spent = compute_spent_epsilon(budget, charged_devices(stores.tickets, budget))
         task_budget = TaskBudget(epsilon=budget.epsilon, spent=spent, delta=budget.delta)
     return StartableTask(
@@ -108,10 +119,12 @@ def _describe_task(
         has_learner=spec.learner is not None,
         budget=task_budget,
         sites=tuple(row.name for row in sites if task in row.tasks),
+        # These sites train only by DP-SGD.
         sites_with_budget=tuple(
             row.name for row in sites if task in row.tasks and row.declared and row.declared.budget
         ),
         defaults=_defaults(spec),
+        # The further settings that a trainer declares, each with its allowed values in words.
         tunable=tuple(
             OwnSetting(name=name, allowed=tunable.words, default=str((spec.client.tunable or {})[name]))
             for name, tunable in ({} if spec.trainer is None else spec.trainer.tunable).items()
@@ -138,9 +151,11 @@ def _defaults(spec: TaskSpec) -> TaskDefaults:
     private_defaults = None
     if dp_sgd is not None:
         private_defaults = PrivateDefaults(**dp_sgd.model_dump(include={*PrivateDefaults.model_fields}))
+    # A trainer uses only the settings that the parameters of its `train` ask for.
     settings_in_use = values.keys() if spec.trainer is None else settings_read(spec.trainer.takes)
     return TaskDefaults(
         rounds=filled_input.rounds,
+        # A task's defaults for FedSGD replace its other defaults.
         clients_per_round=None if run_defaults is None else (run_defaults.fedsgd or run_defaults).clients_per_round,
         seed=filled_input.seed,
         client={name: value for name, value in values.items() if name in settings_in_use and spec.learner is None},
@@ -157,7 +172,10 @@ def _input_like(stores: RunRecordStores, run_id: str, specs: dict[str, TaskSpec]
     run = find_record(stores.runs, keys.run_record(run_id), RunRecord)
     if run is None:
         raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")
+    # A run that was continued has its final number of rounds only in the state table's row. If that row is missing,
+    # `first_row` makes one from the record.
     row = find_row(stores.state_table, run_id) or first_row(run)
+    # These are the fields that differ from their defaults, and a few that are always stated, such as the strategy.
     fields = stated_fields(run.input.model_copy(update={"rounds": row.rounds, "run_id": None}), names_strategy=True)
     earlier = find_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
     if earlier is not None and run.task in specs:

@@ -1,4 +1,13 @@
-"""Follow an attempt's run or central training, and charge what it has cost."""
+"""Follow an attempt's run or central training, and charge what it has cost.
+
+A *schedule* retrains a task regularly, and an `Attempt` is the record of one of its due times. The attempt's id is also
+that of its run or training, and of their execution. These functions are called repeatedly in the phase `training`, and
+return a changed copy of the attempt for the caller to store. The later phases are `comparing` with the live version,
+`promoting`, `rolling_out` to devices, and `ended`. `explain` puts a sentence before the attempt's `why`, and `end` also
+sets its outcome.
+
+An attempt reserves `dollars` and `epsilon` from the schedule's budgets, which are replaced here by what it has spent.
+"""
 
 import json
 from datetime import datetime
@@ -43,6 +52,7 @@ def advise_rollout(schedule: TaskSchedule, version: int | None) -> str:
 
 def follow_run(stores: RetrainingStores, attempt: Attempt) -> Attempt:
     """Start the attempt's run. Once that has ended, return the attempt in its next phase."""
+    # This starts the execution if it does not exist, and returns None until it has ended.
     if (execution := drive_execution(stores.executions, attempt.id, attempt.input)) is None:
         return attempt
     if (row := find_row(stores.state_table, attempt.id)) is None:  # StartRun has refused it
@@ -51,9 +61,11 @@ def follow_run(stores: RetrainingStores, attempt: Attempt) -> Attempt:
     if execution.status != "SUCCEEDED":
         return end_failed(attempt, execution)
     attempt = attempt.replace(version=row.model_version)
+    # Usually the schedule compares the versions itself. A run has a decision only if an earlier release of Edgetrain
+    # has started it with `promote`. Its `obstacle` is None if the version was simply found to be worse.
     if row.promotion is None:
         return attempt.replace(phase="comparing")
-    if row.promotion.is_promoted:  # an earlier release has started the run with `promote`
+    if row.promotion.is_promoted:
         return note_promotion(stores, attempt.explain(row.promotion.why))
     return attempt.end(row.promotion.obstacle or "worse", row.promotion.why)
 
@@ -68,7 +80,9 @@ def _charge_run(stores: RetrainingStores, attempt: Attempt, row: RunRow, executi
     cost = None
     if done:
         cost = read_record(stores.runs, keys.evaluated_round(attempt.id, done), EvaluatedRound).cost
+    # The last round's record has the cost of the run so far. Without one, the attempt keeps its earlier estimate.
     round_dollars = (attempt.round_dollars or 0) if cost is None else cost.run_dollars / done
+    # A run that the privacy budget has refused before its first round is charged no round and no epsilon.
     is_refused = not done and execution.error == PrivacyBudgetSpent.__name__
     rounds = done if execution.status == "SUCCEEDED" or is_refused else done + 1
     attempt = attempt.replace(
@@ -101,22 +115,28 @@ def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: 
     # A training succeeds without a record only if StartTraining has found too little new feedback.
     if record is None:
         least = attempt.input["min_feedback"]
+        # The remark about the base version is dropped, because nothing was trained.
         return attempt.replace(why="").end("nothing_new", f"the number of new accepted images is below {least}")
     outcome = read_record(runs, keys.training_file(attempt.id, keys.OUTCOME_FILE), TrainingOutcome)
     scored = read_record(runs, keys.training_file(attempt.id, keys.SCORED_FILE), ScoredModel)
     attempt = attempt.replace(version=outcome.version)
+    # The terms name the version that was live at the start, and what a new one has to reach. If another has gone live
+    # since, the attempt gives way to it.
     if (terms := record.input.release_terms) is not None:
         if scored.live_version not in (None, terms.live_version):
             return end_overtaken(attempt, f"version {scored.live_version} went live meanwhile")
         index = read_record(stores.data, keys.dataset_index(record.task, record.dataset_id), DataIndex)
+        # A yardstick is the level that later versions have to reach once this one is live. It never falls.
         yardstick = make_yardstick(scored.metrics, scored.quality, count_imported(index))
         attempt = attempt.replace(yardstick=raise_yardstick(terms, yardstick))
+        # With stages, the version goes live only after its roll-out to devices.
         if scored.is_good_enough and terms.has_stages:
             return attempt.replace(phase="rolling_out").explain(scored.why)
     if outcome.status == "PROMOTED":
         return note_promotion(stores, attempt.explain(scored.why))
     if scored.is_good_enough:  # its endpoint has refused it
         return attempt.end("failed", outcome.why)
+    # `needs_person` means that the decision is left to a person.
     if not scored.needs_person:
         return attempt.end("worse", outcome.why)
     return attempt.end("needs_person", outcome.why + advise_rollout(schedule, outcome.version))
@@ -125,7 +145,8 @@ def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: 
 def _price_training(services: CentralServices, record: TrainingRecord, execution: Execution) -> float:
     """Return the dollars of a training's job.
 
-    Only `-c retrain`, which has no budget, may use an instance without a known price.
+    An instance without a known price counts as 0. Only the schedule that the CDK context setting `retrain` creates may
+    use one, and that schedule has no budget.
     """
     job = services.jobs.usage(record.job_name)
     if job is None or job.instance_type not in prices.SAGEMAKER_HOUR:

@@ -2,6 +2,9 @@
 
 The state machine invokes these functions itself, so there is nothing to invite. What is left is to give every client of
 the cohort a verdict: its receipt, or a refusal with the reason why it has none.
+
+A round's *cohort* is the clients that were drawn for it. `Participants` is the interface through which the steps of a
+round treat each kind of client. SealRound calls `collect`, and then `close` with that result as `first`.
 """
 
 from typing import Final
@@ -66,7 +69,10 @@ class Functions(Participants):
         return self._judge_cohort(stores, cohort, request, checked)
 
     def compute_total_weight(self, weight: int) -> int | None:
-        """Return the number of all clients with uniform weighting, or else that of their examples, if known."""
+        """Return the weight of all the run's clients: their number if they count alike, or else that of their examples.
+
+        The run's record has these totals, or None, so the `weight` of a round's updates is not needed.
+        """
         return self.run.clients if self.run.input.strategy.weighting == "uniform" else self.run.examples
 
     def _judge_cohort(
@@ -74,7 +80,9 @@ class Functions(Participants):
     ) -> CollectedUpdates:
         """Return a receipt or a refusal for each client, in the cohort's order.
 
-        Missing or late throttled clients get `ClientThrottled`.
+        `judge_receipt` compares a receipt with the stored update, unless it is among those already `checked`. A client
+        whose batch Lambda has throttled is refused with `ClientThrottled` if its update is missing or late, because
+        that message names the remedy.
         """
         names = [member.client for member in cohort.clients]
         throttled = self._find_throttled_clients(cohort, request)
@@ -103,6 +111,7 @@ class Functions(Participants):
     def _find_throttled_clients(self, cohort: Cohort, request: SealRoundRequest) -> set[str]:
         """Return the clients whose batches had to wait for Lambda's capacity."""
         indexes = {outcome.index for outcome in request.batches if outcome.throttled}
+        # The map reports only the batches' indexes. Splitting the cohort again gives the same batches.
         batches = split_into_batches(self.run, cohort) if indexes else ()
         return {client for batch in batches if batch.index in indexes for client in batch.clients}
 

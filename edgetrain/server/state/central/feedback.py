@@ -2,6 +2,9 @@
 
 People and devices send it, and it is pending until a reviewer accepts or rejects it. Its rows are in the state table,
 and its images in DataBucket.
+
+Each task's feedback is one partition of the table, with the feedback's id as the sort key (`SK`). An item has the whole
+row as JSON in the attribute `BODY`, and a copy of its status in `STATUS`. The `objects` of a row are its boxes.
 """
 
 from collections.abc import Iterator
@@ -23,7 +26,8 @@ if TYPE_CHECKING:
 STATUS: Final = "status"
 #: Media type -> file extension of the image's key.
 EXTENSIONS: Final = {"image/jpeg": "jpg", "image/png": "png"}
-#: Requests to DynamoDB for one page: each reads at most 1 MB of rows, from which other statuses are filtered out.
+#: The most requests to DynamoDB for one page. Each reads at most 1 MB of rows, from which other statuses are filtered
+#: out, so a rare status could otherwise take very long.
 READS: Final = 5
 
 
@@ -66,6 +70,7 @@ class FeedbackStore:
         Raises:
             ObjectNotFound: it does not exist, or was deleted.
         """
+        # The id does not show the image's type, so each extension is tried.
         for extension in EXTENSIONS.values():
             try:
                 return self._data.get(keys.incoming_image(image_id, extension))
@@ -91,6 +96,7 @@ class FeedbackStore:
     def add(self, feedback: Feedback, image: bytes, *, media_type: str) -> Feedback:
         """Store the image, then the row, unless the id has a row already. Return the stored row."""
         self._data.put_once(feedback.picture_key, image, content_type=media_type)
+        # `ABSENT` is the condition that no item has this key.
         if self._put(feedback, ConditionExpression=ABSENT):
             return feedback
         return self.get(feedback.task, feedback.id)
@@ -135,6 +141,7 @@ class FeedbackStore:
             }
             if self._put(decided, **pending):
                 return decided
+            # Another decision was stored meanwhile. It is accepted below if it is the same.
             row = self.get(task, feedback_id)
         if (row.status, row.objects) != (wanted["status"], wanted["objects"]):
             raise FeedbackReviewed(
@@ -178,7 +185,7 @@ class FeedbackStore:
     def _read(
         self, task: str, status: FeedbackStatus | None, most: int | None, after: str | None
     ) -> tuple[list[Feedback], str | None]:
-        """Send one request; return its rows, and the id at which the next one begins."""
+        """Send one query. Return at `most` this many rows, and the id after which to continue, or None at the end."""
         partition = row_keys.dynamo_feedback(task)
         request: dict[str, Any] = {
             "KeyConditionExpression": "PK = :pk",
@@ -190,6 +197,7 @@ class FeedbackStore:
             request["ExpressionAttributeValues"][":status"] = {"S": status}
         if after is not None:
             request["ExclusiveStartKey"] = row_key(partition, after)
+        # The query has no `Limit`, which DynamoDB would apply before the filter. `translated` converts boto3's errors.
         with translated(f"feedback of {task}"):
             reply = self._client.query(TableName=self._table, ConsistentRead=True, **request)
         rows = [Feedback.model_validate_json(item[BODY]["S"]) for item in reply["Items"]]

@@ -3,6 +3,12 @@
 `exporting` uses `Differentiated` for a model that has no fast form. Each method traces the model in a graph of its own,
 and then copies that graph into the current one. On the way, `REPLACEMENTS` swap the operators that LiteRT lacks or runs
 slowly.
+
+A *fast form* is a hand-written forward and backward pass, which only simple networks have. `Traced.of` makes the trace,
+and its `repeated` makes the copy. During a trace, `for_programs` patches the layers: recurrent ones become loops that
+can be copied, and padding is kept out of batch statistics and added losses. *Padding* is the rows that fill a batch up
+to its fixed size, for which `mask` [batch] is 0. *Statistics* are the moving means and variances of normalisation
+layers.
 """
 
 from collections.abc import Mapping, Sequence
@@ -39,6 +45,7 @@ from edgetrain.tasks.compiler.variables import program_variables, program_weight
 from edgetrain.tasks.keras_internals import get_keras_mask
 from edgetrain.tasks.pretrained.table import DINOV2, find_backbones
 
+#: An operator's type -> the function that computes its outputs with other operators, also inside loops.
 REPLACEMENTS: Final[Mapping[str, Replacement]] = with_loops(
     {
         **elementwise.REPLACEMENTS,
@@ -54,6 +61,7 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = with_loops(
         **Normalizing().replacements,
     }
 )
+#: Other replacements for a model with many batch normalisations (`is_deep`), which keep its program small.
 OF_DEEP_NETWORKS: Final[Mapping[str, Replacement]] = {**Depthwise(by_rows=True).replacements, **products.WITH_PADS}
 
 
@@ -68,15 +76,21 @@ class Differentiated:
         self._model = model
         self._spec = spec
         places = {id(variable): place for place, variable in enumerate(program_variables(model).values())}
+        #: The position among the weights of each trainable variable, in Keras's order.
         self._trained = [places[id(variable)] for variable in model.trainable_variables]
-        #: For the other variables their values, or the positions of those that are statistics.
+        #: For each variable that is not trainable: its position among the weights if it is a statistic, and otherwise
+        #: its value, which becomes a constant of the program.
         self._others = [places.get(id(variable), variable.numpy()) for variable in model.non_trainable_variables]
+        #: The traces of `forward`, by batch size.
         self._inferences: dict[int, Traced] = {}
         self._replacements = {**REPLACEMENTS, **OF_DEEP_NETWORKS} if is_deep(model) else REPLACEMENTS
 
     @property
     def noise(self) -> int:
-        """Return how many random numbers a step needs."""
+        """Return how many random numbers a training step needs, for layers such as Dropout.
+
+        A program draws none itself, but gets them as its argument `noise`.
+        """
 
         def results(x: Tensor, *weights: Tensor) -> list[Tensor]:
             with for_programs(self._model, tf.ones([x.shape[0]])):
@@ -87,7 +101,11 @@ class Differentiated:
         return numbers_for(Traced.of(results, arguments).operations)
 
     def counted(self, x: Tensor) -> Tensor:
-        """Return 1 for each of the outputs for x [batch, ...] that the model does not mask, otherwise 0."""
+        """Return 1 for each of the outputs for x [batch, ...] that the model does not mask, otherwise 0.
+
+        This is Keras's mask of the output, such as that of `mask_zero`. The model's present weights become constants.
+        """
+        # This leaves the graph that is being traced, so that the variables' values can be read.
         with tf.init_scope():
             values = program_weights(self._model).values()
 
@@ -127,6 +145,8 @@ class Differentiated:
         return loss, gradients
 
     def _inference(self, batch: int) -> Traced:
+        """Return the trace of the model's output for this batch size, as a function of x and the weights."""
+
         def answer(x: Tensor, *weights: Tensor) -> list[Tensor]:
             with for_programs(self._model):
                 return [self._call(x, weights, training=False)[0]]
@@ -137,12 +157,17 @@ class Differentiated:
 
     @cached_property
     def _step(self) -> Traced:
+        """The trace behind `loss_and_gradients`. Raises if it has an operator that programs do not support."""
+
         def step(x: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor, *rest: Tensor) -> list[Tensor]:
             # Only a weighted program has the labels' weights as an argument before the model's.
             factors, *weights = rest if self._spec.weighted else (None, *rest)
             with for_programs(self._model, mask):
+                # `filled` replaces padding by the first example, because some layers return NaN for zeros.
                 answer, after, penalties = self._call(filled(x, mask), weights, training=True)
             loss_given = keras_loss_of(self._model, self._spec)
+            # `rows` is the output in the shape that the loss takes, and `d` is the loss's derivative with respect to
+            # it.
             rows, loss, d = loss_and_derivative(self._spec.loss, loss_given, answer, y, mask, learning_rate, factors)
             trained = [weights[place] for place in self._trained]
             # `d` already includes the learning rate, and the regularizers' terms get it as their upstream gradient. So
@@ -150,6 +175,7 @@ class Differentiated:
             ends = [rows, *penalties]
             upstream = [d, *([learning_rate] * len(penalties))]
             derived = tf.gradients(ends, trained, grad_ys=upstream, unconnected_gradients="zero")
+            # The gradient of an embedding is sparse, and `convert_to_tensor` makes it dense.
             decreases = dict(zip(self._trained, map(tf.convert_to_tensor, derived), strict=True))
             decreases |= {place: weights[place] - new for place, new in after.items()}
             return [loss, *(decreases[place] for place in range(len(weights)))]
