@@ -1,4 +1,8 @@
-"""List the resources of an application that have no effect in this cloud, for a warning at deployment."""
+"""List the resources of an application that have no effect in this cloud, for a warning at deployment.
+
+"This cloud" is the embedded one, which imitates AWS on the user's machine. The *assembly* is the folder that the CDK
+has synthesised, with the templates and the functions' code.
+"""
 
 import platform
 from collections.abc import Iterable, Iterator, Mapping
@@ -10,7 +14,7 @@ from localcloud.runtimes import why_not_here
 
 FUNCTION: Final = "AWS::Lambda::Function"
 SUBSCRIPTION: Final = "AWS::SNS::Subscription"
-#: Resource types that exist only as records -> the missing effect.
+#: Resource types that can be created and described here, but do nothing -> the missing effect.
 RECORDS: Final = {
     "AWS::ApiGateway::RestApi": "REST APIs are not supported, only HTTP APIs",
     "AWS::EC2::VPC": "a VPC isolates nothing in this cloud, and its functions use this machine's network",
@@ -43,6 +47,7 @@ def _helpers(resources: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _reason(kind: str, properties: Mapping[str, Any], assembly: Path) -> str | None:
+    """Return why a resource of this type has no effect, or None if no reason is known."""
     if kind == FUNCTION:
         return _why_not_run(properties, assembly)
     if kind == SUBSCRIPTION and properties.get("Protocol") == "lambda":
@@ -53,11 +58,13 @@ def _reason(kind: str, properties: Mapping[str, Any], assembly: Path) -> str | N
 def _why_not_run(function: Mapping[str, Any], assembly: Path) -> str | None:
     if function.get("PackageType") == "Image":
         return "it is a container image, but this cloud only runs zip packages"
+    # A value that is not text is an intrinsic function such as `Ref`, which cannot be judged before the deployment.
     runtime = function.get("Runtime")
     if isinstance(runtime, str) and (reason := why_not_here(runtime)):
         return reason
     (architecture,) = function.get("Architectures", ["x86_64"])
     here = ARCHITECTURES.get(platform.machine(), platform.machine())
+    # Functions run as processes of this machine. Only compiled code depends on the processor that they declare.
     if architecture != here and _is_compiled(function.get("Code", {}), assembly):
         return f"it has packages for {architecture}, but this machine is {here}"
     return None

@@ -1,6 +1,9 @@
-"""The metrics of a run: their names, units and the collector of each step (`edgetrain.deployment.handlers` sends them).
+"""The CloudWatch metrics of the Lambda functions: their names, their units, and the collector of their values.
 
-A metric's name begins with the state that emits it. Only the attempt that did the work emits it:
+A function's code adds values to `Measures`, and `edgetrain.deployment.handlers` sends them after each invocation.
+
+A metric's name begins with what emits it: a state of a state machine, a route of the API, or a *tick*, which is a
+function that runs each minute. A state may be retried. Only the attempt that did the work emits its metrics:
 an attempt that finds the work done emits nothing, so that sums over a run are correct.
 """
 
@@ -16,6 +19,7 @@ Unit = Literal["Count", "Seconds", "Bytes", "Percent"]
 class Kind:
     """One metric.
 
+    `about`: its description in the generated reference.
     `by_reason`: there is a total and one value for each reason (the class name of an error).
     `by_task`: there is one value for each task and no total.
     """
@@ -26,6 +30,10 @@ class Kind:
     by_task: bool = False
 
 
+#: All metrics but those of cold starts, by name. A round's *cohort* is its selected clients, and its *quorum* is the
+#: fewest accepted updates that it needs. A *roll-out* brings a version to devices in stages. *Counts* are the
+#: histograms of inputs and answers that devices and endpoints send. *Needs attention* is the operator's list of
+#: problems.
 KINDS: Final[Mapping[str, Kind]] = MappingProxyType(
     {
         "StartRunStarted": Kind("Count", "New runs; resumed ones are not counted."),
@@ -84,7 +92,7 @@ KINDS: Final[Mapping[str, Kind]] = MappingProxyType(
 )
 #: Functions that run each minute. They count no cold starts, because each metric has a monthly price.
 TICKS: Final = ("WatchFleet", "RunSchedules")
-#: Every other function has this metric; the state's or route's name comes before it.
+#: The functions of states and routes have this metric, with the state's or route's name before it.
 COLD_START: Final = "ColdStart"
 #: Dimensions: the function's folder (`train_client`), the reason, and the task.
 SERVICE: Final = "service"

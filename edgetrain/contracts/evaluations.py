@@ -1,4 +1,8 @@
-"""The result of measuring a version without training it (docs/predictions.md#measure-a-version)."""
+"""The result of measuring a version without training it (docs/predictions.md#measure-a-version).
+
+A version is measured either on this machine, or by a *run without rounds*, in which the cloud, sites or devices test it
+on the examples that they hold. *Owners* are the people who hold data at sites and on devices.
+"""
 
 from typing import Final
 
@@ -11,8 +15,11 @@ from edgetrain.contracts.round_metrics import ClientEvaluation
 from edgetrain.contracts.verdicts import Comparison, Verdict
 from edgetrain.notes import Note
 
-#: A run without rounds is measured as after this round. Sites, devices and the mask keeper know no round 0.
+#: The round's number in the messages of a run without rounds. It is not 0, because sites, devices and the mask keeper
+#: (a party in secure aggregation) accept only rounds from 1.
 EVALUATION_ROUND: Final = 1
+#: A caveat for a version that is measured with its own program, because the task has changed since. A `Note` is a
+#: sentence with a code, by which programs recognise it.
 OWN_TEST_SET: Final = Note(
     "Owners chose test examples for an earlier version's columns and classes, so they may differ between versions.",
     "own_test_set",
@@ -25,7 +32,9 @@ class Evaluation(Document):
     task: str
     version: int | None = Field(description="Null for a folder without a manifest.")
     run_id: str | None = Field(default=None, description="Null if it was measured on this machine.")
+    # Who holds the test examples: the cloud, devices, sites, or files.
     tested_by: TestedBy
+    # The number of test examples.
     examples: int
     metrics: dict[str, float]
     metrics_deviation: float | None = optional("The standard deviation of the noise that sites have added.")
@@ -35,6 +44,7 @@ class Evaluation(Document):
     )
     measured_by: tuple[str, ...] = Field(default=(), description="The sites or devices whose examples are included.")
     clients: tuple[ClientEvaluation, ...] = Field(default=(), description="The sites that share their own metrics.")
+    # The judgement of how good the model is.
     verdict: Verdict
     notes: tuple[str, ...] = Field(default=(), description="The rows, files, sites and devices that were left out.")
     has_own_test_set: bool = Field(

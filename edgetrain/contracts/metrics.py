@@ -1,9 +1,12 @@
 """What Edgetrain knows about a metric from its name: whether higher is better, and how its values are shown.
 
-Keras's metrics are in `METRICS`. A task's own metric declares its nature by the end of its name (`ENDINGS`).
+The known metrics are in `METRICS`. A task's own metric declares its nature by the end of its name (`ENDINGS`).
 
 One of a task's metrics is its *score*, which decides whether a model is better than another (`choose_score`). It must
 be one that a constant answer cannot make perfect: recall, for example, is 100 % for a model that always says yes.
+
+A version's *lineage* is the dictionary in its manifest that records how it was made. A *trainer* is a task's own
+training code, which reports its own metrics. A *share* is a fraction that is shown in percent.
 """
 
 import re
@@ -37,7 +40,8 @@ class Metric:
     def worsening(self, new: float, old: float) -> float:
         """Return how much worse the new value is than the old one; below 0 it is better.
 
-        An error has the unit of what is predicted, so its difference is a fraction of the old value.
+        An error has the unit of what is predicted, so its difference is given as a fraction of the old value, unless
+        that is 0 or the error is a share. For all other metrics, it is the plain difference.
         """
         if not self.is_error:
             return old - new
@@ -54,9 +58,11 @@ def _titled(names: str, *, is_error: bool = False, is_share: bool = False) -> di
     }
 
 
-#: A segmentation's overlaps without the background. Keras has other things of these names.
+#: How well a segmentation's predicted and true pixels overlap, without the background class. These are Edgetrain's own
+#: metrics, and not Keras's loss `dice` or its metric IoU.
 OVERLAPS: Final = {"dice": Metric("Dice"), "iou": Metric("IoU")}
-#: By the names that Keras has for them; `ap50` and `ap` are COCO's average precision.
+#: By name, which is Keras's if Keras has the metric. `ap50` and `ap` are COCO's average precision. Some metrics from 0
+#: to 1, such as the F1 score, are not marked as shares, and so are shown as plain numbers.
 METRICS: Final[dict[str, Metric]] = {
     "loss": Metric("Loss", is_error=True),
     **_titled("accuracy binary_accuracy categorical_accuracy sparse_categorical_accuracy", is_share=True),
@@ -93,7 +99,7 @@ METRICS_DEVIATION: Final = "metrics_deviation"
 #: The entry of the lineage of a trainer's version that names its metrics that are means over clients
 #: (`RunRecord.client_means`).
 CLIENT_MEANS: Final = "client_means"
-#: The description of the fields of this name in documents.
+#: The description of each field `client_means` in the JSON documents.
 ABOUT_MEANS: Final = (
     "Those of a trainer's `metrics` that are means of the clients' own values. "
     "For an F1 score or an AUC, such a mean differs from the value for all test examples together."
@@ -101,10 +107,11 @@ ABOUT_MEANS: Final = (
 #: The entry of a version's lineage that is set if its metrics are of half the test set,
 #: because the other half chose its round.
 TEST_PART: Final = "test_part"
+#: The name of the AP50 that a detector would get by answering every image with each class's median box.
 CONSTANT_AP50: Final = "constant_ap50"
 #: Scores that a model is compared with. They are stored among its metrics.
 BASELINES: Final = {CONSTANT_AP50: Metric("AP50 of a constant box", is_share=True)}
-#: Keras's short names of some.
+#: Short names of metrics -> their names in `METRICS`.
 SHORT_METRICS: Final = {
     "acc": "accuracy",
     "f1": "f1_score",
@@ -130,6 +137,7 @@ ONE_SIDED: Final = re.compile(
 )
 #: Words that make such a metric a score, as in `average_precision` and `recall_at_precision`.
 TWO_SIDED: Final = re.compile(r"(^|_)(average_precision|at|auc|area|f1)(_|$)")
+#: Finds a top-k accuracy by its name, which has either the letter k or its value.
 TOP_K: Final = re.compile(r"(^|_)top_?(?P<k>k|\d+)(_|$)")
 #: Keras's default in `top_k_categorical_accuracy`.
 TOP: Final = 5
@@ -169,6 +177,7 @@ def is_score(name: str, *, value: float | None = None, classes: int | None = Non
     """
     if (top := TOP_K.search(name)) is None:
         return ONE_SIDED.search(name) is None or TWO_SIDED.search(name) is not None
+    # The top-k accuracies in `METRICS` have the default k.
     if classes and name in METRICS:
         return classes > TOP
     if classes and top["k"].isdigit():
@@ -235,5 +244,8 @@ def heading_of(name: str, means: Collection[str]) -> str:
 
 
 def choose_naive_metric(first_metric: str) -> str:
-    """Return the error in which a task with this first metric is compared with naive answers."""
+    """Return the error in which a task with this first metric is compared with naive answers.
+
+    A naive answer is a simple rule for predicting a number, such as repeating the last value.
+    """
     return MAE if SHORT_METRICS.get(first_metric, first_metric) == MAE else RMSE

@@ -2,7 +2,8 @@
 
 A histogram bin with one example would reveal that example's value. So small bins and rare categories are merged before
 their counts are shown (ADR 69). The trees' grid, the references for drift, and the counts of endpoints and devices
-follow this rule.
+follow this rule. The grid has the thresholds at which boosted trees may split, and a reference has the histograms of a
+version's test examples. The parameter `min_group` is `limits.MIN_GROUP`, or the limit in an owner's policy.
 
 This module does not import NumPy.
 """
@@ -31,6 +32,7 @@ def select_cuts(below: Sequence[float], total: float, min_group: int, made: Sequ
     borders = [0, *made, total]
     selected = []
     for position, count in enumerate(below):
+        # This finds the first border at or above the cut. The search starts at 1, so that one always precedes it.
         following = bisect_left(borders, count, 1)
         if count - borders[following - 1] >= min_group and borders[following] - count >= min_group:
             borders.insert(following, count)
@@ -41,7 +43,7 @@ def select_cuts(below: Sequence[float], total: float, min_group: int, made: Sequ
 def merge_bins(bins: Mapping[int, int], min_group: int) -> dict[int, int]:
     """Join neighbouring bins into groups of at least `min_group` values, each in the bin of its median.
 
-    Fewer values give no group.
+    `bins` and the result map a bin's index to its count. Fewer than `min_group` values in all give an empty result.
     """
     total = sum(bins.values())
     if total < min_group:
@@ -57,7 +59,8 @@ def merge_bins(bins: Mapping[int, int], min_group: int) -> dict[int, int]:
 def merge_categories(categories: Mapping[str, int], min_group: int) -> dict[str, int]:
     """Join the small categories as `RARE`.
 
-    If they are still too few, they count for the largest, because the total would reveal them.
+    If they are too few even together, they are added to the largest category. Leaving them out would not hide them,
+    because their number would follow from the known total. If no category is large enough either, the result is empty.
     """
     kept = Counter({name: count for name, count in categories.items() if count >= min_group})
     rest = sum(categories.values()) - kept.total()
@@ -69,10 +72,16 @@ def merge_categories(categories: Mapping[str, int], min_group: int) -> dict[str,
 
 
 def hide_small_count(count: int, min_group: int) -> int:
-    """Return a count that is no part of a known total, or 0 if it is below `min_group`."""
+    """Return a count, or 0 if it is below `min_group`.
+
+    This does not hide a count that is part of a published total, from which it could be computed again.
+    """
     return count if count >= min_group else 0
 
 
 def compute_min_answers(min_group: int) -> int:
-    """Return the fewest answers whose counts may leave a device or an endpoint's container together."""
+    """Return how many predictions a device or an endpoint's container must collect before it sends their histograms.
+
+    They are enough for `limits.MIN_PART_GROUPS` groups, and never fewer than `limits.MIN_COUNTED_ANSWERS`.
+    """
     return max(limits.MIN_COUNTED_ANSWERS, limits.MIN_PART_GROUPS * min_group)

@@ -2,6 +2,13 @@
 
 This file has those about data, tasks, central trainings and the cloud; the other topics have a `documents.py` in their
 folders. Their schemas in docs/reference/ are generated from these classes (`make generate`).
+
+The classes' docstrings and the fields' descriptions become part of those schemas. A field made with `optional` is left
+out of the JSON while it is None.
+
+A task's *program* is its compiled model for training. A *central training* is a SageMaker job on all imported examples.
+It publishes a *version*, which is *promoted* if it becomes the *live* one, with which the endpoint answers. A *trainer*
+is a task's own training code. The *embedded cloud* imitates AWS on the user's machine.
 """
 
 from collections.abc import Callable
@@ -155,11 +162,13 @@ class TaskUpdateDocument(Document):
 
     task: str
     file: str
+    # These three are what is added: classes, categories by their column's name, and columns.
     classes: tuple[str, ...]
     categories: dict[str, tuple[str, ...]]
     columns: tuple[str, ...]
     removed_columns: tuple[str, ...]
     diff: str
+    # False after a dry run, and if nothing has changed.
     written: bool
 
 
@@ -218,15 +227,18 @@ class TrainingDocument(Document):
     why: str | None = Field(description="Reason for the status, in one sentence.")
     error: str | None = Field(description="Class name of the error, if the training failed.")
     metrics: dict[str, float] = Field(description="Metrics of the exported model on the test set.")
+    # A score on the test set for each class, by its name. It is empty until the model was measured.
     by_class: dict[str, float]
     live_version: int | None = Field(description="The live version that it was compared with.")
     live_metrics: dict[str, float] | None = Field(
         description="Metrics of the live version; null if it could not be compared."
     )
     history: tuple[dict[str, float], ...] = Field(description="Metrics of each epoch, from the job's log.")
+    # If the task has changed since the base version: sentences on what is taken over from it, and what starts fresh.
     carried: Carried = ()
     interface_change: InterfaceChange | None = Field(default=None, description="Compared with the live version.")
     verdict: Verdict | None = Field(default=None, description="How good the model is.")
+    # Only the result of `Training.wait` has a function in it (see `with_saver`).
     _saver: _Saver = PrivateAttr(default_factory=_Saver)
 
     def with_saver(self, save: Callable[..., Path]) -> Self:
@@ -319,6 +331,8 @@ class StatusDocument(Document):
     )
 
 
+#: What became of the pretrained detector DETR, which `edgetrain setup` serves as the task `coco`. With `no_endpoint`,
+#: the deployment has no shared endpoint. With `name_taken`, the user has a task of this name.
 CocoState = Literal["live", "skipped", "no_endpoint", "name_taken", "failed"]
 
 
@@ -380,6 +394,7 @@ class DoctorFinding(Document):
     level: Literal["ok", "warn", "fail"] = Field(
         description="warn: some features will not work, or not well; fail: Edgetrain does not work until this is fixed."
     )
+    # `what` names the check, and `found` is its result.
     what: str
     found: str
     do: str = Field(description="Suggested fix; empty if there is no problem.")

@@ -3,6 +3,8 @@
 `Executions` is the interface that the rest of the code uses, and `StepFunctionsExecutions` implements it with boto3. It
 hides one effect of eventual consistency: an execution that it has just started counts as running, even if Step
 Functions does not show it yet.
+
+`translated` turns AWS's errors that a retry may overcome into `TransientError`, whose message begins with its argument.
 """
 
 import math
@@ -41,7 +43,7 @@ class Execution:
 
 
 class Executions(Protocol):
-    """The calls to Step Functions that clients make. Every method raises `TransientError` if a retry may succeed."""
+    """The calls to Step Functions that Edgetrain makes. Every method raises `TransientError` if a retry may succeed."""
 
     def start(self, name: str, document: str) -> str | None:
         """Start an execution with this input (JSON), or find the running one with this name and input; return its ARN.
@@ -68,7 +70,10 @@ class Executions(Protocol):
 
 
 def fresh_run_id(task: str, now: datetime) -> str:
-    """Generate an id for a run that has none. It is also the name of the run's first execution."""
+    """Generate an id for a run that has none. It is also the name of the run's first execution.
+
+    A run that is resumed keeps its id, but gets another execution.
+    """
     return f"{task[:TASK_CHARACTERS]}-{now:%Y%m%d-%H%M%S}-{secrets.token_hex(4)}"
 
 
@@ -87,6 +92,7 @@ class StepFunctionsExecutions:
     def start(self, name: str, document: str) -> str | None:
         """Start an execution, and return its ARN. None: the name is taken by an ended one, or by another input."""
         try:
+            # For the name and input of a running execution, Step Functions returns that one instead of an error.
             with translated(f"execution {name}"):
                 reply = self._client.start_execution(stateMachineArn=self._state_machine, name=name, input=document)
         except ClientError as error:

@@ -1,5 +1,6 @@
 """Save the requests that configured something, such as a bucket or a table, and repeat them after a restart.
 
+moto, the library that imitates these services, keeps its records only in memory.
 Repeating the requests lets moto rebuild its own records, so their format need not be stored. A request is saved in a
 *slot* of its resource, such as a bucket's policy or its CORS rules. A later request in the same slot replaces it, so
 the number of rows does not grow with each change.
@@ -19,9 +20,9 @@ from localcloud.loopback import ENDPOINT, KEY, environ_of
 from localcloud.place import REGION
 from localcloud.wsgi import Environ, Reply, Request
 
-#: Headers with the content of a request. The others describe its sender, time and transport.
+#: Headers that are saved, because they are part of what a request asks for. So are those that begin with `x-amz-`.
 SAID: Final = ("content-type", "x-amz-target")
-#: Headers of S3 that are not saved: permissions, signatures, and checksums that have been verified.
+#: The beginnings of the `x-amz-` headers that are not saved: the time, the credentials, and verified checksums.
 NOT_SAID: Final = (
     "x-amz-date",
     "x-amz-security-token",
@@ -73,11 +74,12 @@ class KeptRequests:
 
     def all(self) -> Iterator[KeptRequest]:
         """List all requests by owner, beginning with the one that creates it."""
+        # The store sorts by owner and slot, so the slot "" comes first.
         for row in self._store.rows(self._kind):
             yield KeptRequest(row.owner, self._environ(json.loads(row.text)))
 
     def make_again(self, answer: Callable[[Environ], Reply]) -> None:
-        """Repeat every request by calling `answer`.
+        """Repeat every request by calling `answer`, which passes it to the service.
 
         Raises:
             StoreUnreadable: a request is rejected.

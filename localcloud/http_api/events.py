@@ -1,4 +1,8 @@
-"""Build a function's event from a request, in payload format 2.0."""
+"""Build a function's event from a request, in payload format 2.0.
+
+This imitates what an HTTP API of API Gateway passes to a Lambda function. The event has the host name, the port and the
+scheme that the request would have on AWS, and not those of this machine.
+"""
 
 import base64
 import secrets
@@ -13,14 +17,18 @@ from localcloud.wsgi import Request
 
 #: Bodies of these types are passed as text. All others, and those without a type, are base64 (as measured on AWS).
 TEXT: Final = frozenset({"application/json", "application/xml", "application/javascript"})
+#: The format `%b` would depend on the locale.
 MONTHS: Final = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
-#: Headers of the connection, which are not part of the event.
+#: Headers that the event's `headers` lack: those of the connection, and the cookies, which have a field of their own.
 OF_THE_CONNECTION: Final = frozenset({"connection", "keep-alive", "transfer-encoding", "upgrade", "te", "cookie"})
 
 
 @dataclass(frozen=True, kw_only=True)
 class Call:
-    """A request to a stage, without its body. `path` includes the stage, and header names are in lower case."""
+    """A request to a stage, without its body. Header names are in lower case.
+
+    `path` includes the stage, and is decoded. `query` is still percent-encoded.
+    """
 
     api_id: str
     stage: str
@@ -62,6 +70,7 @@ class Admitted(Protocol):
 
 def make_request_id() -> str:
     """Return a request id in API Gateway's format: `JKJaXmPLvHcESHA=`."""
+    # The replacements leave only letters and digits before the padding.
     return base64.urlsafe_b64encode(secrets.token_bytes(11)).decode().replace("-", "A").replace("_", "B")
 
 
@@ -72,6 +81,7 @@ def utc_now() -> datetime:
 def read_call(api_id: str, stage: str, request: Request, path: str) -> Call:
     """Convert an HTTP request to a stage's request. `path` is percent-encoded."""
     environ = request.environ
+    # The empty prefix selects all headers but these two, which WSGI stores separately.
     headers = request.headers("")
     for name in ("content-type", "content-length"):
         if request.header(name):
@@ -99,7 +109,11 @@ def make_event(
     variables: Mapping[str, str],
     authorised: Admitted | None,
 ) -> dict[str, Any]:
-    """Build the event. Keys without a value in the request (parameters, cookies, a body) are absent."""
+    """Build the event. Keys without a value in the request (parameters, cookies, a body) are absent.
+
+    `route_key` is the matched route, such as `GET /items/{id}`, and `parameters` are the values of its placeholders.
+    `variables` are the stage's. `authorised` is None if no authorizer has admitted the caller.
+    """
     event: dict[str, Any] = {
         "version": "2.0",
         "routeKey": route_key,
@@ -154,6 +168,10 @@ def arrives_as_text(content_type: str) -> bool:
 
 
 def _headers(call: Call, body: bytes) -> dict[str, str]:
+    """Return the event's headers, sorted by name.
+
+    The caller's own trace id is kept, but the length, the host and the `x-forwarded-` headers are set here.
+    """
     headers = {name: value for name, value in call.headers.items() if name not in OF_THE_CONNECTION}
     forwarded = headers.get("x-forwarded-for", "")
     return dict(

@@ -1,4 +1,9 @@
-"""Lambda authorizers: a function decides about a request, and adds information about the caller to the event."""
+"""Lambda authorizers: a function decides about a request, and adds information about the caller to the event.
+
+This imitates API Gateway's HTTP APIs. An authorizer's *identity sources* are the parts of a request that identify the
+caller, such as a header. All of them must be present, and their values are the key under which a response is cached.
+`Refused` takes the status, the header www-authenticate (always empty here), the reason, and values for the access log.
+"""
 
 import json
 import re
@@ -28,11 +33,12 @@ from localcloud.iam.principals import Principal
 #: Location of an identity source in a request.
 SOURCE: Final = re.compile(r"\$(?P<where>request\.header|request\.querystring|context|stageVariables)\.(?P<name>.+)")
 INVOKE: Final = "execute-api:Invoke"
+#: The most characters of a failed function's error that a refusal's reason quotes.
 REASON_CHARACTERS: Final = 1000
 #: Maximum number of cached responses of all authorizers.
 REMEMBERED: Final = 10_000
 
-#: Invokes a function and waits for the given seconds. Raises `TimeoutError` and `InvocationError`.
+#: Invokes a function, and waits at most the given seconds. Raises `TimeoutError` and `InvocationError`.
 Run = Callable[[str, bytes, float], Result]
 #: Returns a function's own policy.
 FindPolicy = Callable[[str], Policy | None]
@@ -79,9 +85,11 @@ class Answer:
         return decide(question, Principal(), Permissions(self.verdict)).allowed
 
     def in_event(self) -> dict[str, Any]:
+        """Return the event's `requestContext.authorizer`, in which an empty context is null."""
         return {"lambda": dict(self.context) or None}
 
     def in_log(self) -> dict[str, Any]:
+        """Return the values of `$context.authorizer.NAME` for the access log, as text."""
         values = {name: value if isinstance(value, str) else json.dumps(value) for name, value in self.context.items()}
         return {**values, "principalId": self.principal}
 
@@ -96,6 +104,7 @@ class LambdaAuthorizers:
         self._policy = policy
         self._require_role = require_role
         self._clock = clock
+        # Each cached response, after the time of `clock` at which it expires.
         self._answers: dict[Hashable, tuple[float, Answer]] = {}
         self._lock = threading.Lock()
 
@@ -110,6 +119,7 @@ class LambdaAuthorizers:
         if not all(sources):
             raise Refused(401, "", f"the request has no {authorizer.sources[sources.index('')]}")
         # Neither the route nor the method is part of the key: a response applies to all routes of the authorizer.
+        # `resets` counts how often the stage's cache was reset, so a reset makes all earlier entries unreachable.
         key = (asked.call.api_id, asked.stage.name, asked.stage.resets, authorizer, sources)
         answer = self._remembered(key)
         if answer is None:
@@ -136,6 +146,7 @@ class LambdaAuthorizers:
             self._answers[key] = (now + seconds, answer)
 
     def _ask(self, authorizer: LambdaAuthorizer, asked: Asked, sources: tuple[str, ...]) -> Answer:
+        """Invoke the authorizer's function, and parse its response. Any failure of it is a `Refused` with 500."""
         function = authorizer.function
         event = make_authorizer_event(
             asked.call,
@@ -160,7 +171,10 @@ class LambdaAuthorizers:
             raise Refused(500, "", f"{function} cannot be asked: {error}") from error
 
     def _check_permission(self, authorizer: LambdaAuthorizer, api_id: str) -> None:
-        """Check that API Gateway may invoke the function. Raises `NotAuthorised`."""
+        """Check that API Gateway may invoke the function. Raises `NotAuthorised`.
+
+        The authorizer's role decides if it has one, and otherwise the function's own policy.
+        """
         if authorizer.role_arn:
             self._require_role(authorizer.role_arn, authorizer.function)
             return

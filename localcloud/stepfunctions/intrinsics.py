@@ -1,4 +1,9 @@
-"""Expressions: a path, or a call of an intrinsic function with literals, paths and calls as arguments."""
+"""Expressions: a path, or a call of an intrinsic function with literals, paths and calls as arguments.
+
+In a state machine's definition, an expression is the value of a field whose name ends in `.$`, for example
+`States.Format('job-{}', $.id)`. `compile_expression` parses it, and the result's `find(data, context)` evaluates it.
+Paths that begin with `$` read `data`, and those with `$$` read `context`, the execution's context object.
+"""
 
 import re
 from dataclasses import dataclass
@@ -18,7 +23,7 @@ _ESCAPABLE: Final = "'{}\\"
 
 @dataclass(frozen=True)
 class Literal:
-    """A literal. `template` has the parts of a string between its unescaped `{}`."""
+    """A literal. `template` has the parts of a string between its unescaped `{}`, and is None for other values."""
 
     value: Any
     template: tuple[str, ...] | None = None
@@ -29,7 +34,7 @@ class Literal:
 
 @dataclass(frozen=True)
 class Call:
-    """A call of an intrinsic function."""
+    """A call of an intrinsic function other than `States.Format`. `name` is without the prefix `States.`."""
 
     name: str
     function: Function
@@ -59,6 +64,7 @@ class Format:
         return _answer("Format", format_template, self._pieces(data, context), values)
 
     def _pieces(self, data: Any, context: Any) -> tuple[str, ...]:
+        """Return the template's text between its placeholders. In a computed template, every `{}` is one."""
         # A literal was split while it was parsed, when escaped braces could still be told from a placeholder.
         if isinstance(self.template, Literal) and self.template.template is not None:
             return self.template.template
@@ -72,6 +78,7 @@ Expression = Path | Literal | Call | Format
 
 
 def _answer(name: str, function: Any, *values: Any) -> Any:
+    """Call an intrinsic function, and turn its refusal of the arguments into the error States.IntrinsicFailure."""
     try:
         return function(*values)
     except (ArgumentsWrong, ValueError) as error:
@@ -95,7 +102,11 @@ def compile_expression(text: str) -> Expression:
 
 
 class _Reader(PathParser):
-    """A recursive-descent parser for expressions, which extends the parser of paths by calls and literals."""
+    """A recursive-descent parser for expressions, which extends the parser of paths by calls and literals.
+
+    Of the inherited methods, `peek` only looks at the next text. `take`, `match` and `number` consume it if it fits,
+    and `spaces` skips white space.
+    """
 
     def path_or_call(self) -> Expression:
         if self.peek("$"):
@@ -119,6 +130,7 @@ class _Reader(PathParser):
         return Call(name, function, arguments)
 
     def _arguments(self) -> tuple[Expression, ...]:
+        """Parse what follows a call's opening parenthesis, up to and including the closing one."""
         self.spaces()
         if self.take(")"):
             return ()

@@ -1,4 +1,7 @@
-"""The interface between the engine and the cloud."""
+"""The interface between the engine that runs Step Functions' state machines and the rest of the embedded cloud.
+
+The cloud implements `Integrations`, through which the engine reaches Lambda, S3 and the other services.
+"""
 
 from dataclasses import dataclass
 from typing import Any, Protocol
@@ -31,7 +34,9 @@ class Unreachable(Exception):
 @dataclass(frozen=True)
 class MachineRole:
     """The role with which a state machine calls services.
-    Its trust policy may have a condition on the state machine.
+
+    `arn` is the role's. `machine_arn` is needed to assume it, because its trust policy may have a condition on the
+    state machine.
     """
 
     arn: str
@@ -61,8 +66,8 @@ class Integrations(Protocol):
         """Call an action (`putItem`) of a service (`dynamodb`; a key of `services.SERVICES`).
 
         `parameters` and the response use the names of Step Functions: `TableName`, `StateMachineArn`.
-        If the API expects a string, the parameter may be any JSON value.
-        In the response, times are `datetime`s and content is text.
+        If the API expects a string, the parameter may be any JSON value, which is sent as its JSON text.
+        In the response, times are `datetime`s, and content such as an S3 object's body is text.
 
         Raises:
             ServiceError: the service rejected the call.

@@ -1,4 +1,8 @@
-"""Format the responses of Step Functions. Times are epoch seconds."""
+"""Format the stored rows of the embedded Step Functions as the responses of AWS's API. Times are epoch seconds.
+
+To *redrive* an execution is to continue it from where it failed. A *map run* is the work of one Distributed Map state,
+whose items are processed by child executions. Only those have a `map_run_arn`.
+"""
 
 import json
 from typing import Any, Final
@@ -39,7 +43,10 @@ def listed(row: ExecutionRow) -> Reply:
 
 
 def describe(row: ExecutionRow, not_redrivable: str | None, *, with_data: bool) -> Reply:
-    """Format a single execution. `not_redrivable` is the reason why it cannot be redriven."""
+    """Format an execution for DescribeExecution, which unlike a list has no `itemCount`.
+
+    `not_redrivable` is the reason why it cannot be redriven, or None. `with_data` includes its input and output.
+    """
     reply = listed(row)
     reply.pop("itemCount", None)
     reply["inputDetails"] = {"included": with_data}
@@ -69,6 +76,7 @@ def status_change(row: ExecutionRow) -> Reply:
 
     Input and output are omitted if they are too long.
     """
+    # Input and output are JSON text already. The event has them as strings, so their escapes count too.
     written = {"input": len(json.dumps(row.input)), "output": len(json.dumps(row.output))}
     # If both do not fit together, the input is dropped first. The output is dropped only if it is too long itself.
     has_output = row.output is not None and written["output"] <= EVENT_DATA_BYTES
@@ -93,6 +101,7 @@ def status_change(row: ExecutionRow) -> Reply:
 
 def event(row: Event, *, with_data: bool) -> Reply:
     """Format an event of a history."""
+    # The details are nested under a name that depends on the event's type, such as `stateEnteredEventDetails`.
     details: Reply = json.loads(row.details)
     if not with_data:
         details = {
@@ -123,6 +132,7 @@ def map_run(row: MapRunRow, items: dict[str, int], executions: dict[str, int]) -
         "maxConcurrency": row.max_concurrency,
         "toleratedFailureCount": row.tolerated_count,
         "toleratedFailurePercentage": row.tolerated_percentage,
+        # No results are ever written, because this cloud does not support a Map state's ResultWriter.
         "itemCounts": {**items, "resultsWritten": 0},
         "executionCounts": {**executions, "resultsWritten": 0},
         "redriveCount": row.redrives,

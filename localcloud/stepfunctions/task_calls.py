@@ -1,4 +1,8 @@
-"""A task's call of a service, and the interpretation of its response."""
+"""The call that a Task state makes to a service, and the conversion of its response.
+
+AWS's *optimised integrations* are those with a resource such as `arn:aws:states:::dynamodb:putItem`, as opposed to the
+generic `aws-sdk:` ones. Their results and errors have a form of their own, which the functions here imitate.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -15,16 +19,18 @@ class TaskCall:
     """A call. `perform` blocks and runs in a worker thread. The other functions convert its result for the state.
 
     `name` is used in the error for a response that is too large.
-    `answer` raises StateFailed if the response is an error.
+    `answer` turns what `perform` has returned into the state's result, or raises `StateFailed` if it reports an error.
+    `refused` turns a `ServiceError` that `perform` has raised into the state's failure.
     """
 
     name: str
     perform: Callable[[], Any]
     answer: Callable[[Any], Any]
     refused: Callable[[ServiceError], StateFailed]
-    #: Error name if the service did not answer.
+    #: The state's error name if the service did not answer, or if the call raised an unexpected exception.
     unreachable: str
-    #: Returns the result that an interrupted attempt already has, or None to repeat the call.
+    #: Is asked when an execution resumes after an interruption, and the call had been started before. It returns what
+    #: `perform` would have returned, such as the execution that the call has started, or None to repeat the call.
     found: Callable[[], Any] = lambda: None
 
 
@@ -37,7 +43,10 @@ def refused_cause(error: ServiceError, service: str) -> str:
 
 
 def with_metadata(answer: dict[str, Any], length: int, status: int, headers: dict[str, str]) -> dict[str, Any]:
-    """Add the metadata of AWS's optimised integrations to a response of `length` bytes."""
+    """Add the metadata of AWS's optimised integrations to a response of `length` bytes.
+
+    `status` and `headers` are those of the imitated HTTP response. The result's fields are sorted by name.
+    """
     request_id = new_id()
     all_headers = {
         "Connection": "keep-alive",

@@ -1,4 +1,9 @@
-"""Payload templates (`Parameters`, `ResultSelector`, `ItemSelector`): JSON with computed fields named `x.$`."""
+"""Payload templates (`Parameters`, `ResultSelector`, `ItemSelector`): JSON with computed fields named `x.$`.
+
+`compile_template` turns a template of a state machine's definition into a tree, whose `fill(data, context)` returns the
+JSON with the computed values. Paths that begin with `$` read `data`, and those with `$$` read `context`, the
+execution's context object.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -29,6 +34,7 @@ class Computed:
     expression: Expression
 
     def fill(self, data: Any, context: Any) -> Any:
+        """Return the expression's value. A missing one is the error States.Runtime, which names the path."""
         try:
             return self.expression.find(data, context)
         except PathNotFound:
@@ -38,7 +44,7 @@ class Computed:
 
 
 def _list_missing_paths(expression: Expression, data: Any, context: Any) -> Iterator[Path]:
-    """Yield the paths of an expression that have no value, also those among the arguments of intrinsic functions."""
+    """Yield the paths of an expression that have no value, also those among the arguments of a `Call`."""
     if isinstance(expression, Call):
         for argument in expression.arguments:
             yield from _list_missing_paths(argument, data, context)
@@ -51,7 +57,7 @@ def _list_missing_paths(expression: Expression, data: Any, context: Any) -> Iter
 
 @dataclass(frozen=True)
 class Fields:
-    """An object."""
+    """An object with something computed in it. `parts` has each field's name, without `.$`, and its template."""
 
     parts: "tuple[tuple[str, Template], ...]"
 
@@ -61,7 +67,7 @@ class Fields:
 
 @dataclass(frozen=True)
 class Elements:
-    """An array."""
+    """An array with something computed in it."""
 
     parts: "tuple[Template, ...]"
 

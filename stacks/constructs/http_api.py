@@ -24,7 +24,8 @@ PUBLIC_ROUTE_REASON: Final = (
     "whose single-use code the function checks"
 )
 
-#: One line for each request. It contains no query, no token and nothing of the body: file names come from the sender.
+#: One line for each request. It has no query, no token and nothing of the body, because these may hold the sender's
+#: own data, such as file names.
 ACCESS_LOG: Final = {
     "time": "$context.requestTime",
     "requestId": "$context.requestId",
@@ -41,7 +42,7 @@ ACCESS_LOG: Final = {
     "client": "$context.authorizer.claims.client_id",
 }
 
-#: Headers that pages of other origins may send and read.
+#: Headers that pages of other origins may send, and those that they may read. `x-picture-id` names a stored image.
 CORS_HEADERS: Final = ("authorization", "content-type", "if-none-match")
 CORS_EXPOSED: Final = ("etag", "retry-after", "x-model-version", "x-picture-id")
 CORS_MAX_AGE: Final = Duration.hours(1)
@@ -109,9 +110,10 @@ class HttpApi(Construct):
     def add_routes(
         self, routes: Mapping[str, Route], *, issuer: str, audience: Sequence[str], devices: lambda_.Function
     ) -> authorizers.HttpJwtAuthorizer:
-        """Add the routes by name.
+        """Add the routes by name, and return the authoriser of people's tokens.
 
-        People's tokens must be from `issuer` and for one of `audience`; `devices` checks those of devices.
+        People's tokens must be from `issuer` and for one of `audience`; the function `devices` checks those of devices.
+        Call this only once, because it replaces the stage's throttling of all routes.
         """
         authorizer = authorizers.HttpJwtAuthorizer("SignIn", issuer, jwt_audience=list(audience))
         by_device = authorizers.HttpLambdaAuthorizer(
@@ -147,12 +149,15 @@ class HttpApi(Construct):
                 "Integration",
                 route.function,
                 payload_format_version=apigateway.PayloadFormatVersion.VERSION_2_0,
+                # The CDK allows at most 29 seconds, one less than API Gateway's limit.
                 timeout=Duration.seconds(limits.HTTP_API_TIMEOUT_SECONDS - 1),
+                # API Gateway may then invoke the function only for this route's path.
                 scope_permission_to_route=True,
             ),
             authorizer=authorizer if protected else apigateway.HttpNoneAuthorizer(),
             authorization_scopes=list(route.scopes) or None,
         )
         if not protected:
+            # This accepts cdk-nag's finding that the route has no authorisation.
             acknowledge(added, {"AwsSolutions-APIG4": PUBLIC_ROUTE_REASON})
         return added

@@ -1,4 +1,8 @@
-"""`edgetrain remove`: delete the application and its data."""
+"""`edgetrain remove`: delete the application and its data.
+
+The *application* is the set of CloudFormation stacks that `edgetrain deploy` creates. Some of their resources, such as
+buckets, are retained when a stack is deleted, so this command deletes them separately.
+"""
 
 import sys
 from pathlib import Path
@@ -16,20 +20,21 @@ from edgetrain.sdk.cloud.clouds import find_connection
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
 
-#: Resource type -> its name in the list.
+#: Resource type -> its name in the list that the user confirms.
 WORDS = {
     "AWS::S3::Bucket": "bucket",
     "AWS::DynamoDB::Table": "table",
     "AWS::Cognito::UserPool": "user accounts",
     "AWS::KMS::Key": "key",
 }
-#: Types that are listed only if their stack is deleted.
+#: Types that are listed only as the leftovers of a stack that was deleted earlier, and not under an existing stack.
 OF_DELETED = {"AWS::Logs::LogGroup": "log group", "AWS::SageMaker::Endpoint": "logs and configurations of endpoint"}
 
 
 def remove(
     *,
     yes: Annotated[bool, typer.Option("--yes", help="Delete without asking for confirmation.")] = False,
+    # `edgetrain.cli.groups` recognises these three by their names, and adds --cloud, --stack and --data-dir for them.
     cloud: CloudName,
     stack: str | None,
     data_dir: Path | None,
@@ -38,11 +43,14 @@ def remove(
 
     Lists the resources, also those that deleted stacks have left, and asks for the AWS account id as confirmation.
     """
+    # Modules that only this command needs are imported when it runs, so that other commands start without them.
     from edgetrain.deployment.naming import prefix_of
     from edgetrain.sdk.cloud import removal
 
     connected = find_connection(cloud, data_dir, stack)
+    # An environment variable may set a prefix for the stacks' names. By default it is empty.
     prefix = prefix_of()
+    # A stack is named only if Edgetrain's construct is deployed within the user's own CDK application.
     if connected.stack is not None:
         raise UsageError(f"stack {connected.stack!r} belongs to your own application: delete it with `cdk destroy`")
     stacks = removal.list_deployed_stacks(connected, prefix)
@@ -61,6 +69,7 @@ def remove(
         console.result(f"{(WORDS | OF_DELETED)[resource.kind]} {resource.name}, left by a deleted stack {stack}")
     if not yes:
         _ask(connected)
+    # The result has a sentence for each stack or resource that could not be deleted.
     left = removal.remove(connected, prefix, console.note)
     for sentence in left:
         console.note(f"left: {sentence}")
@@ -76,7 +85,7 @@ def remove(
 
 
 def _forget_settings(connected: "Connection", prefix: str) -> None:
-    """Delete the settings that `edgetrain deploy` has kept in the project.
+    """Delete the settings that `edgetrain deploy` has kept for this deployment in the project's cdk.context.json.
 
     Raises:
         UsageError: their file cannot be changed.

@@ -1,6 +1,8 @@
 """Repeat the user's `edgetrain deploy` with other settings, for a remedy that can be pasted.
 
-An update may fit SageMaker's quotas only in several deployments (`edgetrain.cli.doctor.serverless`).
+An update may fit SageMaker's quotas only in several deployments (`edgetrain.cli.doctor.serverless`), because old and
+new endpoints exist together while it runs. Each deployment before the last is a *step*. A *setting* is a value of the
+CDK's context, given as `-c NAME=VALUE`.
 """
 
 import shlex
@@ -10,16 +12,21 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class TypedCommand:
-    """The `settings` of `-c`, and the other `words` after `edgetrain deploy`."""
+    """What the user has typed: the `settings` of `-c`, and the other `words` after `edgetrain deploy`."""
 
     words: tuple[str, ...] = ()
     settings: Mapping[str, str] = field(default_factory=dict)
 
     def describe_steps(self, wanted: Mapping[str, str], steps: Sequence[Mapping[str, str]]) -> str:
-        """Return the commands that deploy with each step's changes to the `wanted` settings, and at last without any.
+        """Return a sentence with one command for each step, and a last one that deploys the `wanted` settings.
 
         Each names every setting that any step changes, because a deployment keeps those of the one before.
+
+        Args:
+            wanted: All settings of the intended deployment, also those that the user has not typed this time.
+            steps: For each step, the settings in which it differs from `wanted`.
         """
+        # An empty value restores a setting's default.
         last = {name: wanted.get(name, "") for step in steps for name in step}
         return "run " + ", then ".join(f"`{self._repeat({**last, **step})}`" for step in (*steps, last))
 

@@ -1,7 +1,8 @@
 """Start a device's threads so that none can die unnoticed.
 
-A device whose API thread had died would go on answering, but never update again. So a thread's error is raised in the
-thread that started it. The process then ends, and its service starts it again.
+A device that had lost the thread which calls the operator's API would still predict, but never get a new version.
+So a thread's error is raised again in the thread that calls `check`. The process then ends, and the system's service
+manager starts it again.
 """
 
 import threading
@@ -20,6 +21,7 @@ class WatchedThreads:
 
     def __init__(self, wake: Callable[[], None] = lambda: None) -> None:
         self._wake = wake
+        # The name and the error of the first thread that has died.
         self._death: tuple[str, BaseException] | None = None
 
     @property
@@ -43,6 +45,7 @@ class WatchedThreads:
         if self._death is None:
             return
         name, error = self._death
+        # A watched thread may itself watch others. Its `ThreadDied` already names the cause, and is not wrapped again.
         if isinstance(error, UsageError | ThreadDied):
             raise error
         raise ThreadDied(f"the device stops, because its {name} thread has died: {describe_error(error)}") from error

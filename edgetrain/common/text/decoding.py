@@ -1,4 +1,7 @@
-"""Decode text as people, Windows and spreadsheets save it."""
+"""Decode text as people, Windows and spreadsheets save it.
+
+A *mark* is a byte order mark at the start of a file. A variable `mark` that is a number is its length in bytes.
+"""
 
 import codecs
 import io
@@ -23,9 +26,10 @@ LOOKED_AT: Final = 4096
 #: The control characters other than white space.
 #: A text may have a few, such as a separator, or zeros after a power cut.
 CONTROLS: Final = frozenset(range(32)) - frozenset(b"\t\n\v\f\r")
+#: The most different ones that a text may have.
 MAX_CONTROLS: Final = 6
 READ_BYTES: Final = 2**18
-#: They decode escapes, also to halves of characters, which no text can hold.
+#: These codecs are refused. They decode escapes, which may give lone surrogates, and UTF-8 cannot encode those.
 ESCAPING_CODECS: Final = ("punycode", "unicode-escape", "raw-unicode-escape", "utf-7")
 
 
@@ -45,6 +49,7 @@ def encoding_of(beginning: bytes) -> tuple[str, int]:
 
 def is_binary(beginning: bytes) -> bool:
     """Return whether a file's first bytes have too many different control characters to be text."""
+    # Bytes with a mark, or that look like UTF-16, are text, although they may have many such values.
     return encoding_of(beginning) == ("utf-8", 0) and len(CONTROLS.intersection(beginning)) > MAX_CONTROLS
 
 
@@ -72,14 +77,16 @@ def choose_encoding(beginning: bytes, where: str, encoding: str | None) -> tuple
     if encoding is not None and not mark:
         detected = encoding
     try:
-        b"a".decode(detected, "replace")  # Python also has codecs that are not for files, such as idna
+        # This trial raises for an unknown codec, and for one that is not meant for files, such as idna or base64.
+        b"a".decode(detected, "replace")
         if codecs.lookup(detected).name in ESCAPING_CODECS:
             raise LookupError(detected)
     except (LookupError, ValueError) as error:
         raise DataFileInvalid(
             f"{where}: the encoding {detected!r} is unknown: expected one such as utf-8 or windows-1252"
         ) from error
-    if (name := codecs.lookup(detected).name) in ("utf-16", "utf-32"):  # their streams would insist on a mark
+    # The user has named no byte order, and there is no mark, without which these codecs' incremental decoders fail.
+    if (name := codecs.lookup(detected).name) in ("utf-16", "utf-32"):
         return f"{name}-le", 0
     return detected, mark
 
@@ -112,6 +119,7 @@ def find_wrong_byte(file: BinaryIO, encoding: str, start: int) -> WrongByte | No
         file.seek(start)  # counting lines takes longer than decoding, so it waits for a fault
         decoder.reset()
         lines = sum(decoder.decode(file.read(READ_BYTES)).count("\n") for _ in range(decoded_parts))
+        # `error.object` has the bytes that the decoder was working on, and lines are counted from 1.
         return WrongByte(lines + error.object[: error.start].decode(encoding, "replace").count("\n") + 1, error)
     return None
 
@@ -128,7 +136,7 @@ def open_utf8(path: Path) -> BinaryIO:
 
 
 class _Recoded(io.RawIOBase):
-    """Text of another encoding as a UTF-8 stream, with all methods of binary streams."""
+    """Text of another encoding as a readable stream of UTF-8. It cannot seek. `_ready` has the unread output."""
 
     def __init__(self, opened: BinaryIO, encoding: str) -> None:
         self._opened = opened
@@ -140,6 +148,7 @@ class _Recoded(io.RawIOBase):
 
     def readinto(self, buffer: "WriteableBuffer") -> int:
         room = memoryview(buffer).cast("B")
+        # A part may decode to nothing if it ends within a character, but returning 0 would mean the end of the file.
         while not self._ready:
             part = self._opened.read(LOOKED_AT)
             self._ready = self._decoder.decode(part, final=not part).encode()

@@ -12,13 +12,17 @@ from typing import Final
 #: Characters shown before and after an error.
 BEFORE = 30
 AFTER = 20
+#: The most characters of a word that are examined and shown.
 WORD_CHARACTERS: Final = 40
+#: A word or a number without quotes.
 BARE: Final = re.compile(r"[\w.+-]*")
+#: A number as JSON allows it.
 NUMBER: Final = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?")
 #: Programs' spellings of numbers that JSON does not allow.
 NO_NUMBERS: Final = frozenset({"nan", "inf", "infinity"})
 #: Python's words, and their equivalents in JSON.
 WORDS: Final = {"True": "true", "False": "false", "None": "null"}
+#: White space that a string may contain only as an escape, and its name in a message.
 CONTROLS: Final = {"\n": "a line break", "\r": "a line break", "\t": "a tab"}
 #: Text at the position of an error, and what it means.
 BEGINNINGS: Final = {
@@ -52,8 +56,10 @@ def fault_at(text: str, place: int, *, beyond: bool = False) -> Fault:
         return Fault(place, f"{CONTROLS[rest[0]]} within quotes: expected {rest[0]!a}")
     if before.endswith("\\"):
         return Fault(len(before) - 1, BEGINNINGS["\\"])
+    # No later quotation mark, other than an escaped one, closes the string that begins here.
     if rest[0] == '"' and not re.search(r'[^\\]"', rest):
         return Fault(place, "these quotes are not closed: expected the rest of the text")
+    # For a trailing comma, a parser may stop at the closing bracket or at the comma itself.
     if rest[0] in "]}" and before.endswith(","):
         return Fault(len(before) - 1, f"a comma before {rest[0]}: expected none")
     if rest[0] == "," and (closing := rest[1:].lstrip()[:1]) in ("]", "}"):
@@ -77,7 +83,7 @@ def words_around(text: str, place: int) -> str:
 
 
 def _word_fault(text: str, place: int) -> Fault | None:
-    """Explain an error in a bare word or number, from its first character."""
+    """Explain an error in a bare word or number, from its first character; None if it is not the cause."""
     # The parser may have stopped within the word, so go back to its beginning.
     if BARE.fullmatch(text[place]):
         place -= len(re.findall(r"[\w.+-]*$", text[max(0, place - WORD_CHARACTERS) : place])[0])
@@ -90,11 +96,13 @@ def _word_fault(text: str, place: int) -> Fault | None:
         return Fault(place, no_number(word))
     # The word begins like a number. If it is a valid one, None leaves the explanation to `_grammar`.
     if re.match(r"[+-]?\.?\d|[+-]$", word):
+        # A digit and a comma directly before it suggest a decimal comma, as in `{"a": 0,5}`.
         if re.search(r"\d,$", text[:place]):
             return Fault(place - 1, "a comma within a number: expected a point")
         if NUMBER.fullmatch(word):
             return None
         return Fault(place, f"{word} is not a valid number in JSON: expected one such as -0.5")
+    # Quotes help only where a name or a value may begin. The test is also true at the start, where `before` is empty.
     return Fault(place, f'{word} is not in quotes: expected "{word}"') if word and before[-1:] in ",:[{" else None
 
 

@@ -2,6 +2,15 @@
 
 The model is a linear layer on fixed features of each window. Some of each class's recordings are measured (`survey.py`)
 to choose the window's length, the highest frequency that the model uses, and what counts as silence (ADR 81).
+
+The result is the Python source of the task's file, with sentences that give the user the reasons for its settings.
+The request has a `folder` of recordings, the names of `--classes`, or both. If `request.sample` is set, the folder is
+only a sample of what sites or devices hold, and is not imported. A task's origin is *public* if nothing in it comes
+from the clients' data, which private runs require.
+
+The *network* computes the features: a pretrained backbone, or `SMALL`, which computes cepstra and needs no download.
+A *copy* is a training example that is repeated with a shift and with noise. The *hop* is the distance from one window
+to the next. A *plain* name is the form in which names are compared, regardless of letter case and extra spaces.
 """
 
 from collections import defaultdict
@@ -31,6 +40,7 @@ from edgetrain.inputs.audio.silence import DEFAULT_SILENCE_DB, find_background
 from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE, Sound, explain_lengths
 from edgetrain.tasks.pretrained.table import BACKBONES, SMALL, WHISPER, describe_network, list_networks
 
+#: The lines of the task's file that say how it is trained with a pretrained backbone.
 SOLVED: Final = """program_batch = 4  # the backbone is fastest on few examples at once
 learner = edgetrain.Linear()  # solves the last layer in one round"""
 
@@ -57,7 +67,8 @@ def propose_task(request: TaskRequest) -> Proposal:
     # Steady sound below `below_db` counts as silence. `steady` are the classes that are steady sounds themselves, and
     # so lower that level.
     below_db, steady = survey.choose_silence_level(settings, events) if events else (DEFAULT_SILENCE_DB, [])
-    if len(files) < len(labels):  # a class that a sample lacks may be steady
+    # A class without measured recordings may be a steady sound, so the level is then no higher than the default.
+    if len(files) < len(labels):
         below_db = min(below_db, DEFAULT_SILENCE_DB)
     # A window whose only sound is within this many samples of its ends counts as silence, too.
     edge = survey.choose_edge(settings, sample, below_db) if sample else 0
@@ -121,9 +132,10 @@ def _draw_training_files(files: Sequence[Sorted]) -> dict[str, list[Path]]:
 
 
 def _make_settings(request: TaskRequest, seconds: float, *, may_be_private: bool) -> Sound:
-    """Return the options' settings.
+    """Return the window, the hop and the number of copies. The window is `seconds` long, unless an option sets it.
 
-    A task for private runs has no copies and no overlap, because noise hides only one example.
+    A task for private runs has no copies, and by default no overlap. The noise of such a run hides one example, and
+    would not hide a sound that is in several.
     """
     window = count_samples("window", request.options.window or f"{seconds}s")
     hop = window if may_be_private else window // 2
@@ -136,6 +148,7 @@ def _make_settings(request: TaskRequest, seconds: float, *, may_be_private: bool
 
 
 def _explain_silence(below_db: int, steady: Sequence[str], background: str | None) -> list[str]:
+    """Return sentences about what counts as silence. A `below_db` of 0 is full scale, and so sets no limit."""
     silence = f"Steady noise below {below_db} dB counts as silence" if below_db else "Steady noise counts as silence"
     if steady:
         silence += f" (louder steady sound may be {listed(steady)})"
@@ -153,6 +166,7 @@ def _explain_silence(below_db: int, steady: Sequence[str], background: str | Non
 def _write_source(
     labels: Sequence[str], origin: TaskOrigin, settings: Sound, network: str, highest_hz: int, below_db: int, edge: int
 ) -> str:
+    """Return the source of the task's file. The small network is trained in rounds of one gradient step."""
     imports = "TaskOrigin"
     training = SOLVED
     backbone = network

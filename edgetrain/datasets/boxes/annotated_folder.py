@@ -3,6 +3,14 @@
 `coco.py`, `voc.py` and `yolo.py` each read their annotations into `Subset`s, and pass them to `AnnotatedFolder`. It
 finds the images' files, assigns classes, splits and clients, and converts the boxes to pixels of the upright image.
 Unusable images and boxes are skipped with a remark. `images.ImageSource` then makes examples of the result.
+
+A *subset* has the annotations of one split: training, validation or test. An *object* is one annotated box, and a row
+of the structured array `Annotations`. A *category* is a class as the files name it. *Remarks* are counted, and become
+the notes for the user.
+
+An image is *upright* after the rotation that its EXIF tag asks for. The `Frame` says whether the annotated sizes and
+boxes refer to the image after that rotation (`UPRIGHT`) or before it (`STORED`). In a `MIXED` frame, the sizes are from
+before it, and the boxes from after it.
 """
 
 import hashlib
@@ -42,8 +50,7 @@ AT_ONCE: Final = 256
 SAMPLE: Final = 100
 #: Headers that are remembered, because an import goes through its images several times, and a device after each change.
 MAX_HEADERS: Final = 500_000
-#: How far boxes extend beyond an image, as a fraction,
-#: if its size was recorded before the rotation and the boxes after it.
+#: A box that extends beyond the recorded size by more than this fraction shows a `MIXED` frame (see `_find_frame`).
 BEYOND: Final = 0.02
 
 OTHER_SHAPE: Final = "Skipped images whose shape differs from the annotation file"
@@ -112,6 +119,7 @@ class AnnotatedFolder(ImageCollection):
         self.has_validation = Split.VALIDATION in splits
         # A box is (x, y, width, height), and `image` is a position in `_images`.
         has_area = (self._annotations["box"][:, 2:] > 0).all(1)
+        #: The largest number of boxes in one image.
         self.most_objects = int(np.bincount(self._annotations["image"][has_area], minlength=1).max())
         # The objects are sorted by image, so those of image i are between the entries i and i + 1 of this list.
         self._ends = np.searchsorted(self._annotations["image"], np.arange(len(self._images) + 1)).tolist()
@@ -132,7 +140,10 @@ class AnnotatedFolder(ImageCollection):
         )
 
     def description(self) -> Mapping[str, Any]:
-        """Return the annotations by their hash, and the images by their names, sizes, clients and splits."""
+        """Return the annotations by their hash, and the images by their names, sizes, clients and splits.
+
+        The description identifies the data set, so it has to change whenever the yielded images would.
+        """
         annotated = hashlib.sha256(f"{self._frame.name} {self._from_label_studio}".encode())
         annotated.update(np.ascontiguousarray(self._annotations).view(np.uint8).data)
         listed = hashlib.sha256()
@@ -155,7 +166,8 @@ class AnnotatedFolder(ImageCollection):
     def __iter__(self) -> Iterator[AnnotatedImage]:
         """Yield the usable images, client by client, sorted by split and id.
 
-        If a client has no usable training image, its other images go to a neighbour in the list of clients.
+        If a client has no usable training image, its other images go to the previous client that has one, or else to
+        the first such client.
         """
         self._seen = Remarks()
         client = ""
@@ -175,7 +187,10 @@ class AnnotatedFolder(ImageCollection):
     # --- what depends on the format ---------------------------------------------------------------------------
 
     def _check_boxes(self) -> None:
-        """Refuse boxes that seem to have another meaning than the format's, if its reader cannot see that."""
+        """Refuse boxes that seem to have another meaning than the format's, if its reader cannot see that.
+
+        A subclass raises `DataFileInvalid` here. By default, all boxes are accepted.
+        """
 
     def _is_from_label_studio(self) -> bool:
         """Return whether Label Studio wrote the file. It records sizes before EXIF's rotation, and boxes after it."""
@@ -190,6 +205,7 @@ class AnnotatedFolder(ImageCollection):
                 yield image
 
     def _read_headers(self) -> Iterator[Header | PictureInvalid]:
+        """Yield for each of `_images`, in order, its header or the reason why it cannot be read."""
         with ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="headers") as pool:
             for first in range(0, len(self._images), AT_ONCE):
                 yield from pool.map(self._header, self._images[first : first + AT_ONCE])
@@ -197,7 +213,11 @@ class AnnotatedFolder(ImageCollection):
     def _assign_classes(
         self, categories: Sequence[Category], annotations: Annotations, classes: Sequence[str]
     ) -> tuple[tuple[str, ...], Annotations]:
-        """Return the classes, and the objects that have one, with its number as their category."""
+        """Return the classes, and the objects that have one, with its number as their category.
+
+        This also counts objects by their category's name: all of them in `objects_by_class`, and in `_other_objects`
+        those that are dropped because they match none of the task's `classes`.
+        """
         counts = np.bincount(annotations["category"], minlength=len(categories))
         self.objects_by_class = Counter[str]()
         for at in np.flatnonzero(counts).tolist():
@@ -260,7 +280,8 @@ class AnnotatedFolder(ImageCollection):
             return None
         size = upright_size(header)
         recorded_size = (image.width, image.height) if image.width and image.height else size
-        # Only Label Studio's outlines need scaling in a `MIXED` frame, so `drawn` is all false for other programs.
+        # `drawn` marks the objects that were annotated as an outline. Label Studio computes those as fractions of the
+        # recorded size, so they need scaling in a `MIXED` frame. For other programs, `drawn` is all false.
         drawn = annotations["drawn"] & self._from_label_studio
         # `size * 2` repeats the tuple as (width, height, width, height), one factor for each number of a box.
         pixels = annotations["box"] * np.array(size * 2) if self.in_fractions else annotations["box"]
@@ -275,8 +296,9 @@ class AnnotatedFolder(ImageCollection):
             return None
         if is_size_before_turn(recorded_size, header):
             self._seen.add(TURNED, image.path)
-        if header.is_deep:
+        if header.is_deep:  # it has 16 bits per channel, of which only the upper 8 are used
             self._seen.add(UPPER_BITS, image.path)
+        # `cut` clips the boxes to the image, so one that is outside it has no area afterwards.
         boxes = cut(boxes, *size)
         path = self._folder / image.path
         read = path.read_bytes
@@ -302,7 +324,7 @@ class AnnotatedFolder(ImageCollection):
         )
 
     def _boxes(self, image: FoundImage, annotations: Annotations, boxes: npt.NDArray[np.float64]) -> Boxes:
-        """Return the boxes that have an area."""
+        """Return the boxes that have an area. `boxes` [objects, 4] are those of `annotations`, in the final pixels."""
         has_area = (boxes[:, 2:] > 0).all(1)
         for remark, is_concerned in ((NO_AREA, ~has_area), (self.ignored, has_area & annotations["crowd"])):
             if is_concerned.any():

@@ -2,6 +2,10 @@
 
 T.-Y. Lin et al.: "Microsoft COCO: Common Objects in Context" (ECCV 2014);
 `images`, `annotations` and `categories` are used.
+
+The file refers to images and categories by ids, which may be numbers or text (`Key`). The result refers to them by
+their positions in its lists. The code calls an image's position its *row*, and a category's its *column*. An *object*
+is an annotation with a box, and a record in the structured array `Annotations`.
 """
 
 from collections import deque
@@ -30,16 +34,16 @@ OF_ANNOTATIONS: Final = frozenset(
 NO_BOX: Final = "Skipped annotations without a box"
 NO_IMAGE: Final = "Skipped annotations of images that the file does not list"
 
-#: Ids below this are stored as numbers.
+#: Ids below this fit into int64, and are stored as numbers.
 MAX_ID: Final = 2**63
 Key = int | str
-#: The position of each id. `None` has none.
+#: The position of each id. None, which stands for a missing id, may be looked up, but is never a key.
 Places = Mapping[Key | None, int]
 
 
 @dataclass(frozen=True, slots=True)
 class Category:
-    """An entry of `categories`. `group` is its supercategory; None if the program that wrote the file has none."""
+    """An entry of `categories`. `group` is its supercategory, or None if the entry lacks that field."""
 
     name: str
     group: str | None
@@ -49,6 +53,7 @@ class Category:
 class Image:
     """An entry of `images`; missing fields are 0 or empty.
 
+    `camera` is an extension of COCO that names the client to which the image belongs.
     Edgetrain's own files name an image by its content hash. `original_name` distinguishes two with the same content.
     """
 
@@ -82,6 +87,8 @@ def read_coco(file: Path, remarks: Remarks) -> CocoFile:
 
 
 class _Reader:
+    """Reads the three lists of one file, each separately, and with only the fields that are used."""
+
     def __init__(self, file: Path, remarks: Remarks) -> None:
         self._file = file
         self._remarks = remarks
@@ -132,6 +139,7 @@ class _Reader:
         `rows` has the position of each image's id, and `columns` that of each category's id.
         """
         table = AnnotationTable()
+        # The rows of the images that have an object, and the ids of images that the file does not list.
         annotated = set[int]()
         unknown = set[Key | None]()
         for entry in read_entries(self._file, "annotations", OF_ANNOTATIONS):
@@ -141,6 +149,7 @@ class _Reader:
             where = f"annotation {entry.get('id')}"
             row = rows.get(image)
             column = columns.get(_key(entry.get("category_id")))
+            # Without a `bbox`, this is the box around the annotation's outline (`segmentation`).
             box = read_box(entry)
             crowd = flag_of(entry.get("iscrowd"))
             id_ = _key(entry.get("id"))
@@ -158,10 +167,14 @@ class _Reader:
                 self._remarks.add(NO_BOX, where)
             else:
                 annotated.add(row)
+                # With -1 for any object, the table numbers all objects anew.
                 number = id_ if isinstance(id_, int) and 0 <= id_ < MAX_ID else -1
-                area = number_of(entry.get("area")) if entry.get("bbox") else None  # outlines have a different area
+                # The area only serves to check the form of `bbox` below, so it is not kept for a box around an outline.
+                area = number_of(entry.get("area")) if entry.get("bbox") else None
                 table.add(number, row, column, box, area or 0.0, crowd=crowd, drawn=bool(entry.get("segmentation")))
         self._refuse_moved(rows, annotated, unknown)
+        # Some programs write a box's corners in place of (x, y, width, height). `corners` counts the boxes whose area
+        # fits only that reading, and `others` the remaining ones with a known area.
         corners, others = table.corners()
         if corners > others:
             raise self._wrong(f"{corners:,} boxes have the area of [xmin, ymin, xmax, ymax]: {PIXELS}")
@@ -196,6 +209,7 @@ class _Reader:
                 raise self._wrong(f"entry {place} of {part} has no id: expected a number")
             yield key, entry
         if place < 0:
+            # The list is missing or empty. If the file has another known format, the message names that.
             known = format_of_file(self._file)
             raise self._wrong(
                 f"the file has no {part}: {EXPECTED if known is None or known is COCO else known.sentence}"

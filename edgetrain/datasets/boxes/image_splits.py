@@ -3,6 +3,10 @@
 `AnnotatedFolder` calls `find_images` with what a format's reader has found. Images whose files are missing are dropped,
 and one that is in two splits stays in only one. An image belongs to the client that its camera or folder names, and
 images without either are spread evenly. The objects are then renumbered to match the remaining images.
+
+A *split* is training, validation or test. A *subset* is the annotations of the images below one folder, which are all
+of one split. An *object* is one annotated box, and a row of the structured array `Annotations`. An image's *owner* is
+its `camera` (an extension of COCO), or else the first folder in its path that not all images share.
 """
 
 import hashlib
@@ -40,7 +44,9 @@ class FoundImage:
     """An annotated image whose file exists.
 
     `path` is relative to the data set's folder, and `size` is in bytes. `width` and `height` are those of the
-    annotations, or 0 if they have none.
+    annotations, or 0 if they have none. `id` is that of the annotations, unless ids clash. `name` is its name there, or
+    its `path` if there are several subsets. `client` is at first the owner's name, which may be empty, and in the
+    result of `find_images` the client's id.
     """
 
     id: int
@@ -135,6 +141,8 @@ def _add_existing(
             remarks.add(NOT_THERE, image.name or f"image {image.id}")
             rows.append(-1)
             continue
+        # `file` is its path below the subset's folder, and its size. Edgetrain's own data sets name files by their
+        # content, so two images may share a file, and differ only in `original_name`.
         rows.append(places.setdefault((file[0], image.original_name), len(found)))
         if rows[-1] == len(found):
             whole = posixpath.join(below, file[0])
@@ -168,6 +176,7 @@ def _contents(images: Sequence[FoundImage], folder: Path) -> list[Hashable]:
 
 
 def _digest(path: Path) -> Hashable:
+    """Return a file's SHA-256, or its path if it cannot be read."""
     try:
         with path.open("rb") as opened:
             return hashlib.file_digest(opened, "sha256").digest()
@@ -190,7 +199,8 @@ def _owners(images: Sequence[FoundImage], clients: int | None, remarks: Remarks)
     unowned: dict[Split, list[int]] = {split: [] for split in Split}
     for place in sorted(range(len(images)), key=lambda place: images[place].id):
         image = images[place]
-        if not image.client and image.split is not Split.TRAINING:  # a split may have only one camera's folder
+        if not image.client and image.split is not Split.TRAINING:
+            # If all of a split's images are in one camera's folder, they share it, so it was not taken as their owner.
             owners[place] = ids.get(posixpath.basename(posixpath.dirname(image.path)), "")
         if not owners[place]:
             unowned[image.split].append(place)
@@ -211,6 +221,10 @@ def _owners(images: Sequence[FoundImage], clients: int | None, remarks: Remarks)
 
 
 def _check_enough(clients: int, images: int, *, draws_tests: bool) -> None:
+    """Check that there are enough training `images` for the clients.
+
+    With `draws_tests`, the data set has only training images, so each client also needs one to hold out.
+    """
     if draws_tests and 2 * clients > images:
         raise DataFileInvalid(
             f"{clients} clients are too many for {images} images: expected at least two images per client, "

@@ -17,14 +17,15 @@ class Assignment:
     """One client's work in a round.
 
     `base_sha256` identifies the global model that the client starts from.
-    With `hides_examples`, the service must not learn the client's number of examples.
+    With `hides_examples`, the service (the operator's cloud) must not learn the client's number of examples.
     """
 
     terms: RoundTerms
     client: str
     base_sha256: str
     hides_examples: bool = False
-    #: For a site that masks against its peers.
+    #: For secure aggregation among sites: the secret that this site shares with each other one. The masks that are
+    #: derived from these hide its update, and cancel out in the sum.
     peers: PeerSeeds | None = None
 
     def get_reported_examples(self, examples: int) -> int:
@@ -32,7 +33,10 @@ class Assignment:
         return HIDDEN_EXAMPLES if self.hides_examples else examples
 
     def metadata(self, num_examples: int) -> dict[str, str]:
-        """Return the safetensors metadata of the client's update, which was trained on this many examples."""
+        """Return the safetensors metadata of the client's update, which was trained on this many examples.
+
+        `num_examples` is written as it is. This method does not apply `hides_examples`.
+        """
         return weights.make_update_metadata(
             run_id=self.terms.run_id,
             round_number=self.terms.round,
@@ -50,13 +54,14 @@ class Assignment:
 
 
 def make_assignment(ticket: Ticket) -> Assignment:
-    """Return the assignment of the client that holds this ticket."""
+    """Return the assignment of the client that holds this ticket. A ticket includes the round's terms."""
     return Assignment(ticket, ticket.client, ticket.weights.sha256, hides_examples=ticket.privacy is not None)
 
 
 def make_client_rng(seed: int, round_number: int, client: str) -> np.random.Generator:
     """Return the generator that shuffles a client's examples in a round.
 
-    It is the same on every host (see `web/src/learn/draws.ts`).
+    It gives the same numbers wherever the client runs. Browsers imitate it in `web/src/learn/draws.ts`, so a change of
+    the seed's form has to be made there too.
     """
     return np.random.default_rng([seed, round_number, int.from_bytes(client.encode())])

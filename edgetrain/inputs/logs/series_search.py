@@ -1,5 +1,9 @@
 """Find the columns that divide a long table into several series, such as one for each shop (ADR 81).
 
+A *long table* has the readings of several time series in the same columns, and further columns that say to which series
+a row belongs. A *step* is the time from one row to the next. Rows keep a *pace* if most steps are about equal. A
+group's *period* lasts from its first time to its last, and the *mixture* is all groups' rows in the order of time.
+
 A candidate column divides the rows into groups. It names series in one of two cases:
 
 - Many rows share a time, and the column, alone or with others, leaves each group one row at a time.
@@ -29,15 +33,15 @@ ID_NAME: Final = re.compile(
     r"(.*[ ._-])?(id|key|nr|nbr|no|series|entity|sensor|device|meter|station|store|shop|item|product|sku|ticker|symbol"
     r"|site|machine|engine|user|subject)(s|[ ._-]?(id|name|code))?"
 )
-#: Ids with these words count the rows or the calendar.
+#: A name with one of these words, such as `packet_id`, is that of a counter or a date, and does not count as an id.
 COUNTER_NAME: Final = re.compile(r"packet|seq|sample|frame|msg|message|row|record|hour|day|week|month")
 #: A log has several series if more than this share of its readings are at the time of another.
 MAX_SIMULTANEOUS: Final = 0.2
 #: Within its series, this share of the rows may still repeat a time, as when summer time ends or exports overlap.
 MAX_REPEATED: Final = 0.05
-#: The fewest rows of a usual series.
+#: A column is a candidate only if most rows are in groups of at least this size.
 MIN_ROWS: Final = 8
-#: The most columns that name a series together, and those among which they are searched.
+#: The most columns that name a series together, and the most candidates among which they are searched.
 MAX_COLUMNS: Final = 3
 MAX_CANDIDATES: Final = 8
 #: The most rows, of the latest times, in which the combinations of columns are tried.
@@ -50,13 +54,17 @@ REGULAR: Final = 0.7
 MORE_REGULAR: Final = 0.15
 #: The share of rows that are within the period of another series, at least.
 MIN_OVERLAP: Final = 0.25
-#: In the order of time, series take turns at this share of the rows outside the largest one, at least.
+#: In the order of time, the group must change at least this often for each row outside the largest group.
 MIN_TURNS: Final = 0.3
 
 
 @dataclass(frozen=True)
 class _Candidate:
-    """A column with a number for each row's value."""
+    """A column that may name the series.
+
+    `codes` has the group of each row with a time, counted from 0. `is_id` says that the column is named like an id, and
+    `has_words` that most of its cells are text, and not numbers.
+    """
 
     name: str
     codes: Array
@@ -71,7 +79,7 @@ def find_series_columns(
 
     Args:
         table: The table.
-        times: Each row's time in any unit, or NaN.
+        times: Each row's time, or NaN. Any unit will do, but daily and weekly returns are recognised only in seconds.
         taken: The positions of the columns with other roles.
         has_exact_times: False if the times may be rounded. A counter could then distinguish the rows of one second, so
             a column of numbers counts only if it is named like an id.
@@ -90,7 +98,7 @@ def find_series_columns(
 
 
 def select_largest_series(table: Table, columns: Collection[str]) -> Table:
-    """Return the most rows that have the same values in these columns."""
+    """Return the largest group of rows that have the same values in these columns."""
     return max((log for _, log in split_series(table, columns)), key=len)
 
 
@@ -100,6 +108,7 @@ def _list_candidates(
     """Return the columns whose values repeat in these rows: first those named like an id, then those with words."""
     found = []
     for place, name in enumerate(table.names):
+        # The result names the columns, so one without a unique name cannot be in it.
         if not name or place in taken or table.names.count(name) > 1:
             continue
         is_id = bool(ID_NAME.fullmatch(plain(name))) and not COUNTER_NAME.search(plain(name))
@@ -127,6 +136,7 @@ def _separate_simultaneous(candidates: list[_Candidate], times: Array) -> tuple[
         for chosen in combinations(candidates, size):
             if math.prod(int(one.codes.max()) + 1 for one in chosen) < needed:
                 continue
+            # `combine_numbers` gives each combination of the chosen columns' values a group of its own.
             steps = _measure_own_steps(combine_numbers([one.codes[tried] for one in chosen]), ticks)
             # Reject groups that have at most two rows on average, or that still repeat too many times.
             if len(steps) <= len(tried) / 2 or (steps == 0).mean() > MAX_REPEATED:
@@ -159,7 +169,7 @@ def _has_own_times(column: _Candidate, times: Array) -> bool:
     # A weekday, a shift or an hour also returns at a steady pace: once a day, or once a week.
     if any(abs(usual / (days * SECONDS["d"]) - 1) < PACE_TOLERANCE for days in (1, 7)):
         return False
-    # The value changes only once for each further group, so the file has the groups one after the other.
+    # If the value changes only once for each further group, the file has the groups one after the other.
     is_sorted_by_column = np.count_nonzero(np.diff(codes)) == codes.max()
     if is_sorted_by_column and mixed_regularity < REGULAR:
         return True
@@ -167,13 +177,14 @@ def _has_own_times(column: _Candidate, times: Array) -> bool:
 
 
 def _measure_own_steps(codes: Array, times: Array) -> Array:
-    """Return the time from each row to the next of its group."""
+    """Return the time from each row to the next of its group. A group's last row has none."""
     order = np.lexsort((times, codes))
     return np.asarray(np.diff(times[order])[np.diff(codes[order]) == 0])
 
 
 def _measure_regularity(steps: Array) -> float:
     """Return the share of steps that keep the usual pace."""
+    # The lower median is a step that really occurs, and not the mean of two different ones.
     usual = np.quantile(steps, 1 / 2, method="lower")
     return float((np.abs(steps - usual) < PACE_TOLERANCE * usual).mean())
 

@@ -3,6 +3,12 @@
 The interface is what callers depend on: the input's columns or shape, and the answer's classes. A *refusal* is a change
 after which input that works today would be rejected, such as a new column. Other changes are only reported.
 
+An interface's `takes` is its kind of input, such as rows, images or sound, and `find_served_settings` returns that
+kind's settings, such as a log's channels. Its `kind` is the kind of answer, and `steps` is the shape of the places that
+each get one. A *gap* is an empty cell, and `missing` has further texts that are read as one. `plain` gives the form in
+which names are compared: without regard to letter case and extra spaces. Each change is described by a phrase that
+follows "it".
+
 This module does not import NumPy.
 """
 
@@ -36,9 +42,11 @@ def describe_change(new: ModelInterface, old: ModelInterface, old_version: int) 
     ]
     others = _list_phrase("no longer reads the", ("column", "columns"), removed)
     for column, earlier in kept:
+        # `values` are a column's known categories. Any other is accepted, and counts as none, so this is no refusal.
         known = {*map(plain, column.values or ())}
         if known and (lost := [value for value in earlier.values or () if plain(value) not in known]):
             others.append(f"no longer knows {listed(lost)} in {column.name}")
+    # Images of any size are scaled to the model's, so this is no refusal either.
     if new.takes == old.takes == IMAGES.takes and new.shape != old.shape:
         others.append(f"scales images to {_format_shape(new)} instead of {_format_shape(old)}")
     new_input, old_input = (find_served_settings(one).describe() for one in (new, old))
@@ -79,6 +87,7 @@ def _describe_column(new: InputColumn, old: InputColumn) -> str | None:
         return f"no longer takes the unit {old.unit} in {new.name}"
     if old.takes_gaps and not new.takes_gaps:
         return f"no longer takes gaps in {new.name}"
+    # `day_first` says whether 01/02/2024 is in February, and is None if the training data have not shown it.
     # A task whose times have no zone ("local") refuses those with an offset, which the old one has converted.
     if old.day_first not in (None, new.day_first) or (new.zone == "local" and old.zone not in (None, "local")):
         return f"needs another notation of the dates in {new.name}"
@@ -86,8 +95,10 @@ def _describe_column(new: InputColumn, old: InputColumn) -> str | None:
 
 
 def _describe_input(new: ModelInterface, old: ModelInterface) -> list[str]:
-    """Return why whole instances of the old version would be refused."""
-    if old.takes == ARRAYS.takes:  # every model but a detector takes them
+    """Return why whole instances of the old version would be refused. An instance is one input of a request."""
+    # Every model but a detector also takes arrays. So callers that send them depend only on the shape and on `x_range`,
+    # the smallest and largest number allowed, even if the new version has another kind of input.
+    if old.takes == ARRAYS.takes:
         if new.shape != old.shape:
             return [f"takes arrays of {_format_shape(new)} numbers instead of {_format_shape(old)}"]
         new_range = new.x_range
@@ -103,6 +114,7 @@ def _describe_input(new: ModelInterface, old: ModelInterface) -> list[str]:
 
 
 def _list_others(names: Sequence[str], known: Sequence[str]) -> tuple[str, ...]:
+    """Return the `names` that are not among the `known` ones, in their order."""
     excluded = {*known}
     return tuple(name for name in names if name not in excluded)
 

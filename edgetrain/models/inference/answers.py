@@ -2,6 +2,11 @@
 
 `convert_outputs` turns a model's raw outputs into probabilities or predicted numbers. `Answers` holds these for a
 batch, decides the classes, and writes the reply of `POST /predictions`. `parse_answers` reads such a reply.
+
+An *instance* is one input, such as a row, an image, or a window of a *recording* (a time series or a sound). *Steps*
+are the places within an instance that each get an answer, such as pixels. Most models have none. A *head* is one of a
+model's several outputs. The *interface* describes a version's input and answers, and its `kind` is that of the task,
+such as `classification`.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -87,7 +92,7 @@ class Answers:
     def find_silence(self) -> npt.NDArray[np.bool_]:
         """Return for each instance and step whether the model heard only silence.
 
-        Silence shows as the same probability for every class.
+        A model for sound that has no class for silence gives it the same probability for every class.
         """
         if len(self.labels) > 1 and find_served_kind(self.interface).has_silence:
             return np.asarray(np.ptp(self.values.round(PROBABILITY_DECIMALS), axis=-1) == 0)
@@ -127,6 +132,7 @@ class Answers:
         if kind == "regression":
             # Going through text gives the shortest decimal of each float32: 0.1, and not 0.10000000149011612.
             shortest = self.values.astype(np.float32).astype(str).astype(np.float64)
+            # With the labels moved to the front, each gets its number, or its nested list of steps.
             return [{"values": dict(zip(labels, row, strict=True))} for row in np.moveaxis(shortest, -1, 1).tolist()]
         # The labels move to the front, [instances, labels, *steps], so that each label gets its number or its nested
         # list.
@@ -153,7 +159,10 @@ class Answers:
 
 
 def join_answers(batches: Sequence[Answers]) -> Answers:
-    """Return the answers for an input's batches as one. Only recordings have several."""
+    """Return the answers for an input's batches as one.
+
+    Only recordings have several batches. They have no `detections` and no `lines`, so these are not joined.
+    """
     if len(batches) == 1:
         return batches[0]
     return Answers(
@@ -184,7 +193,10 @@ def collect_detections(
 
 
 def convert_outputs(interface: ModelInterface, raw: npt.NDArray[Any], *, are_probabilities: bool = False) -> Float64:
-    """Convert a model's outputs [instances, *steps, numbers] into probabilities or predicted numbers."""
+    """Convert a model's outputs [instances, *steps, numbers] into probabilities or predicted numbers.
+
+    A classifier's outputs are logits, unless they `are_probabilities` already.
+    """
     if interface.kind == "regression":
         return raw.astype(np.float64)
     # With a single class, its probability is always 1. The one output must not be taken for the logit of two classes.
@@ -214,7 +226,10 @@ def split_head_values(heads: Sequence[Head], kind: Kind | None, values: Float64)
 def parse_answers(
     interface: ModelInterface, documents: Sequence[Mapping[str, Any]], notes: Sequence[str] = ()
 ) -> Answers:
-    """Convert the JSON objects from `Answers.to_documents` back into `Answers`."""
+    """Convert the JSON objects from `Answers.to_documents` back into `Answers`.
+
+    Each object's numbers must still be in the order of the labels. Its times and its `heads` are not read.
+    """
     if interface.kind == "detection":
         places = {label: at for at, label in enumerate(interface.labels)}
         found = tuple(

@@ -2,6 +2,10 @@
 
 Devices and endpoints compare their input with this reference, to notice input that the training did not cover. It is
 published with the version, so it must reveal no single example: small groups are hidden, and figures are rounded.
+
+Each histogram is of one *quantity*: a number or a category that every example or answer has, such as a table's column,
+a summary of an image, or the predicted class. A quantity's `centre` and `scale` are its mean and standard deviation.
+The `spec` is the version's `task.json`, and its *interface* describes the model's input and answers.
 """
 
 import math
@@ -29,7 +33,8 @@ from edgetrain.models.runtime.metrics.evaluation import detections_in
 ROUNDING: Final = 1e-6
 #: If a larger share of the test examples are outliers by a task's mean and deviation, these are out of date.
 MAX_FAR_SHARE: Final = 0.05
-#: Of large examples, a reference takes only this many numbers, but no fewer examples than it does of images.
+#: The sample of examples other than images has about this many numbers at most. However large they are, it may have
+#: `limits.MAX_REFERENCE_IMAGES` examples.
 MAX_SAMPLE_NUMBERS: Final = 2**23
 
 
@@ -46,10 +51,12 @@ def sample_reference(
     interface = describe_interface(spec)
     most = limits.MAX_REFERENCE_IMAGES
     if not is_like_image(spec.x.shape):
-        # The numbers of an example or of its answer, whichever are more.
+        # The numbers of an example or of its answer, whichever are more. `spec.steps` is the shape of the places that
+        # each get an answer, such as the pixels of a segmentation, and is empty for a single answer.
         size = max(spec.x.size, math.prod(spec.steps) * len(spec.labels))
         most = min(max(MAX_SAMPLE_NUMBERS // size, most), limits.MAX_REFERENCE_EXAMPLES)
-    if len(x) > most:  # even steps could follow a period of the rows
+    if len(x) > most:
+        # The sample is random, because taking every n-th row could coincide with a period in the data.
         # The seed is fixed, so the same examples always give the same sample.
         x = x[np.sort(np.random.default_rng(0).choice(len(x), most, replace=False))]
     if infer is None:
@@ -67,12 +74,14 @@ def build_reference(spec: TaskSpec, x: Array, answers: Answers | None) -> Refere
     table = spec.preprocessing.get(TABLE_COLUMNS)
     meter = InputMeter(describe_interface(spec), None if table is None else Columns.of_json(table))
     quantities = meter.quantities
+    # `values` is [examples, quantities].
     values = meter.measure(x).astype(float)
     if answers is not None:
+        # `remove_level` turns a forecast into its relative step from the last reading, and keeps other answers.
         answer_quantities, answered = measure_answers(meter.remove_level(answers, x))
         quantities = [*answer_quantities, *quantities]
         values = np.hstack([answered, values])
-    # A trainer's examples may have NaN, which no predictor accepts.
+    # The examples of a trainer (a task's own training code) may have NaN, which no predictor accepts.
     values = values[np.isfinite(values).all(1)]
     if not quantities or len(values) < limits.MIN_COUNTED_ANSWERS:
         return None
@@ -85,11 +94,14 @@ def _fit_grid(quantity: Quantity, values: Array) -> Quantity:
     """Return a quantity with the centre and scale on which its histogram's bins are laid out.
 
     The task's mean and deviation are kept if they fit the `values`. Otherwise the values' own are used, rounded to two
-    digits of the deviation, so that a new unit which the model has learned is not reported as a fault.
+    significant digits of the deviation. If a column's unit has changed since the task was written, and the model was
+    trained on the new one, input in that unit is thus not reported as a fault.
+
+    A `scale` of None means that the task gives no deviation. Categories need none, and constant values get none.
     """
     if quantity.scale is not None:
         is_far = np.abs(values - quantity.centre) > limits.OUTLIER_DEVIATIONS * quantity.scale
-        if quantity.categories:  # a flag, whose gaps are filled with its mean
+        if quantity.categories:  # a column of zeros and ones, whose empty cells are filled with its mean
             is_far = ~np.isin(values, np.array([0, 1, quantity.centre], np.float32))
         if is_far.mean() <= MAX_FAR_SHARE:
             return quantity

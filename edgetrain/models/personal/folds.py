@@ -1,7 +1,11 @@
 """Divide a client's examples into folds, for the cross-validation that chooses its personal model.
 
-A test example must not resemble a training example merely because both come from the same data. So overlapping windows
-of a log, and the noisy copies of a sound, never end up on both sides of a split.
+A *personal model* is the shared one, adapted to one client's examples. A *log* is a time series, whose examples are
+windows in the order of time. A *stretch* is a run of consecutive examples, and a *row* is an example's position.
+
+A test example must not resemble a training example merely because both come from the same data. So a sound and its
+noisy copies never end up on both sides of a split, and neither do overlapping windows of a log. A forecast's windows
+may overlap, but those just before a tested window, whose labels are from after its end, do not train.
 """
 
 import math
@@ -16,9 +20,9 @@ from edgetrain.inputs.logs.spec import Windows
 from edgetrain.models.personal.examples import Examples
 
 FOLDS: Final = 5
-#: Each fold of a network is a whole training.
+#: A network gets fewer folds, because each costs a whole training. A log has `FOLDS` in any case.
 NETWORK_FOLDS: Final = 3
-#: In a log, so many of the FOLDS come first, and only train.
+#: The number of a log's earliest folds that are never tested, so that each split has enough earlier rows to train on.
 FIRST_STRETCHES: Final = 2
 
 
@@ -32,15 +36,18 @@ class Split(NamedTuple):
 def deal_folds(spec: TaskSpec, examples: Examples, folds: int = FOLDS) -> Array:
     """Return each example's fold.
 
-    All have about the same classes, and in recordings each has one stretch of every class.
+    All folds have about the same classes. In logs and sounds (`is_series`), where neighbours resemble each other, each
+    class's examples are cut into consecutive stretches, one for each fold.
     """
+    # Without a single class for each example, as in a regression or with a class for each step, all count as one class.
     classes = np.zeros(examples.size)
     if spec.kind == "classification" and not spec.steps:
         classes = examples.y[spec.y[0].name]
     if find_encoding_settings(spec).is_series:
         return (folds * _locate_in_class(classes)).astype(np.intp)
     order = np.random.default_rng(0).permutation(examples.size)
-    # The examples are shuffled, sorted by class, and then dealt to the folds in turn.
+    # The examples are shuffled, sorted by class, and then dealt to the folds in turn. The outer `argsort` gives each
+    # example's place in that order.
     return np.argsort(order[np.argsort(classes[order], kind="stable")]) % folds
 
 
@@ -52,7 +59,8 @@ def split_examples(spec: TaskSpec, examples: Examples) -> list[Split]:
     settings = find_encoding_settings(spec)
     rows = np.arange(examples.size)
     if not isinstance(settings, Windows):
-        # A recording and its copies are `group` consecutive rows, which get one fold. Only the original is tested.
+        # This is any input but a log. A sound and its copies are `group` consecutive rows, which get one fold. Only the
+        # original is tested. Without copies, `group` is 1.
         group = 1 + settings.count_copies()
         folds = NETWORK_FOLDS if spec.learner is None else FOLDS
         fold = deal_folds(spec, examples.select(slice(None, None, group)), folds)[rows // group]
@@ -61,7 +69,9 @@ def split_examples(spec: TaskSpec, examples: Examples) -> list[Split]:
             for test_fold in range(folds)
         ]
     else:
-        # These neighbours share samples with a window, or for a forecast, have labels from after its end.
+        # A window has `length` samples, the next begins `hop` samples later, and a forecast's label is `ahead` samples
+        # after its end. So the `reach` windows before a window share samples with it, or in a forecast have labels
+        # from after its end.
         reach = math.ceil((settings.ahead if settings.is_forecast else settings.length) / settings.hop) - 1
         fold = deal_folds(spec, examples)
         splits = []

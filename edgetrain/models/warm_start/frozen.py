@@ -2,7 +2,10 @@
 
 A version's trained weights only make sense on the features that its frozen layers computed. They can still be carried
 over if the new model's features differ from those by a factor and an offset each, because the next layer can make up
-for that. `layers.py` describes the array, called a *scaling*, in which these are returned.
+for that. They are returned as a *scaling*: an array with three numbers for each feature, which are its position, its
+factor and its offset (`make_scaling`).
+
+The made-up examples are called *probes*. `spec.x` describes an example, and `spec.seen` the features computed from it.
 """
 
 from collections.abc import Callable
@@ -16,6 +19,7 @@ from edgetrain.models.warm_start.layers import CannotCarry, make_scaling
 
 #: Computes the features of examples with a model's frozen layers.
 Front = Callable[[Array], Array]
+#: The number of probes on which two models are compared.
 PROBES: Final = 4
 #: Relative differences of features up to this are rounding.
 ROUNDING: Final = 1e-3
@@ -27,6 +31,7 @@ def measure_normalization(spec: TaskSpec, front: Front) -> Array | None:
     """Return the scaling of frozen layers that only scale each input, as a `Normalization` does; otherwise None."""
     if spec.seen.shape != spec.x.shape or spec.x.dtype != "float32":
         return None
+    # `x` is [4, inputs]: one probe for each level.
     x = np.outer(LEVELS, np.ones(spec.x.size))
     # The first three probes determine the factor and the offset. The last one checks that nothing else happens.
     x[-1] *= np.random.default_rng(0).uniform(-1, 1, spec.x.size)
@@ -44,14 +49,16 @@ def compare_features(spec: TaskSpec, old: Front, new: Front) -> Array:
     """
     # Probe within the inputs that the task accepts: by default pixels for an image, and otherwise 0 to 1. The probes
     # [PROBES, inputs] are random with growing amplitudes, and the first has only the two extremes.
+    # The clipping keeps the probes moderate if the task allows a huge range.
     low, high = np.clip(spec.preprocessing.get(X_RANGE, (0, 255 if len(spec.x.shape) == 3 else 1)), -1e5, 1e5)
     shares = np.random.default_rng(0).random((PROBES, spec.x.size)) * np.linspace(0.25, 1, PROBES)[:, None]
     x = low + (high - low) * shares
     x[0] = np.where(shares[0] > shares[0].mean(), high, low)
     before, after = (_compute_features(spec, front, x) for front in (old, new))
     if _agree(after, before):
-        return make_scaling(spec.seen.shape)
-    # Fit a line for each feature by least squares, and accept it only if it fits up to rounding.
+        return make_scaling(spec.seen.shape)  # the factor 1 and the offset 0
+    # Fit a line for each feature by least squares, and accept it only if it fits up to rounding. A feature that is
+    # the same for all probes determines no line, so the models then count as different.
     centred = after - after.mean(0)
     if (spread := (centred**2).sum(0)).all():
         scale = (centred * before).sum(0) / spread
@@ -64,6 +71,7 @@ def compare_features(spec: TaskSpec, old: Front, new: Front) -> Array:
 
 
 def _compute_features(spec: TaskSpec, front: Front, x: Array) -> Array:
+    """Return the features [probes, features] of the probes `x` [probes, inputs], in float64."""
     return front(x.reshape(-1, *spec.x.shape).astype(spec.x.dtype)).reshape(len(x), -1).astype(np.float64)
 
 

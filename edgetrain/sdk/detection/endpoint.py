@@ -1,4 +1,7 @@
-"""Call a task's endpoint directly, with the caller's own AWS permissions."""
+"""Call a task's endpoint directly, with the caller's own AWS permissions.
+
+This detects the objects in one image at the SageMaker endpoint, without passing through Edgetrain's HTTP API.
+"""
 
 from edgetrain import limits
 from edgetrain.common.cold_start import ColdStart
@@ -17,6 +20,9 @@ def detect_at_endpoint(
     session: Session, task: str, body: bytes, min_score: float | None, most: int | None
 ) -> DetectionsDocument:
     """Send an image as the API does, and name the detections by the labels of the version that answered.
+
+    `body` is a JPEG or PNG file. Objects with a score below `min_score` are left out, and at most `most` are returned.
+    None leaves either to the endpoint.
 
     Raises:
         UsageError: a setting is invalid.
@@ -42,6 +48,7 @@ def detect_at_endpoint(
     return DetectionsDocument(
         task=task,
         model_version=None if answer.version is None else int(answer.version),
+        # Only the HTTP API stores an image and gives it an id. `out` would name a file with the drawn boxes.
         picture_id=None,
         width=image.width,
         height=image.height,
@@ -60,6 +67,8 @@ def _detect_when_ready(
         try:
             return session.endpoints.detect(task, jpeg, JPEG, min_score=min_score, max_detections=most)
         except RequestRefused as error:
+            # The endpoint gives this code for any task without a live version, so the name is checked for a typo.
+            # The task `coco` is exempt: its own message already advises `edgetrain setup`, which creates it.
             if error.code == "task_not_found" and task != COCO_TASK:
                 try:
                     session.check_task(task)
@@ -67,5 +76,6 @@ def _detect_when_ready(
                     raise RequestRefused(str(unknown), code=error.code) from error
             raise
         except ServiceBusy as error:
+            # `pause` waits before the next attempt, and returns False when the time for a cold start is over.
             if not (error.code in STARTING and cold_start.pause(error.retry_after)):
                 raise

@@ -2,6 +2,10 @@
 
 The input is read and encoded here as a whole, by the predictor's own code, and sent as arrays in as many requests as it
 takes. So a file is read in one way however it is divided, and messages name its own lines.
+
+The endpoint answers with the task's *live* version, which a *promotion* may replace at any time. Each version may
+encode its input differently, so the work starts again if another one answers. A version's *interface* describes its
+input and answers, and its *reference* has the ranges of its test data, by which a `Monitor` finds outliers.
 """
 
 import io
@@ -58,7 +62,8 @@ def predict_at_endpoint(
 ) -> Predictions:
     """Return the answers of a task's live version.
 
-    They all come from one version. The caller's `thresholds` are applied here.
+    They all come from one version. `data` and `thresholds` have the forms that `edgetrain.predict` takes. The
+    thresholds are applied here, and not at the endpoint. `models` is ModelsBucket.
 
     Raises:
         ModelNotFound: no version has been promoted.
@@ -73,6 +78,7 @@ def predict_at_endpoint(
     version = FIRST_VERSION if pointer is None else pointer.version
     for _ in range(ATTEMPTS):
         spec = read_served_description(models, task, version)
+        # `_answers` sends its requests to `interface.task`, so that has to be the name under which the model is served.
         interface = read_served_interface(spec, version, models.get).model_copy(update={"task": task})
         # A form says how a table's columns are encoded. Other inputs have none.
         form = Form.from_spec(spec)[0] if isinstance(spec, TaskSpec) and TABLE_COLUMNS in spec.preprocessing else None
@@ -97,7 +103,8 @@ def predict_at_endpoint(
 def read_served_description(models: ObjectStore, task: str, version: int) -> DetectorSpec | TaskSpec:
     """Return a version's `detector.json`, or else its `task.json`.
 
-    The first detector is served before it is registered.
+    The endpoint of the task `objects` serves the pretrained detector as version 1, even before that is stored in the
+    bucket. Its description is then taken from the installed package.
 
     Raises:
         ModelNotFound: the version has neither.
@@ -129,6 +136,7 @@ def _answers(
         except RequestRefused as error:
             if error.code == "task_not_found":
                 raise ModelNotFound(str(error)) from error
+            # Other refusals are about the input. Their cause is dropped, because it counts the rows of one request.
             raise InputInvalid(_in_whole(read_message(error), examples, len(documents)), code=error.code) from None
         if reply.version is not None and int(reply.version) != version:
             raise _OtherVersion(int(reply.version))
@@ -143,13 +151,16 @@ def _in_whole(message: str, examples: EncodedInputs, first: int) -> str:
 
     The endpoint counts the rows of one request, which began with the example `first`.
     """
-    # The note's `amount` is the row's position in the request, and its `subject` is the rest of the sentence.
+    # A message may be a note: a string with a code and values. In one with this code, `amount` is the row's position in
+    # the request, and `subject` is the rest of the sentence.
     example = find_note(message, "unnamed_example")
     return message if example is None else examples.name_row(first + example.amount) + example.subject
 
 
 def _batches(examples: EncodedInputs, most: int) -> Iterator[Array]:
     """Yield the examples in their order, in arrays that each fit into a request.
+
+    An array has at most `most` examples, which all have the same dtype.
 
     Raises:
         InputInvalid: a single one does not fit.
@@ -171,7 +182,7 @@ def _batches(examples: EncodedInputs, most: int) -> Iterator[Array]:
 
 
 def _compact(example: Array) -> Array:
-    """Return pixels as they are, and other numbers in the model's own type."""
+    """Return pixels as they are, and other numbers as float32."""
     return example if example.dtype == np.uint8 else example.astype(np.float32, copy=False)
 
 

@@ -3,6 +3,13 @@
 `open_predictor` loads the model from a folder. `answer_in_batches` reads and encodes the input as the training data
 were, and has each batch answered; it takes the answering function as an argument, so that endpoints and devices use it,
 too. `join_predictions` puts the batches together.
+
+A *log* is a time series. Logs and sounds are *recordings*, which are cut into *windows* that each get an answer. A
+window's *span* says where it is in its recording. A *head* is one of a model's several outputs. *Steps* are the places
+within one input that each get an answer, such as pixels. A model's *interface* describes its input and its answers.
+A device's *personal* model is the shared version, adapted to that device's examples.
+
+`edgetrain.clients.device.installed` is imported within functions, because only a device's folder needs it.
 """
 
 import csv
@@ -158,6 +165,7 @@ class Predictions(ArrayOperations):
         answers.flags.writeable = False
         return answers
 
+    # `ArrayOperations` compares text with these names, because a class such as "1" is a number in `_answers`.
     def _name_answers(self) -> Array:
         return make_array(self, as_text=True)
 
@@ -220,6 +228,7 @@ class Predictions(ArrayOperations):
             yield [*leading, "prediction", "score", *BOX]
             for place, found in zip(places, self.objects, strict=True):
                 for detection in found:
+                    # A detection's row is its label's position, its score and its four edges.
                     yield [*place, labels[detection.label], *detection.row()[1:]]
                 if not found:
                     yield [*place, *[""] * 6]  # no class, no score and no edges
@@ -244,6 +253,7 @@ class Predictions(ArrayOperations):
                 yield [*place, step, *predicted, *(f"{value:.7g}" for value in values)]
 
 
+# Messages name the options of commands. The decorator rewords them as the calls and keywords of Python.
 @word_for_python()
 def predict(
     model: str | Path,
@@ -311,6 +321,8 @@ def _predict_as_device(
 def _predict_opened(
     predictor: Predictor, folder: Path, version: int | None, rows: "RowsLike", thresholds: "ThresholdsLike | None"
 ) -> Iterator[Predictions]:
+    """Yield the batches of a loaded model, each with the `version`."""
+    # A single number as threshold belongs to the rarer of two classes, which only the manifest shows.
     rare = None
     if thresholds is not None and (manifest := folder / keys.MANIFEST_FILE).is_file():
         rare = find_rare_class(parse_record(manifest.read_bytes(), keys.MANIFEST_FILE, Manifest))
@@ -326,14 +338,16 @@ def open_predictor(model: str | Path) -> tuple[Predictor, Path, int | None]:
         UsageError: there is no model, or it is damaged.
     """
     folder, version = _find_device_version(model) or (_find_model_folder(model), None)
-    if version is None:  # a device has checked its own
+    if version is None:  # a device has already checked the files that it installed
         check_model_files(folder, FOR_PREDICTIONS)
     return _load_predictor(folder), folder, version
 
 
 def _load_predictor(folder: Path) -> Predictor:
+    """Load a model. An invalid one is a `UsageError`, because the user has chosen its folder."""
     try:
         with quiet():  # LiteRT prints a greeting
+            # With `in_batches`, a table's model answers many rows at once. The folder must exist while it is used.
             return Predictor(folder, in_batches=True)
     except ProgramInvalid as error:
         raise UsageError(str(error)) from error
@@ -380,8 +394,9 @@ def _find_model_folder(model: str | Path) -> Path:
     """Return the folder with the model's files. A simulation has a `model.tflite` among its published versions."""
     folder = from_home(model)
     found = [folder / name for name in (keys.MODEL_FILE, keys.ONNX_SPEC_FILE) if (folder / name).is_file()][:1]
-    # That is the saved bucket, followed by a version's key: `models/models/TASK/VERSION`.
+    # A simulation's folder has a copy of ModelsBucket in `models`, so a version is in `models/models/TASK/VERSION`.
     found = found or sorted(folder.glob(f"models/*/*/*/{keys.MODEL_FILE}"))
+    # The next two errors are for a trainer: a task's own training code, whose model predicts only as an ONNX export.
     if not found and (folder / "export" / keys.ONNX_FILE).is_file():
         raise UsageError(
             f"the {keys.ONNX_FILE} in {folder / 'export'} has failed its check when it was exported: "
@@ -425,10 +440,12 @@ def answer_in_batches(
 
     The last batch has the notes on the outliers of all, and on what was irregular in several recordings.
     """
+    # A part is the input for one call of the encoder, such as a table or one of several recordings.
     parts = read_parts(encoder, data)
     interface = encoder.interface
     has_class = interface.kind == "classification" and not interface.steps
-    # Faults in short tables and in arrays show here, before the first answer.
+    # Faults in short tables and in arrays show here, before the first answer. Longer input is read as its batches are
+    # consumed. With `as_flag`, messages name options as a command does.
     encoded = [encoder.encode(part.inputs, as_flag) for part in parts.parts]
     # Each batch is held back until the next one exists, because the last one gets the notes on the whole input.
     held: Predictions | None = None
@@ -442,6 +459,7 @@ def answer_in_batches(
             if held is not None:
                 yield held
             answers = answer(replace(batch, files=tuple(part.files or ())))
+            # Recordings that were given as bytes have no file names, so their positions (`instances`) are used.
             files = tuple(part.files or map(str, batch.instances))
             outliers = join_outliers([*outliers, *answers.outliers])
             times = _collect_span_fields(batch.spans)
@@ -473,7 +491,7 @@ def answer_in_batches(
             done += len(batch)
     if held is not None:
         yield replace(held, notes=(*held.notes, *totals.remarks.sentences(), *describe_outliers(outliers)))
-    elif totals.first_refusal is not None:
+    elif totals.first_refusal is not None:  # all recordings were skipped
         raise totals.first_refusal
 
 
@@ -510,12 +528,16 @@ def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
         row_index=None if index is None else index.append([batch.row_index for batch in batches[1:]]),
         values=np.concatenate([batch.values for batch in batches]),
         lines=np.concatenate([batch.lines for batch in batches]),
-        notes=tuple(dict.fromkeys(str(note) for batch in batches for note in batch.notes)),  # without their codes
+        # Each note is kept once. A note may be a subclass of `str` with a code for programs, which `str` drops.
+        notes=tuple(dict.fromkeys(str(note) for batch in batches for note in batch.notes)),
         **by_row,
     )
 
 
 def _as_text(text: str) -> str:
-    """Return a name with escapes for control characters, and an apostrophe before whatever looks like a formula."""
+    """Return a name with escapes for control characters, and an apostrophe before whatever looks like a formula.
+
+    A spreadsheet that opens the CSV file would otherwise run it. A number such as -1 stays as it is.
+    """
     text = CONTROL.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
     return text if is_number(text) else FORMULA.sub("'", text)

@@ -1,4 +1,10 @@
-"""A model's files in a staged folder, from which the exporter makes every format."""
+"""A model's files in a staged folder, from which the exporter makes every format.
+
+To *stage* a model is to write its files into a temporary folder, whether they come from a published version, a
+simulation or a saved folder. The exporter is `saving.py`. A *personal* model is a version adapted to one client.
+
+The modules of `edgetrain.tasks.export` are imported within the methods, so that only a Keras model needs TensorFlow.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -20,7 +26,11 @@ from edgetrain.tasks.base import Task
 
 @dataclass(frozen=True)
 class StagedModel:
-    """The files in `folder`. `task` returns the task with their Keras model, if this machine may know it."""
+    """The files in `folder`.
+
+    `task` loads the task whose code builds their Keras model. It raises if this machine lacks that task, and is None if
+    there is none to try. `note` shows a sentence to the user.
+    """
 
     folder: Path
     task: Callable[[], Task] | None
@@ -38,7 +48,7 @@ class StagedModel:
 
     @cached_property
     def frozen(self) -> bytes | None:
-        """The `model.tflite`, if there is one."""
+        """The `model.tflite`, if there is one: the model for inference, with its weights as constants."""
         return self.read(keys.MODEL_FILE)
 
     @cached_property
@@ -56,6 +66,7 @@ class StagedModel:
         """Return the files that the manifest lists, or else those that are in the folder now."""
         if self.manifest is not None:
             return self.manifest.files
+        # These files are in no bucket, so their entries have no key.
         files = sorted(path for path in self.folder.iterdir() if path.is_file())
         return tuple(
             FileEntry(name=one.name, key="", sha256=sha256_of_file(one), size=one.stat().st_size) for one in files
@@ -85,7 +96,9 @@ class StagedModel:
                 refusal = f"task {self.spec.task} cannot be converted without its code, because {reason}"
                 if task_error is None:
                     raise UsageError(f"{refusal}: name its file with --task FILE") from reason
+                # The error keeps the class of the task's own failure, and gives both reasons.
                 raise type(task_error)(f"{refusal}, and {task_error}") from task_error
+        # A task that is merely missing here gets no note. One that exists, but is invalid or has changed, gets one.
         if task_error is not None and not isinstance(task_error, TaskNotFound):
             self.note(f"The stored architecture is used in place of the task's: {task_error}")
         return network

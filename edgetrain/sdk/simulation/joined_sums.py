@@ -3,6 +3,9 @@
 A *learner* (boosted trees, or a solved linear layer) needs only sums over the examples. These are integers, so the sum
 over the joined examples is exactly the total of the clients' single updates. This saves making, storing and reading one
 update for each client.
+
+A *standalone* model is a learner's own, such as a forest, and has no network. A *cohort* is the record of a round's
+clients and of the model that they start from. `Examples` are a pair of the inputs and the labels by name.
 """
 
 import math
@@ -38,11 +41,13 @@ def can_join(run: RunRecord, program: TrainingProgram, examples: int) -> bool:
     """Return whether each round of a run is the plain sum over all its examples, and these fit into memory."""
     # An input has four bytes, and the examples may take a third of the memory.
     fits = 4 * examples * program.spec.x.size <= usable_memory() // 3
+    # `run.masks` is set with secure aggregation, which needs each client's own masked update.
     return run.learner is not None and run.masks is None and has_all_clients(run) and fits
 
 
 def has_all_clients(run: RunRecord) -> bool:
     """Return whether all clients take part in each round."""
+    # `cohorts` would name the clients of each round, and `run.clients` is the number of all clients in the data.
     return run.input.cohorts is None and run.input.clients_per_round == run.clients
 
 
@@ -50,6 +55,7 @@ def join_examples(parts: Sequence[Examples]) -> Examples:
     """Return the examples as one set. If only some clients weight theirs, the others get the weight 1."""
     if len(parts) == 1:
         return parts[0]
+    # This is the shape of one example's weight, or None if no part has weights.
     shape = next((y[SAMPLE_WEIGHT].shape[1:] for _, y in parts if SAMPLE_WEIGHT in y), None)
     labels = [y if shape is None else {SAMPLE_WEIGHT: np.ones((len(x), *shape), np.float32), **y} for x, y in parts]
     x = np.concatenate([as_array(x) for x, _ in parts])
@@ -67,23 +73,31 @@ class JoinedSums:
         self._programs = programs
         self._program = program
         self._run = run
+        # The learner, with the intermediate results that it keeps for each group from round to round.
         self._held = CachingLearner(program.spec)
+        # The groups of examples, if they are kept in memory between rounds.
         self._groups: list[Examples] = []
 
     def train(self, number: int) -> None:
-        """Write a round's total, its seal and its only tile. Nothing is written if it raises as `sum_examples` does."""
+        """Write the total, the seal and the only tile of the round with this number.
+
+        Raises:
+            DataInvalid: the examples or the model do not match the program. Nothing has been written then.
+        """
         cohort = read_record(self._stores.runs, keys.cohort(self._run.run_id, number), Cohort)
         model = self._programs.model(self._stores, cohort.base)
         step = Step(number, self._run.input.seed)
 
         def compute(numbered: tuple[int, Examples]) -> tuple[BatchSums, int, float]:
+            """Return a group's sums, its number of examples, and the seconds that they took."""
+            # Every round has the same groups in the same order, so a group's position identifies its cache.
             position, (x, y) = numbered
             began = time.perf_counter()
             sums = sum_examples(self._program, model, as_array(x), y, step, data_id=str(position), held=self._held)
             assert sums is not None, "there is no deadline"  # noqa: S101
             return sums, len(x), time.perf_counter() - began
 
-        if self._program.spec.is_standalone and not self._groups:  # only these have many rounds
+        if self._program.spec.is_standalone and not self._groups:  # only such models have many rounds
             self._groups = [*self._read_groups(cohort.clients)]
         total = np.zeros(self._held.learner.sums, "<i8")
         loss = seconds = 0.0
@@ -93,6 +107,7 @@ class JoinedSums:
             results = pool.map(compute, groups) if len(self._groups) > 1 else map(compute, groups)
             for sums, examples, duration in results:
                 total += sums.sums
+                # If any group has no loss, the total stays NaN, and the receipts get none.
                 loss += math.nan if sums.loss is None else sums.loss * examples
                 seconds += duration
         self._record(cohort, total, loss, seconds)
@@ -105,7 +120,8 @@ class JoinedSums:
         rows = 0
         for member in members:
             examples = read_client_examples(self._stores, self._program, member)
-            if spec.features is not None:  # they are cached for each client's examples
+            # The outputs of frozen layers are cached for each client's examples, which therefore stay as they are.
+            if spec.features is not None:
                 yield examples
             elif member.num_examples > size // 2:
                 step = size if spec.is_standalone else member.num_examples
@@ -122,8 +138,8 @@ class JoinedSums:
     def _record(self, cohort: Cohort, total: Int64, loss: float, seconds: float) -> None:
         """Store the total, and the records of a round in which every client has sent an update.
 
-        Each receipt gets the total's checksum. A client's seconds and bytes are estimated from its share of the
-        examples.
+        `loss` is the sum over all examples, and each receipt gets its mean. No update is stored under a receipt's key,
+        so each gets the total's checksum. A client's seconds and bytes are estimated from its share of the examples.
         """
         runs = self._stores.runs
         run_id = cohort.run_id

@@ -1,4 +1,8 @@
-"""Write the file of a task from the description of the sites' tables."""
+"""Write the file of a task from the description of the sites' tables.
+
+A *site* is an organisation that trains on its own data, which the operator never sees. The *description* summarises the
+columns of all sites' tables together, and is enough to generate the task's Python file.
+"""
 
 from pathlib import Path
 
@@ -25,13 +29,17 @@ def choose_task_file(task: str) -> Path:
 def write_task(
     description: Description, file: Path, label_column: str, learn: Learned | None, model: str | None = None
 ) -> list[str]:
-    """Write the task, and return the reasons for its settings.
+    """Write the task, and return the reasons for its settings, as sentences for the user.
+
+    `learn` says whether the label column has classes or numbers, and `model` is the value of `--model`. With None, each
+    is chosen automatically.
 
     Raises:
         UsageError: the label column cannot be learned, or the file cannot be written.
     """
     source, reasons = propose_task_source(description, label_column, learn, model)
     write_new(file, source)
+    # A site's policy lists in `shares` what may leave the site. Trees send sums over examples, which it has to allow.
     if model == "trees":
         reasons.append(
             "Trees need `sums` in each policy's shares. Owners are asked for that when they approve the program."

@@ -2,6 +2,10 @@
 
 There are two: a small one for the task `objects`, and a larger one that is downloaded, for the task `coco`. Each step
 can be repeated, and none replaces anything of the user's.
+
+To *register* a detector is to store it as a version of its task, with a manifest that describes it. To *promote* a
+version is to make it the *live* one, with which the endpoint answers. The *shared endpoint* serves all tasks that have
+no endpoint of their own. `detector.is_version(manifest)` is true if a version is that pretrained detector.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -28,7 +32,8 @@ from edgetrain.storage.base import ObjectStore
 class FirstDetectors:
     """Serves the pretrained detectors on the shared endpoint.
 
-    `own_endpoints` are the tasks that have an endpoint of their own. `say` shows progress to the user.
+    `data` and `models` are DataBucket and ModelsBucket. `promotions` stores which version is live, and `endpoints`
+    calls SageMaker. `own_endpoints` are the tasks that have an endpoint of their own. `say` shows progress to the user.
     """
 
     data: ObjectStore
@@ -58,9 +63,10 @@ class FirstDetectors:
     ) -> Literal["live", "name_taken", "skipped"]:
         """Register and promote a detector as task `coco`, unless the user has a task of this name.
 
+        If `is_wanted` is False, nothing is downloaded or changed, and the result only reports the present state.
+
         Returns:
-            "live" if the detector is live, "name_taken" if the task is the user's, and otherwise, without `is_wanted`,
-                "skipped".
+            "live" if the detector is live, "name_taken" if the task is the user's, and otherwise "skipped".
 
         Raises:
             UsageError: the user has taken the name while the detector was loaded.
@@ -87,7 +93,7 @@ class FirstDetectors:
         return "live"
 
     def _has_own_coco(self, detector: PretrainedDetector) -> bool:
-        """Return whether task `coco` has data, a program or a version of the user's."""
+        """Return whether task `coco` has data, a program or a version of the user's, even a deleted one."""
         return (
             self.data.find(keys.dataset_pointer(COCO_TASK)) is not None
             or self.models.find(keys.program_pointer(COCO_TASK)) is not None
@@ -106,6 +112,7 @@ class FirstDetectors:
                 # With `replace=False`, the promotion succeeds only if no other version is live.
                 promote(self.promotions, self.endpoints, manifest, self.models, self.say, replace=False)
             except TransientError as error:
+                # Only the codes in `STARTING` mean that the endpoint may still be starting. Other errors are raised.
                 cause = error.__cause__
                 if not isinstance(cause, ServiceBusy) or cause.code not in STARTING:
                     raise

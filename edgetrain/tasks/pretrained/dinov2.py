@@ -2,8 +2,13 @@
 
 M. Oquab and others: "DINOv2: Learning Robust Visual Features without Supervision" (TMLR 2024).
 
-Tokens have the shape [tokens, 1, channels], with the class token first, and dense layers are 1 x 1 convolutions.
-All scales are folded into the kernels before these are rounded, so that a converter finds nothing to fold.
+This is a vision transformer. Its weights have the names and the layouts that they have in Hugging Face's Transformers.
+Tokens have the shape [batch, tokens, 1, channels], with the class token first, and the blocks' dense layers are 1 x 1
+convolutions.
+
+The blocks' kernels are rounded to numbers that both int8 and float16 hold exactly (`round_to_grid`), so that every
+exported format can store them compactly and still computes the same. To *fold* a scale is to multiply it into a kernel.
+That is done before the rounding, because LiteRT's converter would otherwise do it afterwards, and then need float32.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,6 +25,7 @@ from edgetrain.tasks.pretrained.kernel_grids import round_to_grid
 from edgetrain.tasks.pretrained.pooled_features import LENGTH
 from edgetrain.tasks.pretrained.table import DINOV2
 
+#: The architecture: a patch's side in pixels, and the numbers of blocks, of a token's channels, and of attention heads.
 PATCH = 14
 BLOCKS = 12
 WIDTH = 384
@@ -31,7 +37,7 @@ Weights = Mapping[str, Float32]
 
 
 def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled: bool) -> Any:
-    """Return the model of `edgetrain.tasks.backbones.dinov2`, which names the errors."""
+    """Return the model of `edgetrain.tasks.backbones.dinov2`, whose docstring describes the arguments and errors."""
     sides = np.asarray(side)
     if sides.shape not in ((), (2,)) or sides.dtype.kind not in "iu" or sides.min() < PATCH or (sides % PATCH).any():
         raise UsageError(f"the side of dinov2 is {side!r}: expected a multiple of {PATCH}, such as 224, or two of them")
@@ -56,13 +62,15 @@ def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled:
     features = _pool_tokens(parts, weights) if pooled else [ops.reshape(part[:, 1:], shape) for part in parts]
     model = Model(image, features, name=DINOV2.name)
     model.trainable = False
+    # This attaches the licence notice and the backbone's name, which the compiler collects.
     DINOV2.mark(model)
     return model
 
 
 def _pool_tokens(parts: Sequence[Any], weights: Weights) -> Any:
     """Return the class tokens and average patches of several blocks as one vector, in which all are equally long."""
-    # This is [batch, 2 * blocks, channels]. Each of these rows gets the length 1, and then a share of `LENGTH`.
+    # This is [batch, 2 * blocks, channels]. Each of these rows gets the length 1, and is then scaled so that the whole
+    # vector has the Euclidean length `LENGTH`. The gain and bias are those of the network's final normalisation.
     x = ops.concatenate([*(part[:, 0] for part in parts), *(ops.mean(part[:, 1:], axis=1) for part in parts)], axis=1)
     x = layers.UnitNormalization(name="normalised")(x * weights["layernorm.weight"] + weights["layernorm.bias"])
     return layers.Flatten(name="features")(x * (LENGTH / sqrt(x.shape[1])))
@@ -83,6 +91,7 @@ def _embed_patches(image: Any, weights: Weights) -> Any:
     grid = positions[1:].reshape(isqrt(len(positions)), -1, WIDTH)
     grid = _resize_rows(_resize_rows(grid, rows).swapaxes(0, 1), columns).swapaxes(0, 1)
     table = np.concatenate([weights["embeddings.cls_token"][0] + positions[0], grid.reshape(-1, WIDTH) + bias])
+    # The axes are batch, token, a patch's numbers, and channel. Unlike `Dense`, this layer has a bias for each token.
     layer = layers.EinsumDense("btp,pc->btc", table.shape, bias_axes="tc", kernel_initializer="zeros", name="patches")
     return ops.expand_dims(_apply_layer(layer, x, kernel.transpose(2, 3, 1, 0).reshape(-1, WIDTH), table), 2)
 
@@ -135,6 +144,7 @@ def _attend(query: Any, key: Any, value: Any) -> Any:
 
 
 def _normalise(x: Any, name: str) -> Any:
+    """Apply a layer normalisation without gain and bias. A caller that needs those applies them itself."""
     return layers.LayerNormalization(epsilon=EPSILON, center=False, scale=False, name=name)(x)
 
 

@@ -1,6 +1,9 @@
 """The SageMaker job that trains at a site instead of a Lambda function, if the site's policy has an instance type.
 
 This file declares the job's image and role, and builds the request with which the site's state machine starts it.
+
+A *site* is an organisation that trains on its own data, here in its own AWS account. Its *policy* has its owner's
+limits on what runs and what leaves. An *attempt* is the id of one piece of the site's work.
 """
 
 import math
@@ -26,7 +29,10 @@ JOB_PREFIX = "edgetrain-site-"
 
 
 class SiteTrainingJob(Construct):
-    """Creates `role`, with `grants` and what SageMaker itself needs. `context` is the image's build context."""
+    """Creates `role`, with `grants` and what SageMaker itself needs. `context` is the image's build context.
+
+    `bucket` is the site's own, and the job runs in the isolated subnets of `network`.
+    """
 
     def __init__(
         self,
@@ -49,14 +55,17 @@ class SiteTrainingJob(Construct):
             "Job",
             repository_arn=self._image.repository_arn,
             log_groups=f"{JOBS_LOG_GROUP}*",
+            # The CloudWatch namespace of the jobs' metrics has the same name as their log group.
             namespace=JOBS_LOG_GROUP,
+            # SageMaker needs these actions to create the job's network interfaces in the VPC.
             more=[*grants, iam.PolicyStatement(actions=[*JOB_VPC_ACTIONS], resources=["*"])],
         ).role
 
     def build_state_fields(self, step: str, seconds: int | str) -> dict[str, Any]:
         """Return the fields of a state that runs `step` as a job, for the attempt that the state's input names.
 
-        `seconds` is the time limit: a number, or a JSONPath to one.
+        `step` selects what the job's container does: `read`, `work` or `compare`. `seconds` is the time limit: a
+        number, or a JSONPath to one. The state passes its input on, with the job's final status in `job.status`.
         """
         # In a state's JSON, a field whose name ends in `.$` takes its value from the state's input.
         is_path = isinstance(seconds, str)

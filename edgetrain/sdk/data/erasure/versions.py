@@ -1,7 +1,14 @@
 """Erases the test examples that earlier releases have put into versions.
 
-A centrally trained detector had a test image, any other archive the labels of its worst examples,
-and a reference each column's extremes. The model's own files do not change.
+This is part of `edgetrain data erase`, which removes a client's data. Such examples may be in three places:
+
+- A centrally trained detector had a test image for its self-test, the *golden* file.
+- The *archive* (model.tar.gz) has the output of a central training's job. A detector's had that image too, and any
+  other had the labels of the examples with the worst answers.
+- The *reference*, which describes the test set for monitoring, had each column's smallest and largest value.
+
+The model's own files do not change. A version's *manifest* lists its files with their checksums, so it is rewritten,
+and signed again if it was signed. Its `lineage` names the data set and the training that the version came from.
 """
 
 from collections.abc import Collection
@@ -23,11 +30,13 @@ def erase_in_versions(
 ) -> list[int]:
     """Remove the test examples from a task's versions, except for those of the `spared` data sets.
 
-    Returns the changed versions.
+    Returns the changed versions. `spared` has ids of data sets. `get_publisher` returns the signer of manifests, and
+    may be None only if no version is signed.
 
     Raises:
         DataInvalid: a version does not match its manifest or its signature. All others have been changed by then.
     """
+    # The pattern matches a golden file, an archive, and the marker of a deleted version, whose manifest remains.
     found = map(keys.VERSION_EXAMPLES.fullmatch, models.keys(keys.models_prefix(task)))
     with_examples = {int(match["version"]) for match in found if match}
     with_reference = {version for _, version in list_versions_with_references(models, task)}
@@ -37,6 +46,7 @@ def erase_in_versions(
         key = partial(keys.model_file, task, version)
         manifest = find_record(models, key(keys.MANIFEST_FILE), Manifest)
         if manifest is None:  # its registration has failed
+            # With a file's whole key as the prefix, `delete_prefix` deletes all S3 versions of that file.
             for name in (keys.GOLDEN_FILE, keys.ARCHIVE_FILE, keys.REFERENCE_FILE):
                 delete_prefix(models, key(name))
         elif manifest.lineage.get("dataset_id") not in spared:
@@ -60,11 +70,12 @@ def erase_in_versions(
 
 
 def _remove_examples(models: ObjectStore, task: str, version: int, get_publisher: GetPublisher | None) -> bool:
-    """Return whether the version had examples.
+    """Remove the examples from a centrally trained version's archive and manifest, and return whether it had any.
 
-    Its archive shows that, and is replaced last, so the next call completes this one.
+    The archive shows that, and is replaced last. So if this call is interrupted, the next one completes it.
     """
     key = partial(keys.model_file, task, version)
+    # The manifest is read again, because `remove_extremes` may have changed it.
     manifest = read_record(models, key(keys.MANIFEST_FILE), Manifest)
     # The "golden" file is the test image. A deleted version has no archive, and its signature is never used again, so
     # its manifest is simply rewritten.
@@ -74,6 +85,7 @@ def _remove_examples(models: ObjectStore, task: str, version: int, get_publisher
         if manifest.golden is not None:
             models.put(key(keys.MANIFEST_FILE), body, content_type=JSON)
         return manifest.golden is not None
+    # `listed` is the job's own record of the model, and `packed` has the archive's files by their paths.
     listed, packed = read_archive(models, key(keys.ARCHIVE_FILE))
     had_image = packed.pop(keys.GOLDEN_FILE, None) is not None
     cleaned = drop_examples(listed)

@@ -18,7 +18,7 @@ from edgetrain.server.api.http import Request, Response, utc
 from edgetrain.server.api.routes.base import ApiRoute
 from edgetrain.server.state.changes import ChangeStore, new_position
 
-#: How much of a value is kept.
+#: The most characters of a value that are kept.
 CHARACTERS: Final = 200
 
 
@@ -39,6 +39,7 @@ class Recorder:
         """Call a route, and record the call.
 
         The record is written first, so that nothing changes without one, and it gets its result afterwards.
+        If the route raises anything but `RequestRefused`, the result stays `unknown`.
 
         A route without a token is the exception. Anybody can call it, so only its successes are recorded, after the
         call. If that write fails, the request fails too, and its caller repeats it.
@@ -54,6 +55,7 @@ class Recorder:
         now = self.now()
         kind, who = _caller(request)
         change = Change(
+            # The id is the row's sort key, so a second `put` of this change replaces the first.
             id=new_position(now),
             at=utc(now),
             kind=kind,
@@ -91,7 +93,11 @@ class Recorder:
 
 
 def _caller(request: Request) -> tuple[CallerKind, str]:
-    """Return the kind and the name of the caller. Only a person's token has a user name."""
+    """Return the kind and the name of the caller. Only a person's token has a user name.
+
+    `request.caller` is set by the authoriser of devices and sites. `request.claims` are those of the verified token of
+    a person or a script.
+    """
     if "site" in request.caller:
         return "site", request.caller["site"]
     if "device" in request.caller:
@@ -104,13 +110,15 @@ def _caller(request: Request) -> tuple[CallerKind, str]:
 
 
 def _done(change: Change, declared: ApiRoute, response: Response) -> Change:
+    """Return the change as a success, with the declared fields of the reply among its details."""
     reply = response.body.model_dump(mode="json") if isinstance(response.body, Contract) else {}
     details = change.details | _values(reply, declared.records.reply)
     return change.model_copy(update={"result": "done", "details": details})
 
 
 def _object(body: bytes) -> Mapping[str, Any]:
-    """Return a body's fields. It has none if it is malformed or too large, which its route then refuses."""
+    """Return a body's fields, or none if it is malformed or too large. Refusing it is left to its route."""
+    # Routes accept a byte order mark, so the record does too. Deeply nested JSON raises `RecursionError`.
     try:
         document = json.loads(body.removeprefix(BOM_UTF8)) if len(body) <= limits.STATE_PAYLOAD_BYTES else None
     except (ValueError, RecursionError):
@@ -119,6 +127,7 @@ def _object(body: bytes) -> Mapping[str, Any]:
 
 
 def _values(fields: Mapping[str, Any], names: Iterable[str]) -> dict[str, str]:
+    """Return the fields with these `names` as text, without those that are missing or null."""
     return {name: _text(fields[name]) for name in names if fields.get(name) is not None}
 
 
@@ -128,6 +137,7 @@ def _text(value: object) -> str:
     text = ", ".join(map(_part_text, parts))
     if len(text) > CHARACTERS:
         text = text[:CHARACTERS] + "..."
+    # JSON's escapes can give lone surrogates, which become question marks here.
     return text.encode(errors="replace").decode()
 
 

@@ -1,4 +1,9 @@
-"""Estimate what attempts cost, and say when a schedule's budgets have no room for one."""
+"""Estimate what attempts cost, and say when a schedule's budgets have no room for one.
+
+A *schedule* retrains a task at set times, and each of these trainings is an *attempt*: a federated run, or a SageMaker
+job. A schedule may have two budgets: dollars for each month, and a total epsilon of differential privacy. Its
+`ScheduleEntry` has what is spent of them, in `month_dollars` and `epsilon`.
+"""
 
 from math import inf
 from typing import Final
@@ -14,18 +19,23 @@ from edgetrain.server.reports.numbers import dollars
 
 #: A tolerance for floating-point sums, so that three attempts of epsilon 0.1 fit into 0.3.
 ROUNDING: Final = 1e-9
-#: The shortest time that a training job may be billed for at its limit: a minute of training, and the time to finish.
+#: The budget must pay for at least this much of a training job: a minute of training, and the time to finish.
 MIN_JOB_SECONDS: Final = 60 + limits.TRAINING_FINISH_SECONDS
 
 
 def estimate_round(run: RunInput, model_bytes: int = 0) -> float:
-    """Return the dollars of a round in which each function's client, the sum and the evaluation take a second."""
+    """Return the dollars of a round with as many updates as the run allows, for a model of `model_bytes`.
+
+    No durations are known yet. It assumes one second for each client that a Lambda function trains (`run.functions` of
+    them), one for the aggregation, and one for the evaluation.
+    """
     clients = run.most_updates
     counted = CountedRound(
         clients=clients,
         accepted=clients,
         # This is a division that rounds up.
         tiles=-(-clients // run.updates_per_tile),
+        # The estimate leaves out any stored state of the strategy.
         state_arrays=0,
         client_seconds=run.functions,
         update_bytes=None,
@@ -33,20 +43,21 @@ def estimate_round(run: RunInput, model_bytes: int = 0) -> float:
         sealed_at=0,
         closed_at=1,
         evaluated_at=2,
+        # Each device is assumed to send its test results, too.
         tallies=run.devices,
     )
     return dollars_of_round(counted, run, model_bytes)
 
 
 def estimate_overhead(run: RunInput) -> float:
-    """Return the dollars of a run's beginning and end."""
+    """Return the dollars of a run's beginning and end: the lines of its bill if it has no rounds."""
     return sum(line.dollars for line in lines_of([], run, 0))
 
 
 def estimate_evaluation(run: RunInput) -> float:
-    """Return the dollars of a run without rounds, which is counted like one with a single round.
+    """Return the dollars of a run without rounds, which only measures a version. It is counted like a single round.
 
-    In the cloud, it has one client.
+    Unless the run sets `clients_per_round` itself, one client is assumed for the work in the cloud.
     """
     run = run.fitted_to(1)
     return estimate_overhead(run) + estimate_round(run)
@@ -63,7 +74,7 @@ def price_job(instance_type: str, seconds: float) -> float:
 
 
 def compute_dollars_left(entry: ScheduleEntry) -> float:
-    """Return the rest of this month's budget."""
+    """Return the rest of this month's budget, which is infinite if the schedule has none."""
     return (entry.schedule.monthly_dollars or inf) - entry.month_dollars
 
 

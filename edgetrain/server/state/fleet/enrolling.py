@@ -1,4 +1,10 @@
-"""Create the codes with which devices enrol, and the invitations with which sites join."""
+"""Create the codes with which devices enrol, and the invitations with which sites join.
+
+A *code* has the form SECRET-FINGERPRINT. The secret admits its holder, and the fingerprint lets that holder recognise
+the key of the *publisher*, which signs the deployment's models. A *fleet's* code can be used by several devices. An
+*invitation* is a file for a site's owner, with a code and the proposed tasks. The *mask keeper* is the party in secure
+aggregation that can decrypt the seeds of the clients' masks, so a site wants to know whether the operator controls it.
+"""
 
 import hashlib
 import re
@@ -27,7 +33,7 @@ from edgetrain.storage.base import ObjectStore
 def enrol(
     devices: DeviceStore, publisher: Publisher, name: str, api: str | None, now: datetime, count: int | None = None
 ) -> EnrolmentDocument:
-    """Create a code with which a device can enrol within an hour. Only the code's SHA-256 is stored.
+    """Create a code with which a device can enrol within an hour. Only the SHA-256 of its secret is stored.
 
     Args:
         devices: the deployment's devices.
@@ -39,7 +45,7 @@ def enrol(
 
     Raises:
         UsageError: the name or the count is invalid.
-        NameTaken: an enrolled device has it.
+        NameTaken: an enrolled device has this name.
     """
     check_name(name)
     if count is not None:
@@ -63,12 +69,14 @@ def add_code(
     """Create and store the code of a device or a `site`, and cancel the earlier codes of that name.
 
     `mark` replaces the code's first characters. In an invitation, it says whether the mask keeper is the operator's.
+    It becomes part of the secret. `count` is the number of devices that can use a fleet's code.
     """
     key = publisher.public_key()
     code = mark + new_code(key)[len(mark) :]
     row = EnrolmentRow(
         name=name,
         expires_at=expires_at.timestamp(),
+        # The device will name the deployment by this in its tokens.
         audience=publisher.key_id,
         publisher_key=public_pem(key),
         site=site,
@@ -80,7 +88,10 @@ def add_code(
 
 @dataclass(frozen=True, kw_only=True)
 class Invitations:
-    """Invites sites to one deployment. `operator` is the number of its account, and `api` the API's URL."""
+    """Invites sites to one deployment. `operator` is the number of its AWS account, and `api` the API's URL.
+
+    `keeper_account` is the AWS account of the mask keeper. It and `keeper` are None if the deployment has none.
+    """
 
     devices: DeviceStore
     sites: SiteStore
@@ -100,7 +111,8 @@ class Invitations:
     ) -> Invitation:
         """Store a code, and return the invitation with it. The arguments have passed `check_invitation`.
 
-        `account` is the site's AWS account, or None for a site on a server.
+        `account` is the site's AWS account, or None for a site on a server. `epsilon` is the privacy budget for each
+        example that the operator proposes to the site.
         """
         key = None if self.keeper is None else self.keeper.terms().key
         expires_at = now.replace(microsecond=0) + timedelta(days=limits.INVITATION_DAYS)
@@ -145,11 +157,13 @@ def task_for_sites(data: ObjectStore, models: ObjectStore, task: str) -> Invited
     """Return a task as an invitation describes it: with its current program, if it has one."""
     if not is_trained(models, task):
         return InvitedTask()
+    # A task whose data are all at sites has no index of imported data, so an empty one stands in for it.
     program, spec = read_program(models, find_index(data, task) or DataIndex.without_data(task))
     return InvitedTask(program=hash_stored_program(program, spec), spec=spec)
 
 
 def _check_fleet(name: str, count: object) -> None:
+    """Check a fleet's size, and that its name is still valid with the start of a device's id after it."""
     if not isinstance(count, int) or not 1 <= count <= limits.MAX_DEVICES_PER_CODE:
         raise UsageError(
             f"the count is {count!r}: expected 1 to {limits.MAX_DEVICES_PER_CODE:,} devices. "

@@ -4,6 +4,10 @@ It consists of the task's *check-ins*, one row for each client that asks for wor
 counter is kept: each answer is computed from these rows and the devices' own, so retries, revocations and suspensions
 cannot falsify it. Device ids are hashes, so the first rows are a random sample of a large fleet, from which its size is
 estimated.
+
+A *report* is a device's latest status on one task. Reports are stored by device, so the *index* lists their devices by
+task. *Work* is taking part in a round. A *roll-out* brings a new version to a task's devices. In the state table,
+`page` returns some rows and the last one's sort key, or None in its place if no more follow.
 """
 
 import zlib
@@ -25,11 +29,12 @@ from edgetrain.storage.rows import WRITES_AT_ONCE, TableRows
 
 #: A device belongs to a task for this long after it was last seen with it.
 MEMBER_SECONDS: Final = limits.CHECK_IN_DAYS * 86_400
-#: A report renews its row of the index after this time.
+#: A report renews its row of the index only after this time, which saves writes. The row expires that much later.
 RENEW_SECONDS: Final = 86_400
 #: The ids of all browsers sort between these two, and those of no device.
 BROWSERS_FROM = "b-"
 BROWSERS_TO = "b."
+#: The digits of a device's id, in order.
 DIGITS: Final = "0123456789abcdef"
 
 
@@ -66,7 +71,7 @@ class TaskDevice:
 
     @property
     def trains(self) -> bool:
-        """Return whether it asks for work. Otherwise it only answers."""
+        """Return whether it asks for work. Otherwise it only makes predictions."""
         return self.check_in is not None
 
     @property
@@ -77,6 +82,7 @@ class TaskDevice:
     @property
     def may_train(self) -> bool:
         """Return whether it asks for work, and neither an operator nor refused updates have suspended it."""
+        # `set_aside_at` is the suspension after refused updates, and `suspended_at` is the operator's.
         return self.check_in is not None and not (self.check_in.set_aside_at or self.row.suspended_at)
 
 
@@ -186,7 +192,7 @@ class TaskDevices:
         return [one for one in found if one.report or one.check_in]
 
     def find_absent(self, task: str, now: float) -> list[TaskDevice]:
-        """Return a task's absent devices. Only small fleets have any, so this reads one page."""
+        """Return a task's absent devices. This reads one page, because rounds mark them only in small fleets."""
         rows, _ = self._rows.page(row_keys.dynamo_check_ins(task), CheckIn, limit=limits.MAX_AWAITED_CLIENTS)
         return [one for one in self.find(task, (row.client for row in rows if row.is_absent), now) if one.is_absent]
 
@@ -198,7 +204,7 @@ class TaskDevices:
     def find_newcomers(self) -> Candidates:
         """Return the enrolled devices that have not reported on any task.
 
-        This also needs the grant to query the devices.
+        The caller's IAM role must also be allowed to query the devices' partition, and not only to get its rows.
         """
         rows, last = self._rows.page(row_keys.DYNAMO_DEVICES, DeviceRow, limit=limits.SAMPLED_DEVICES)
         reports, has_more = self._rows.page(row_keys.DYNAMO_REPORTS, ReportRow, limit=limits.SAMPLED_DEVICES)
@@ -218,6 +224,7 @@ class TaskDevices:
         at = _read_time(report)
         known = self._rows.get(partition, report.device, Reporter)
         before = None if known is None else known.state
+        # The checksum leaves out the state's time, so that only a real change counts.
         latest = before if state is None else zlib.crc32(state.model_dump_json(exclude={"at"}).encode())
         if state is not None and latest != before:
             at_exactly = datetime.fromisoformat(state.at).timestamp()
@@ -238,7 +245,10 @@ class TaskDevices:
             self._rows.delete(row_keys.dynamo_reporters(row.report.task), device)
 
     def catch_up(self) -> bool:
-        """Add a page of the reports that earlier releases stored to the index. Return whether it has them all."""
+        """Add a page of the reports that earlier releases stored to the index. Return whether it has them all.
+
+        Those releases kept no index. The function WatchFleet calls this each minute.
+        """
         progress = self._read_progress()
         if progress.is_complete:
             return True
@@ -246,6 +256,7 @@ class TaskDevices:
             row_keys.DYNAMO_REPORTS, ReportRow, limit=limits.REPORTS_AT_ONCE, after=progress.after
         )
         with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
+            # Reading the results raises any error of a thread, before the progress is stored.
             list(pool.map(self.add, reports))
         self._rows.put(*row_keys.DYNAMO_REPORTERS_PROGRESS, _Progress(after=last, is_complete=last is None))
         return last is None
@@ -275,12 +286,14 @@ class TaskDevices:
         return _Ids(ids | rest.ids, rest.last)
 
     def _read_reports(self, task: str, after: str | None) -> _Ids:
-        start = None if after is None else row_keys.dynamo_report(after, "~")  # it follows every task's name
+        """Read a page of all tasks' reports, and return the devices after `after` that have one on this task."""
+        # A report's sort key is its device and then its task, and "~" sorts after every task's name.
+        start = None if after is None else row_keys.dynamo_report(after, "~")
         rows, last = self._rows.page(row_keys.DYNAMO_REPORTS, ReportRow, limit=limits.SAMPLED_DEVICES, after=start)
         ids = {row.device for row in rows if row.report.task == task}
         if last is None:
             return _Ids(frozenset(ids), None)
-        # The page may end among the last device's reports.
+        # The page may end among the last device's reports, so its report on this task is read separately.
         cut = self._rows.get_many([(row_keys.DYNAMO_REPORTS, row_keys.dynamo_report(rows[-1].device, task))], ReportRow)
         return _Ids(frozenset(ids | {row.device for row in cut}), rows[-1].device)
 
@@ -300,6 +313,7 @@ def estimate_count(found: int, last: str | None) -> int:
 
 
 def _can_belong(row: DeviceRow) -> bool:
+    """Return whether a row is that of a device that is not revoked. Sites have rows of the same kind."""
     return row.revoked_at is None and not row.is_site
 
 

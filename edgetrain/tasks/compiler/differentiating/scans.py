@@ -2,7 +2,7 @@
 
 A recurrent layer is traced as a scan (ADR 2). While the model is traced and differentiated, the scan is one placeholder
 operator that carries the graph of a single step, so the trace does not grow with the sequence. Afterwards `loops` turns
-it into real loops.
+it into real loops. The first axis of a sequence has its steps, and a *row* is its slice for one step.
 
 Its gradient is another scan, in the opposite direction. That one gets only the states of the first, and computes the
 rest of each step again. P. J. Werbos: "Backpropagation Through Time: What It Does and How to Do It" (1990).
@@ -22,6 +22,7 @@ from edgetrain.tasks.tensorflow_internals import FuncGraph
 
 #: The type of a scan's operator. TensorFlow allows it any inputs and outputs, and it is never run.
 SCAN: Final = "PyFuncStateless"
+#: The name under which `_gradient` is registered. It replaces the gradient of that type only within `scan`.
 GRADIENT: Final = "EdgetrainScan"
 #: The type of operator that TensorFlow passes as the gradient of an unused output.
 NO_GRADIENT: Final = "ZerosLike"
@@ -33,8 +34,9 @@ Tensors = Sequence[Tensor]
 class ScanStep:
     """One step of a scan, as tensors of a graph of its own.
 
-    `states` and `rows`, one of each sequence, are placeholders.
+    `states` and `rows` are the step's inputs, as placeholders. There is one row for each sequence.
     A scan returns the last `new_states`, the `outputs` of all steps, and the sums of `terms` over the steps.
+    Only `_gradient` gives a step terms. With `is_reversed`, the scan runs from the last row to the first.
     """
 
     graph: Any
@@ -58,6 +60,7 @@ class ScanStep:
             before = _placeholders_like(states)
             rows = _placeholders_like(sequences, first_axis=1)
             after, outputs = ([*map(tf.convert_to_tensor, part)] for part in function(before, rows))
+            # The function may return a tensor of the outer graph. `capture` gives it a placeholder in this one.
             return cls(graph, before, rows, [*map(graph.capture, after)], [*map(graph.capture, outputs)])
 
     @cached_property
@@ -73,8 +76,12 @@ class ScanStep:
 
 
 def scan(step: ScanStep, states: Tensors, sequences: Tensors) -> list[list[Tensor]]:
-    """Return the last states, the outputs [steps, ...], and the sums of the terms."""
-    kept = replace(step, outputs=[*step.outputs, *step.states])  # for the gradient
+    """Add a scan that begins with `states` to the current graph.
+
+    Return the last states, the outputs [steps, ...], and the sums of the terms.
+    """
+    # The gradient needs the states before each step, so they become further outputs.
+    kept = replace(step, outputs=[*step.outputs, *step.states])
     # The operator's results are: the last states, the outputs of all steps, the states before each step, and the sums.
     shapes = [
         *(state.shape for state in states),
@@ -95,7 +102,7 @@ def scan(step: ScanStep, states: Tensors, sequences: Tensors) -> list[list[Tenso
 
 
 def step_of(operation: Operation) -> ScanStep | None:
-    """Return the step of a scan's operator, whose last outputs are its states; None for any other operator."""
+    """Return the step of a scan's operator; None for any other operator. The step's `outputs` end with its states."""
     return getattr(operation, "step", None)
 
 
@@ -115,6 +122,7 @@ def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
     step: ScanStep = operation.step
     # `step` is the one that `scan` has attached, so its outputs end with the states.
     of_last, of_outputs, of_sums = parts(map(tf.convert_to_tensor, upstream), step.states, step.outputs, step.terms)
+    # `d` is an output's gradient. Outputs that nothing uses, such as the stored states, are not differentiated.
     used = [(output, d) for output, d in zip(step.outputs, of_outputs, strict=True) if d.op.type != NO_GRADIENT]
     of_used = [d for _, d in used]
     float_shared = [inside for _, inside in step.shared if inside.dtype == tf.float32]
@@ -127,6 +135,7 @@ def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
         derived = tf.gradients(
             ends, [*step.states, *step.rows, *float_shared], upstream_of_step, unconnected_gradients="zero"
         )
+        # These are the gradients of the states before the step, of its rows, and of the shared tensors.
         earlier, outputs, terms = parts(map(tf.convert_to_tensor, derived), step.states, step.rows, float_shared)
     # The backward scan reads three kinds of sequences: the stored states, the forward inputs, and the outputs'
     # gradients.
@@ -142,13 +151,15 @@ def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
 
 
 def _placeholders_like(tensors: Tensors, first_axis: int = 0) -> list[Tensor]:
+    """Return a placeholder for each tensor, or with a `first_axis` of 1 for one of its rows."""
     return [tf.compat.v1.placeholder(tensor.dtype, tensor.shape[first_axis:]) for tensor in tensors]
 
 
 def _checksum(step: ScanStep) -> str:
     """Return the SHA-256 of what a step computes.
 
-    It is an attribute of the operator, so that a model's fingerprint covers it.
+    It is an attribute of the operator, so that a model's fingerprint covers it. That is the checksum of the traced
+    model by which compiled programs are cached. Otherwise models that differ only in a step would share a program.
     """
     total = hashlib.sha256(" ".join(end.name for end in (*step.new_states, *step.outputs, *step.terms)).encode())
     for operation in step.operations:

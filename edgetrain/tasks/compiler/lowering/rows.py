@@ -3,6 +3,10 @@
 A row ends where its output is used more than once, and where rows are joined. A `Sequential` model is a single row; a
 residual block has one row for its branch, and the sum begins another. The order of the rows also defines the order of a
 program's weights.
+
+A layer has a *fast form* if this package can rewrite it, with its gradient, in LiteRT's fast operators. A model with a
+layer that has none is differentiated by TensorFlow instead. The tensors here are Keras's symbolic ones: `source_of`
+returns the layer that computes one, and `calls_of` returns Keras's records of a layer's calls.
 """
 
 from collections import Counter
@@ -25,8 +29,9 @@ INPUT: Final = -1
 class Row:
     """A sequence of layers.
 
-    `sources` are the numbers of the preceding rows; if there are several, `meeting` is the layer that joins them,
-    and `widths` are the lengths of their last axes.
+    `sources` are the positions of the preceding rows in the result of `rows_of`, or `INPUT`. If there are several,
+    `meeting` is the layer that joins them, such as an `Add`, and `layers` are those after it. `widths` are then the
+    lengths of the sources' last axes, by which `walk` checks that they can be added.
     """
 
     sources: tuple[int, ...]
@@ -39,7 +44,8 @@ def rows_of(model: Any) -> list[Row]:
     """Return the rows from input to output, each after its sources; the last one ends in the model's output.
 
     Raises:
-        NoFastForm: the model has several inputs or outputs, or a layer that is used twice.
+        NoFastForm: the model is not a graph from one input to one output, has no layers, uses a layer twice, or joins
+            tensors whose last axis has no known length.
     """
     try:
         inputs = model.inputs
@@ -60,7 +66,7 @@ def rows_of(model: Any) -> list[Row]:
     ends = {id(inputs[0]): INPUT}
 
     def end_of(tensor: Any) -> int:
-        """Return the number of the row that ends in a tensor."""
+        """Return the number of the row that ends in a tensor, after adding it and its sources if they are new."""
         if id(tensor) not in ends:
             members = list[Any]()
             current = tensor
@@ -71,7 +77,6 @@ def rows_of(model: Any) -> list[Row]:
                 if len(sources) > 1:
                     if any(source.shape[-1:] in ((), (None,)) for source in sources):
                         raise refused(layer, "it joins tensors without an axis of channels")
-                    # The unconverted input cannot be joined: insert a row without layers.
                     row = Row(
                         tuple(map(_row_of, sources)), tuple(members), layer, tuple(int(t.shape[-1]) for t in sources)
                     )
@@ -86,11 +91,17 @@ def rows_of(model: Any) -> list[Row]:
         return ends[id(tensor)]
 
     def _row_of(tensor: Any) -> int:
+        """Return the number of the row from which a joining layer gets this tensor.
+
+        The model's input gets a row without layers. In it, `walk` converts images to the layout that the results of
+        other rows have, so that they can be added.
+        """
         if tensor is not inputs[0]:
             return end_of(tensor)
         rows.append(Row((INPUT,), ()))
         return len(rows) - 1
 
+    # This fills `rows`, by recursion from the output.
     end_of(outputs[0])
     return rows
 
@@ -115,7 +126,10 @@ def refused(layer: Any, why: str) -> NoFastForm:
 
 
 def title_of(layer: Any) -> str:
-    """Return a layer's position in the model, its name and its type, for the beginning of a sentence."""
+    """Return a layer's position in the model, its name and its type, for the beginning of a sentence.
+
+    An example is `layer 2, 'dense' (Dense),`. A layer that was never called with symbolic tensors has no position.
+    """
     place = f"layer {_place_of(layer)}," if calls_of(layer) else "layer"
     return f"{place} {layer.name!r} ({type(layer).__name__}),"
 
@@ -141,8 +155,13 @@ def _made_by(tensor: Any) -> tuple[Any, list[Any]]:
 
 
 def _uses(first: Any, last: Any) -> Counter[int]:
-    """Return how many layers use each tensor, by its identity."""
+    """Return how often each tensor between the input `first` and the output `last` is used, by its identity.
+
+    Raises:
+        NoFastForm: a layer is used twice.
+    """
     uses = Counter[int]()
+    # Each layer's identity -> that of its output. A layer with a second output counts as used twice.
     seen = dict[int, int]()
     waiting = [last]
     while waiting:

@@ -1,6 +1,13 @@
 """Lower a Keras model: choose a block for each of its layers, row by row, from the first layer to the last.
 
 Whatever no block supports raises `NoFastForm`, and TensorFlow then differentiates the model instead.
+
+To *lower* a model is to rewrite it in LiteRT's fast operators. A *block* does that for one layer or a few neighbouring
+ones, with a forward pass and a hand-written backward pass. `require` raises `NoFastForm` unless a condition holds.
+
+The word *row* has two meanings here. A `Row` is a sequence of layers without branches, and its `meeting` is the layer
+that joins its sources, if it has several. The *layout of rows* is how blocks store a batch of images: as [height,
+width * batch, channels]. The model's input arrives as [batch, height, width, channels], and a `RowsBlock` converts it.
 """
 
 from collections.abc import Callable, Sequence
@@ -42,8 +49,8 @@ from edgetrain.tasks.compiler.lowering.winograd import WinogradConvBlock, is_wor
 
 SUPPORTED: Final = "Dense, Conv2D, MaxPooling2D, UpSampling2D, Add, Flatten, ReLU, Rescaling"
 RANK_OF_IMAGE: Final = 3
-#: A first convolution cuts out windows by a constant filter of (window's elements)^2 numbers;
-#: with more elements than this it is lowered like any other.
+#: *Taps* are the elements of a convolution's window, over all channels. `FirstConvBlock` cuts out windows by a constant
+#: filter of taps^2 numbers. With more taps than this, a first convolution is lowered like any other.
 MAX_TAPS: Final = 256
 
 
@@ -61,6 +68,7 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> L
         )
     begin = _describe_model_input(shape, batch)
     parts = list[Part]()
+    # What each row passes on, by the row's position.
     ends = list[LayerInput]()
     for row in rows:
         before = [begin if source == INPUT else ends[source] for source in row.sources]
@@ -86,8 +94,9 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> L
 class LayerInput:
     """What the next layer gets: an `image`, a `flat` vector for each example, or if neither a tensor of another rank.
 
-    `pixel` says that the vector was one pixel of an image. `raw` says that the values still have the layout of the
-    model's input, with the batch first, and not that of rows.
+    `pixel` says that the vector was flattened from an image of one pixel. A `DenseBlock` must then multiply it in
+    another form, or the converter would emit an operator that is slow here. `raw` says that the values still have the
+    layout of the model's input, with the batch first, and not that of rows.
     """
 
     image: ImageShape | None
@@ -110,13 +119,18 @@ def _sum(row: Row, before: Sequence[LayerInput]) -> LayerInput:
     require(layer, type(layer) is layers.Add, f"expected one of {SUPPORTED}")
     check_common(layer)
     require(layer, first.image is not None or first.flat, "only images and vectors are added")
+    # Vectors have no `image`, so only the `widths` show their lengths.
     same = len({block.image for block in before}) == 1 and len(set(row.widths)) == 1
     require(layer, same, "what it adds has different shapes")
     return replace(first, pixel=False)
 
 
 class _Walk:
-    """Visits the layers from first to last, and combines a layer with a relu and a pool that follow it."""
+    """Visits the layers from first to last, and combines a layer with a relu and a pool that follow it.
+
+    `position` is that of the next layer, and `image`, `flat` and `pixel` describe its input, as in `LayerInput`. `raw`
+    describes the input of the whole row. `result` has the blocks so far. `is_last` is true for the model's last row.
+    """
 
     def __init__(self, row: Sequence[Any], seen: LayerInput, batch: int, *, is_last: bool) -> None:
         self.layers = row
@@ -135,6 +149,7 @@ class _Walk:
         return LayerInput(self.image, self.flat, self.pixel, self._at_input())
 
     def blocks(self) -> list[Block]:
+        """Return the row's blocks. A rule may consume further layers, and may add a `RowsBlock` before its own."""
         rules: dict[Any, Callable[[Any], Block | None]] = {
             layers.Conv2D: self._conv,
             layers.MaxPooling2D: self._pool,
@@ -167,6 +182,7 @@ class _Walk:
         require(layer, layer.groups == 1, f"groups {layer.groups}: expected 1")
         relu = self._activation(layer)
         pool = self._take_pool()
+        # A relu and a max pool give the same result in either order, so a relu after the pool joins the block too.
         if pool is not None and not relu:
             relu = self._take_relu()
         kernel = kernel_of(layer, image, int(layer.filters))
@@ -180,6 +196,7 @@ class _Walk:
         block: ConvBlock
         if is_first:
             block = FirstConvBlock(weight_names(layer), kernel, pool, relu, strides=strides)
+        # Winograd's method needs fewer multiplications, which pays only for large enough layers.
         elif has_stride_one and is_worth_it(kernel):
             block = WinogradConvBlock(weight_names(layer), kernel, pool, relu)
         elif has_stride_one:
@@ -265,12 +282,14 @@ class _Walk:
         return self.layers[self.position - 1]
 
     def _take_relu(self) -> bool:
+        """Consume the next layer if it is a relu, and return whether it was."""
         has_relu = self.position < len(self.layers) and is_relu(self.layers[self.position])
         if has_relu:
             check_common(self._take())
         return has_relu
 
     def _take_pool(self) -> Pool | None:
+        """Consume the next layer if it is a max pool, and return its settings."""
         if self.position == len(self.layers) or type(self.layers[self.position]) is not layers.MaxPooling2D:
             return None
         layer = self._take()
@@ -278,7 +297,7 @@ class _Walk:
         return pool_of(layer)
 
     def _activation(self, layer: Any) -> bool:
-        """Return whether the layer ends in a relu, its own or the next layer's."""
+        """Return whether the layer ends in a relu, its own or the next layer's, which is then consumed."""
         if layer.activation is activations.relu:
             return True
         if layer.activation is not activations.linear:

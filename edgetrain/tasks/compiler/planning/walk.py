@@ -3,6 +3,11 @@
 During that call, Keras's `Layer.__call__` and `Operation.symbolic_call` are replaced, so each layer and operation adds
 its steps to the plan in the order in which Keras runs them. A layer that a user wrote is planned by running its `call`.
 If that reads a tensor's values, or uses TensorFlow's own functions, it fails, and the model has no plan.
+
+A *plan* is the list of the model's operators, called *steps*, which the engine runs and differentiates. It is stored in
+`task.json` (the `spec`). A model without a plan is trained by LiteRT. `LAYERS` and `OPERATIONS` have the functions that
+add the steps for Keras's own layers and operations. `CALLED` are Keras's layers that are planned by running their
+`call`. A layer's *mode* is its argument `training`.
 """
 
 import inspect
@@ -38,7 +43,8 @@ from edgetrain.tasks.keras_internals import (
 from edgetrain.tasks.kinds import OWN
 
 #: Layers and operations that are planned only in recurrent networks.
-#: For others, a plan would change `task.json`, and with it the hash that sites have approved.
+#: Other models with them have no plan. Giving them one would change their `task.json`, and with it the hash by which
+#: sites have approved their programs.
 WITH_RECURRENT: Final = ("Masking", "TimeDistributed", "RepeatVector", "Any")
 
 
@@ -59,7 +65,8 @@ def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanS
         raise NoPlan("it uses other layers in training than in inference")
     if unused := set(range(len(variables))) - {weight for step in steps for weight in step.weights}:
         raise NoPlan(f"weight {spec.weights[min(unused)].name} is not used by a layer, a sum or a product")
-    # The last step carries the factor by which the engine multiplies the gradients, as the LiteRT program does.
+    # With a `label_scale`, the LiteRT program's gradients are those for standardised labels. The last step carries the
+    # factor by which the engine multiplies its gradients, so that they are the same.
     if steps and spec.label_scale is not None:
         steps = (*steps[:-1], steps[-1].model_copy(update={"gradient_scale": spec.gradient_scale}))
     try:
@@ -87,9 +94,13 @@ class _Unread(StatelessScope):  # type: ignore[misc]
 
 
 class _Walk:
-    """One call of a model. `modes` are those of `fixed_modes`."""
+    """One call of a model, in training or in inference.
+
+    `modes` has, by the layer's `id`, the value of `training` for each layer that gets the same one in both.
+    """
 
     def __init__(self, spec: TaskSpec, variables: Sequence[Any], modes: Mapping[int, bool], *, training: bool) -> None:
+        # `spec.seen` is the plan's input: the output of the frozen layers, or else the example itself.
         self._plan = Builder(spec.seen.shape, variables)
         self._mode = training
         self._scope = _Unread(variables)
@@ -101,17 +112,21 @@ class _Walk:
     def through(self, model: Any) -> tuple[PlanStep, ...]:
         """Return the model's steps. No variable changes, and Keras records no call."""
         self._is_recurrent = any(isinstance(layer, RNN) for layer in layers_within(model))
+        # A lambda on a class gets the layer or operation as its first argument. A bound method would not.
         with (
             self._scope,
             patch.object(Layer, "__call__", lambda *args, **kwargs: self._layer(*args, **kwargs)),
             patch.object(Operation, "symbolic_call", lambda *args, **kwargs: self._operation(*args, **kwargs)),
         ):
             answer = model(self._plan.input)
+        # Steps are numbered from 1, so this is also the number of steps up to the answer's.
         last = self._plan.number(answer)
         # A plan's last step is its output, so any steps after the answer's are dropped.
+        # `fused` joins neighbouring steps, for which it needs the shapes of their results (`images`).
         return fused(self._plan.steps[:last], self._plan.images)
 
     def _operation(self, operation: Any, /, *args: Any, **kwargs: Any) -> Tensor:
+        """Stand in for `Operation.symbolic_call`. A user's class with the name of one of Keras's is refused."""
         kind = type(operation)
         if kind.__name__ not in OPERATIONS or not kind.__module__.startswith("keras."):
             raise NoPlan(f"it uses the operation {kind.__name__}")
@@ -142,6 +157,7 @@ class _Walk:
             self._trainings.pop()
 
     def _called(self, layer: Any, args: Sequence[Any], kwargs: dict[str, Any]) -> Any:
+        """Refuse the settings that no step supports, plan the layer, and pass its mask on as Keras would."""
         if layer.activity_regularizer is not None:
             raise NoPlan("it has an activity_regularizer")
         if getattr(layer, "data_format", "channels_last") != "channels_last":
@@ -157,21 +173,25 @@ class _Walk:
         """Plan a layer's call: as a nested model, by its function in `LAYERS`, or by running its own `call`."""
         kind = type(layer)
         graph = None
+        # Comparing the methods includes subclasses, but not those with a `call` of their own.
         if kind.call is Sequential.call:
             graph = graph_of(layer)
         elif kind.call is Functional.call:
             graph = layer
         if graph is not None:
             return self._graph(graph, call.args[0], call.arguments.get("mask"))
+        # A fixed mode comes first, then the call's own argument, and then the mode of the enclosing layer.
         training = self._modes.get(id(layer), call.arguments.get("training"))
         if training is None:
             training = self._trainings[-1]
+        # The layers that this one calls inherit its mode.
         self._trainings[-1] = training
         if kind in LAYERS:
             self._refuse_outside_recurrent(kind)
             # A dropout that is always called with training=False does nothing.
             if isinstance(layer, Dropout) and self._modes.get(id(layer)) is False:
                 return call.args[0]
+            # The engine switches such a step by its own mode, so the layer has to follow the model's.
             if differs_in_training(layer) and bool(training) != self._mode:
                 raise NoPlan(f"it is always called with training={training}")
             arguments = {
@@ -212,4 +232,5 @@ class _Walk:
         """Return an operation as a model's graph calls it: with the model's `training`, unless its mode is fixed."""
         if not isinstance(operation, Layer):
             return operation  # type: ignore[no-any-return]
+        # None replaces any `training` that the graph has recorded, so that `_results` chooses the mode.
         return lambda *args, **kwargs: operation(*args, **{**kwargs, "training": None})
