@@ -11,7 +11,7 @@ from typing import Any
 
 from localcloud.stepfunctions.documents import to_text
 from localcloud.stepfunctions.failures import RUNTIME, EvaluationFailed, PathNotFound
-from localcloud.stepfunctions.intrinsics import Call, Expression, compile_expression
+from localcloud.stepfunctions.intrinsics import Call, Expression, Format, compile_expression
 from localcloud.stepfunctions.paths import Path
 from localcloud.stepfunctions.scanning import SyntaxProblem
 
@@ -44,10 +44,12 @@ class Computed:
 
 
 def _list_missing_paths(expression: Expression, data: Any, context: Any) -> Iterator[Path]:
-    """Yield the paths of an expression that have no value, also those among the arguments of a `Call`."""
-    if isinstance(expression, Call):
+    """Yield the paths of an expression that have no value, also those among the arguments of intrinsic functions."""
+    if isinstance(expression, Call | Format):
         for argument in expression.arguments:
             yield from _list_missing_paths(argument, data, context)
+        if isinstance(expression, Format):
+            yield from _list_missing_paths(expression.template, data, context)
     elif isinstance(expression, Path):
         try:
             expression.find(data, context)

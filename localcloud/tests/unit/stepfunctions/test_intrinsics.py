@@ -160,7 +160,9 @@ def test_a_template_fills_its_computed_fields_only() -> None:
     }
 
 
-@pytest.mark.parametrize("expression", ["$.x", "States.Array(1, $.y, States.Array($.x))"])
+@pytest.mark.parametrize(
+    "expression", ["$.x", "States.Array(1, $.y, States.Array($.x))", "States.Format('{}', $.x)", "States.Format($.x)"]
+)
 def test_a_template_names_the_field_whose_path_points_nowhere(expression: str) -> None:
     with pytest.raises(EvaluationFailed) as failure:
         compile_template({"deep": {"a.$": expression}}).fill({"y": 1}, CONTEXT)
