@@ -27,6 +27,7 @@ class Place:
         return {} if self.region == "us-east-1" else {"CreateBucketConfiguration": {"LocationConstraint": self.region}}
 
 
+#: The place of a cloud's first account, which is the only one unless more are added.
 FIRST: Final = Place("123456789012", "us-east-1")
 ACCOUNT: Final = os.environ.get(ACCOUNT_VARIABLE, FIRST.account)
 REGION: Final = os.environ.get(REGION_VARIABLE, FIRST.region)

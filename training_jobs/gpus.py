@@ -1,6 +1,8 @@
 """Check that a job can use its instance's GPUs.
 
 Frameworks would silently train on the processor, at several times its price.
+
+A *job* is a SageMaker training job, and a *trainer* is a user's own training code that it may run.
 """
 
 import json
@@ -23,6 +25,7 @@ torch.cuda.init()
 for index in range(torch.cuda.device_count()):
     print(torch.cuda.get_device_name(index))
 """
+#: The time limit of each command, which includes importing PyTorch.
 ANSWER_SECONDS: Final = 300
 
 
@@ -36,6 +39,7 @@ def check_gpus(folders: JobFolders, list_gpus: Callable[[], list[str]], say: Cal
     Raises:
         TrainingJobFailed: it finds none.
     """
+    # SageMaker describes the job's instances in this file. Without it, the instance type is unknown.
     if not folders.resources.exists():
         return
     instance = json.loads(folders.resources.read_bytes()).get("current_instance_type", "")

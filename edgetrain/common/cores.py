@@ -1,4 +1,8 @@
-"""Find out how many cores this process may use, and keep its work within an owner's limit."""
+"""Find out how many cores this process may use, and keep its work within a user's limit.
+
+Such a limit is `cores` in a site's policy or in a simulation. It only lowers what `usable_cores` returns, so code that
+starts threads or processes has to ask that function. In all arguments here, None means no limit.
+"""
 
 import math
 import os
@@ -16,7 +20,7 @@ from edgetrain.errors import UsageError
 
 #: Lambda sets it to the function's megabytes, and so does the embedded cloud.
 FUNCTION_MEMORY: Final = "AWS_LAMBDA_FUNCTION_MEMORY_SIZE"
-#: `limited_to`, or a function that does more.
+#: The type of `limited_to`, and of `libraries_limited_to`, which also limits the threads of numerical libraries.
 Limited = Callable[[int | None], AbstractContextManager[None]]
 _LIMIT: Final = ContextVar[int | None]("cores", default=None)
 
@@ -38,7 +42,11 @@ def visible_cores() -> int:
 
 @cache
 def quota_cores(membership: Path = MEMBERSHIP, groups: Path = GROUPS) -> int | None:
-    """Return the lowest quota of processor time among this process's control groups, or None if they have none."""
+    """Return the lowest quota of processor time among this process's control groups, or None if they have none.
+
+    Control groups are how Linux limits a container. `membership` is the file that lists those of this process, and
+    `groups` is the folder with their settings.
+    """
     # Each item is [quota, period], or empty without a limit. cgroup version 2 has both in one file, and version 1 in
     # two. Their ratio is a number of cores.
     quotas = (

@@ -36,7 +36,7 @@ MIN_SCALE: Final = 1e-12
 
 @dataclass(frozen=True)
 class Tensor:
-    """A tensor of a graph."""
+    """A tensor of a graph. `index` is its position in the graph's list, by which operators refer to it."""
 
     index: int
     shape: tuple[int, ...]
@@ -48,6 +48,8 @@ class _Buffer(schema.BufferT):  # type: ignore[misc]
 
     def Pack(self, builder: Any) -> Any:  # noqa: N802 (the schema's name)
         if self.data is not None:
+            # A FlatBuffer is written from its end. This pads it so that the bytes, once written, begin at an aligned
+            # offset.
             builder.Prep(ALIGNMENT, len(self.data))
         return super().Pack(builder)
 
@@ -99,7 +101,10 @@ class ModelWriter:
         return tensor
 
     def quantised(self, kernel: Array, scales: Array, axis: int = 0) -> Tensor:
-        """Store a kernel as int8, with the result of `channel_scales` or larger scales."""
+        """Store a kernel as int8, with the result of `channel_scales` or larger scales.
+
+        `axis` is that of the output channels. Smaller scales would overflow int8, because nothing is clipped.
+        """
         return self.scaled(self.stored(np.rint(kernel / scales).astype(np.int8)), scales, axis=axis)
 
     def apply(
@@ -117,6 +122,7 @@ class ModelWriter:
         if code not in self._codes:
             self._codes.append(code)
         result = self._tensor(shape, dtype or self._dtype)
+        # The file also has to name the options' type, which is their class's name without the `T`.
         kind = "NONE" if options is None else type(options).__name__.removesuffix("T")
         self._operators.append(
             schema.OperatorT(
@@ -153,6 +159,7 @@ class ModelWriter:
         return bytes(builder.Output())
 
     def _tensor(self, shape: Sequence[int], dtype: str, buffer: int = 0) -> Tensor:
+        """Add a tensor, named by its index. The buffer 0 is for one that is computed, and has no stored bytes."""
         index = len(self._tensors)
         self._tensors.append(schema.TensorT(shape=list(shape), type=TYPES[dtype], buffer=buffer, name=str(index)))
         return Tensor(index, tuple(shape), dtype)

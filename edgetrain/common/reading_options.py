@@ -1,5 +1,7 @@
 """Declare the options that say how a table is read. This is their only declaration, for every entrance.
 
+An *entrance* is a place where users give options: a command, the Python API, a site's policy, or a prediction's query.
+
 `DataOptions` inherits them, and so the commands and the Python API take them. `make generate` derives the keywords for
 type checkers, the settings of a site's policy and the query of a prediction (`tools/options.py`). Every entrance passes
 its values as `ReadingOptions` to `Reading.from_options`, whose result the readers of tables use.
@@ -62,6 +64,7 @@ class ReadingOptions:
     """
 
     # Add new options at the end: stored policies and the recorded commands of imports have them in this order.
+    # The arguments of each `ReadingOption` are the heading under which `--help` lists the option, and its help text.
     missing: Annotated[
         list[str] | str | None,
         ReadingOption(
@@ -71,6 +74,8 @@ class ReadingOptions:
             is_notation=True,
         ),
     ] = None
+    # `header` and `no_header` are two flags, because a flag that is not given has to leave the decision to the file. If
+    # both are set, `no_header` wins.
     header: Annotated[
         bool | None,
         ReadingOption(TABLE_FORMS, "The first row has the names of the columns, although they are numbers."),
@@ -128,5 +133,6 @@ def check_choices(options: ReadingOptions) -> None:
     """Raise `UsageError` if an option has a value that is not one of its choices. Only Python can pass such a value."""
     for name, choices in CHOICES.items():
         value = getattr(options, name)
+        # An empty text counts as not given.
         if value not in (None, "", *choices):
             raise UsageError(f"{name} is {value!r}: expected {' or '.join(choices)}")

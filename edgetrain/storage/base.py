@@ -2,7 +2,7 @@
 
 `s3.py` implements it for S3 and `folder.py` for a local folder, so the same code runs in a cloud, in a simulation, and
 on a device. Most objects are written once: a step that runs twice then finds the first result, and cannot replace it. A
-*record* is a contract that is stored as JSON.
+*record* is a `Contract`, which is a pydantic model, stored as JSON.
 """
 
 import hashlib
@@ -42,7 +42,7 @@ class StoredObject:
 
 @dataclass(frozen=True)
 class StoredVersion:
-    """A version of an object, or a delete marker. `stored_at` is in seconds since 1970."""
+    """A version of an object, or a delete marker, whose `size` is 0. `stored_at` is in seconds since 1970."""
 
     key: str
     version_id: str
@@ -119,11 +119,17 @@ class ObjectStore(Protocol):
         ...
 
     def put_once(self, key: str, body: Body, *, content_type: str = ...) -> Written:
-        """Store an object unless the key has one; an existing object is kept and returned."""
+        """Store an object unless the key has one; an existing object is kept and returned.
+
+        Here and in `put`, the default `...` means that `content_type` is optional, and the implementation chooses it.
+        """
         ...
 
     def put(self, key: str, body: bytes, *, content_type: str = ...) -> StoredObject:
-        """Store an object and replace an existing one. Only pointers are replaced."""
+        """Store an object and replace an existing one.
+
+        This is for the few objects that change, such as the pointer to a task's live version, or a site's notes.
+        """
         ...
 
     def writer(self, key: str) -> ObjectWriter:
@@ -193,6 +199,8 @@ def read_verified(store: ObjectStore, key: str, sha256: str) -> bytes:
 
 def open_verified(store: ObjectStore, key: str, sha256: str) -> ByteSource:
     """Check an object's SHA-256, and open it for reading by ranges.
+
+    Unlike `read_verified`, it also checks an object of a `PrivateStore`.
 
     Raises:
         ObjectNotFound: there is none.

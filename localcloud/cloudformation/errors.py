@@ -25,6 +25,8 @@ class Interrupted(BaseException):
 class ResourceFailed(Exception):
     """A resource could not be created, changed or deleted. The text is the reason shown in the stack's events."""
 
+    # `logical_id` is the resource's name in its template, and `kind` its type, such as `AWS::S3::Bucket`. The error's
+    # message has both in front of the `reason`.
     def __init__(self, logical_id: str, kind: str, reason: str) -> None:
         super().__init__(f"{logical_id} ({kind}): {reason}")
         self.logical_id = logical_id

@@ -1,7 +1,8 @@
 """Evaluate the intrinsic functions of a template, such as `Ref`, `Fn::GetAtt` and `Fn::Sub`, and its conditions.
 
-`Rollout` resolves each resource's properties just before it creates the resource. `resources` is a mapping that grows
-during that pass, so the order of dependencies makes sure that every reference can be resolved.
+A `Rollout` is one pass over a stack. It resolves each resource's properties just before it creates the resource. The
+resolver's `resources` is a mapping that grows during that pass, so the order of dependencies makes sure that every
+reference can be resolved.
 """
 
 import base64
@@ -150,6 +151,7 @@ class Resolver:
         attribute = self.resolve(attribute)
         if attribute not in attributes:
             kind = self._resource(name).kind
+            # This is a custom resource, whose attributes come from the application's own function.
             if has_handler(kind):
                 raise invalid(f"CustomResource attribute error: Vendor response doesn't contain {attribute} attribute")
             raise invalid(
@@ -160,6 +162,7 @@ class Resolver:
     def _stack_output(self, argument: Mapping[str, Any]) -> str:
         """Return the current value of another stack's output. Unlike an import, this does not lock the output."""
         named = {name: str(self.resolve(value)) for name, value in argument.items()}
+        # Any stack and output are allowed, but only this region, and no further argument.
         supported = {"StackName": named.get("StackName"), "OutputName": named.get("OutputName"), "Region": REGION}
         unknown = ", ".join(f"{name} is {value}" for name, value in named.items() if supported.get(name) != value)
         if unknown:
@@ -172,6 +175,7 @@ class Resolver:
         text, variables = (argument, {}) if isinstance(argument, str) else argument
         local_values = {name: self.resolve(value) for name, value in variables.items()}
 
+        # A variable is one of the function's own, `Resource.Attribute`, or a name as for `Ref`.
         def value_of(name: str) -> str:
             if name in local_values:
                 return _plain(local_values[name])

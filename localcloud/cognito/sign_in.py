@@ -1,4 +1,9 @@
-"""Routes for a pool's domain and its issuer. Requests to them are not signed."""
+"""Imitate the parts of Cognito that browsers and OAuth clients call. Requests to them are not signed.
+
+A user pool's *domain* is the host of its sign-in page and of its OAuth endpoints (`PATHS`). Its *issuer* is the URL
+that its tokens name, below which it publishes its keys and its OpenID configuration (`WELL_KNOWN`). This module only
+routes: `Login` has the pages for people, and `Exchange` the endpoints for programs.
+"""
 
 import re
 from collections.abc import Callable
@@ -15,7 +20,7 @@ from localcloud.cognito.state import SignInState
 from localcloud.loopback import Loopback
 from localcloud.wsgi import Reply, Request
 
-#: Documents that an issuer publishes.
+#: Documents that an issuer publishes. The groups are the pool's id and the document's name.
 WELL_KNOWN: Final = r"/([a-z0-9-]+_[0-9A-Za-z]+)/\.well-known/(jwks\.json|openid-configuration)"
 
 #: Path -> supported methods.
@@ -29,6 +34,8 @@ METHODS: Final = {
 }
 #: The paths of a pool's domain, as one regular expression.
 PATHS: Final = "|".join(METHODS)
+#: The answer to a browser's CORS preflight. Only the endpoints for programs need it, because a browser navigates to the
+#: others.
 PREFLIGHT: Final = {
     **ANY_ORIGIN,
     "Access-Control-Allow-Methods": "GET, POST, OPTIONS",
@@ -44,6 +51,7 @@ class SignIn:
     """The sign-in page and the OAuth endpoints of all pools. The client id in a request determines the pool."""
 
     def __init__(self, state: SignInState, clients: Loopback) -> None:
+        """`clients` has boto3 clients of this cloud, not OAuth clients. The page sets a new password with them."""
         login = Login(state, clients)
         exchange = Exchange(state)
         self._for_people: dict[str, Endpoint] = {
@@ -70,8 +78,10 @@ class SignIn:
         try:
             return (self._for_programs if for_programs else self._for_people)[request.path](request)
         except Refused as refused:
+            # The reply redirects the browser to the OAuth client, with the error.
             return refused.reply
         except NobodyToAnswer as error:
+            # The OAuth client or its redirect URI is unknown, so a redirect would be unsafe.
             return error_page(str(error))
         except BadRequest as error:
             return error_reply("invalid_request") if for_programs else error_page(f"invalid_request: {error}")
@@ -91,6 +101,7 @@ def _publish(request: Request, pool_id: str, document: str) -> Reply:
             "authorization_endpoint": f"{host}/oauth2/authorize",
             "end_session_endpoint": f"{host}/logout",
             "id_token_signing_alg_values_supported": ["RS256"],
+            # This one URL is AWS's, because it has to equal the claim `iss` of the pool's tokens.
             "issuer": issuer_of(pool),
             "jwks_uri": f"{host}/{pool_id}/.well-known/jwks.json",
             "response_types_supported": ["code"],

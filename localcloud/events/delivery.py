@@ -1,4 +1,8 @@
-"""Deliver events to targets: start executions of state machines, and invoke functions asynchronously."""
+"""Deliver events to targets: start executions of state machines, and invoke functions asynchronously.
+
+This is the part of EventBridge that acts once a rule has matched. A *target* is an entry of the rule, as PutTargets
+takes it.
+"""
 
 import logging
 import uuid
@@ -33,13 +37,14 @@ class Deliveries:
     """
 
     def __init__(self, client: Callable[[str], Any], executor: Invoker, authoriser: Authoriser) -> None:
-        """`client` returns a boto3 client for a service."""
+        """`client` returns a boto3 client for a service, `executor` runs functions, and `authoriser` is IAM's check."""
         self._client = client
         self._executor = executor
         self._authoriser = authoriser
 
     def deliver(self, rule_arn: str, target: Mapping[str, Any], event: Mapping[str, Any]) -> None:
         """Start a target of a rule. On failure, drop the event and log the reason."""
+        # This is the event itself, unless the target has `Input`, `InputPath` or `InputTransformer`.
         payload = input_of(target, event, rule_arn)
         try:
             if MACHINE.fullmatch(target["Arn"]):
@@ -50,6 +55,8 @@ class Deliveries:
             logger.warning("rule %s does not start %s: %s", rule_arn, target["Arn"], error)
 
     def _start_execution(self, target: Mapping[str, Any], payload: str, event_id: str, rule_arn: str) -> None:
+        # This assumes the target's role under a random session name, if the role trusts EventBridge for this rule.
+        # Within `acting_as`, this thread's requests have that role's permissions.
         role = self._authoriser.role_of_service(target["RoleArn"], EVENTS, uuid.uuid4().hex, rule_arn)
         with acting_as(role):
             # The random part keeps the name unique if one event starts a machine through several targets.
@@ -58,6 +65,7 @@ class Deliveries:
             )
 
     def _invoke(self, function: str, payload: str, rule_arn: str) -> None:
+        # The keys by which a function's policy can limit EventBridge to one rule or account.
         context = {"aws:sourcearn": rule_arn, "aws:sourceaccount": ACCOUNT}
         self._authoriser.require(ITSELF, replace(invocation_need(function), context=context))
         self._executor.invoke(function, payload.encode(), invocation_type="Event", client_context=None)

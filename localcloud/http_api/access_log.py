@@ -1,4 +1,9 @@
-"""The access log of a stage: one line for each request, in the stage's format."""
+"""Imitate API Gateway's access log: one line for each request to an HTTP API.
+
+A *stage* is a deployment of an API, and its settings name a log group and a format with `$context` variables. The
+gateway joins the results of `call_values` and `known_values` with facts about the response, formats them with `line`,
+and passes the text to `AccessLog.write`.
+"""
 
 import json
 import re
@@ -17,7 +22,7 @@ VARIABLE: Final = re.compile(r"\$context\.([A-Za-z][A-Za-z0-9_.:-]*)")
 ABSENT: Final = "-"
 #: This variable includes its quotation marks.
 QUOTED: Final = "error.messageString"
-#: Variables with two names.
+#: A variable's second name -> the name under which the gateway records its value.
 ALIASES: Final = {
     "integration.error": "integrationErrorMessage",
     "integration.integrationStatus": "integrationStatus",
@@ -53,6 +58,7 @@ class AccessLog:
         self._writer.flush()
 
     def close(self) -> None:
+        """Write the pending lines, and end the background thread."""
         self._writer.close()
 
 
@@ -94,12 +100,18 @@ def call_values(call: Call) -> dict[str, Any]:
         "protocol": call.protocol,
         "requestId": call.request_id,
         "requestTime": call.time,
+        # This is in seconds, unlike `timeEpoch` in a function's event.
         "requestTimeEpoch": int(call.at.timestamp()),
         "stage": call.stage,
     }
 
 
 def known_values(values: Mapping[str, Any], caller: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the variables that became known while answering, under all their names, and the authorizer's."""
+    """Return the variables that became known while answering, under all their names, and the authorizer's.
+
+    Args:
+        values: The variables that the gateway has recorded, such as `integrationLatency`.
+        caller: What the authorizer has found out, by names without the prefix `authorizer.`, such as `claims.sub`.
+    """
     aliases = {alias: values.get(name) for alias, name in ALIASES.items()}
     return {**{f"authorizer.{name}": value for name, value in caller.items()}, **values, **aliases}

@@ -1,5 +1,11 @@
 """Condition blocks of policies: operators, quantifiers, and absent keys.
 
+A condition compares what a request has under a key (`value`) with what the policy lists (`wanted`). A `Context` has the
+request's values by key. A *quantifier* (`ForAllValues`, `ForAnyValue`) says how a key with several values is judged.
+
+`filled` replaces policy variables such as `${aws:username}`. It masks any `*`, `?` and `:` in their values, so that
+these do not act as wildcards or separators. Tests without wildcards call `plain`, which undoes that.
+
 https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_condition_operators.html
 """
 
@@ -78,7 +84,11 @@ NEGATED: Final = {
 
 @dataclass(frozen=True)
 class Condition:
-    """An operator on a key (in lower case). `wanted` has the policy's values."""
+    """An operator on a key, which is in lower case.
+
+    `operator` has neither the `quantifier`, which is empty if there is none, nor the suffix `IfExists`, which sets
+    `if_exists`. `wanted` has the policy's values, and `has_variables` says whether they need `filled`.
+    """
 
     operator: str
     quantifier: str
@@ -113,6 +123,7 @@ class Condition:
         return self.if_exists or self.operator in NEGATED
 
     def _wanted(self, context: Context) -> list[str]:
+        """Return the policy's values with their variables filled in, without those whose variable the request lacks."""
         if not self.has_variables:
             return list(self.wanted)
         return [text for pattern in self.wanted if (text := filled(pattern, context)) is not None]
@@ -127,6 +138,8 @@ def _meets(test: Test, value: str, wanted: str) -> bool:
 
 def read_conditions(block: Mapping[str, Mapping[str, Any]], *, with_variables: bool) -> Iterator[Condition]:
     """Parse the conditions of a statement.
+
+    `with_variables` says whether the policy's version of the language has variables. If not, `${...}` is ordinary text.
 
     Raises:
         UnknownOperator: IAM has no such operator.

@@ -3,6 +3,9 @@
 IAM is eventually consistent, so on AWS a function may be refused just after its role was created. There the delay
 passes while the deployment continues. Here it begins with the function's first request, so that every deployment meets
 it, however slow the machine is.
+
+The authoriser calls `note_changes` with what a request to IAM needs (a `Need` is an action on a resource), and refuses
+a request if `holds_back` says so. CloudFormation invokes a custom resource's function within `applied_to`.
 """
 
 import time
@@ -16,6 +19,7 @@ from localcloud.iam.principals import Principal
 DELAY_SECONDS: Final = 1.0
 #: A change that is older than this when the function is invoked has had its effect.
 RECENT_SECONDS: Final = 300.0
+#: STS's limit. A function's session has the function's name, cut to this length.
 MAX_SESSION_NAME_LENGTH: Final = 64
 #: Actions that give permissions to a role.
 GRANTING: Final = frozenset({"iam:CreateRole", "iam:PutRolePolicy", "iam:AttachRolePolicy"})
@@ -36,7 +40,7 @@ class RoleDelays:
         self._changed |= {need.resource: self._clock() for need in needs if need.action in GRANTING}
 
     def forget(self) -> None:
-        """Treat all earlier changes as effective."""
+        """Treat all earlier changes as effective, as after a restart of the cloud, which creates its roles again."""
         self._changed = {}
 
     @contextmanager

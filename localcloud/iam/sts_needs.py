@@ -1,4 +1,8 @@
-"""Derive the actions of STS requests. https://docs.aws.amazon.com/IAM/latest/UserGuide/id_session-tags.html"""
+"""Derive the permissions that a request to STS needs.
+
+A `Need` is an action on a resource, with the condition keys, in lower case, that a policy may test. AWS describes those
+for session tags in https://docs.aws.amazon.com/IAM/latest/UserGuide/id_session-tags.html
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -27,6 +31,7 @@ def sts_needs(operation: str, form: Mapping[str, Any]) -> list[Need]:
     if tags:
         context["aws:tagkeys"] = tuple(tags)
         context |= {f"aws:requesttag/{key.lower()}": value for key, value in tags.items()}
+    # Transitive tags are those that pass on to roles which the new session assumes.
     if transitive := listed(form, "TransitiveTagKeys"):
         context["sts:transitivetagkeys"] = tuple(transitive)
     needs = [Need("sts:AssumeRole", role, context)]

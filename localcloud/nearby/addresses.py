@@ -1,4 +1,7 @@
-"""Find this machine's address on its network, show it as a QR code, and create a certificate for it."""
+"""Find this machine's address on its network, show it as a QR code, and create a certificate for it.
+
+They are for serving the web app over HTTPS to a phone on the same network.
+"""
 
 import io
 import ipaddress
@@ -18,7 +21,7 @@ from localcloud.errors import NetworkMissing
 
 #: An address reserved for documentation (RFC 5737). Nothing is sent to it.
 ELSEWHERE: Final = ("203.0.113.1", 9)
-#: Listens on all addresses. It is not an address that clients can use.
+#: The wildcard address. It can be bound, but clients cannot use it, so `check_own` refuses it like a foreign one.
 ANY: Final = "0.0.0.0"  # noqa: S104 # nothing listens there
 #: Validity of the certificate. Phones reject certificates with a validity of years.
 DAYS: Final = 30
@@ -71,6 +74,7 @@ def check_own(host: str) -> None:
 def in_squares(address: str) -> str:
     """Return a QR code for a terminal, with two modules per character."""
     drawn = io.StringIO()
+    # The lowest level of error correction gives the smallest code. A *module* is one of its squares.
     segno.make(address, error="l").terminal(drawn, compact=True)
     return drawn.getvalue()
 
@@ -86,6 +90,7 @@ def make_certificate(host: str, folder: Path) -> Certificate:
         .issuer_name(name)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
+        # The certificate is also valid for a device whose clock is behind.
         .not_valid_before(now - timedelta(days=1))
         .not_valid_after(now + timedelta(days=DAYS))
         .add_extension(x509.SubjectAlternativeName([_named(host)]), critical=False)
@@ -104,6 +109,7 @@ def make_certificate(host: str, folder: Path) -> Certificate:
 
 
 def _named(host: str) -> x509.GeneralName:
+    """Return the host as an entry of a certificate, which has different types for IP addresses and for names."""
     try:
         return x509.IPAddress(ipaddress.ip_address(host))
     except ValueError:

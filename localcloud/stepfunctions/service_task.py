@@ -1,4 +1,9 @@
-"""Call services through their APIs: optimised integrations (`dynamodb:putItem`) and `aws-sdk:*`."""
+"""Call services through their APIs: optimised integrations (`dynamodb:putItem`) and `aws-sdk:*`.
+
+These are Step Functions' two ways for a Task state to call a service. They make the same request, but present results
+and errors differently, and this module imitates AWS in both. `services.py` has the tables of names. An error's name is
+what a state's `Retry` and `Catch` match, and its *cause* is the text that goes with it.
+"""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -16,9 +21,15 @@ from localcloud.stepfunctions.timestamps import show_timestamp
 
 
 def service_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
-    """Return the call of the state's resource with these parameters."""
+    """Return the call of the state's resource with these parameters.
+
+    Nothing is sent yet. The caller runs `perform`, and then converts its response with `answer`, or the service's error
+    with `refused`. `unreachable` is the error's name if the service does not answer.
+    """
     resource = step.state.resource
     role = step.run.row.role
+    # `around` is the execution's access to the rest of the cloud. `integrations` makes the request as the machine's
+    # role.
     integrations = step.run.around.integrations
     service = service_of(resource)
     arguments = parameters.value
@@ -36,15 +47,18 @@ def service_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
 
 
 def _plain(answer: dict[str, Any]) -> Any:
+    """Return the result of an AWS SDK integration."""
     return _with_times(answer, lambda time: show_timestamp(time.timestamp()))
 
 
 def _optimised(answer: dict[str, Any]) -> dict[str, Any]:
+    """Return the result of an optimised integration. Its HTTP metadata are made up, and not those of the response."""
     shown = _with_times(answer, lambda time: round(time.timestamp() * 1000))
     return with_metadata(shown, len(to_text(shown)), 200, {"Content-Type": "application/x-amz-json-1.0"})
 
 
 def _with_times(value: Any, show: Callable[[datetime], Any]) -> Any:
+    """Return a response in which each `datetime`, which JSON cannot hold, is replaced by the result of `show`."""
     if isinstance(value, dict):
         return {name: _with_times(member, show) for name, member in value.items()}
     if isinstance(value, list):
@@ -53,6 +67,7 @@ def _with_times(value: Any, show: Callable[[datetime], Any]) -> Any:
 
 
 def _refused(optimised: Optimised, error: ServiceError) -> StateFailed:
+    """Return the failure of an optimised integration, such as `SageMaker.ResourceInUseException`."""
     known = error_class(optimised.service, error.code)
     name = known or optimised.unmodelled
     if known is not None and optimised.suffix and not name.endswith(optimised.suffix):
@@ -61,6 +76,7 @@ def _refused(optimised: Optimised, error: ServiceError) -> StateFailed:
 
 
 def _sdk_refused(service: str, error: ServiceError) -> StateFailed:
+    """Return the failure of an AWS SDK integration. Its name always ends with `Exception`; its request id is new."""
     prefix = SERVICES[service].prefix
     # A code that the service's model lacks gets the service's general error, such as `S3.S3Exception`.
     name = error_class(service, error.code) or prefix

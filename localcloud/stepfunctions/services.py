@@ -1,4 +1,13 @@
-"""The services that tasks can call: names, actions, parameters and error names."""
+"""The services that a state machine's Task states can call: names, actions, parameters and error names.
+
+Step Functions has two ways to call a service. An *AWS SDK integration* (`aws-sdk:s3:getObject`) offers the service's
+API as it is. An *optimised integration* (`dynamodb:putItem`) has selected actions, and other names for errors. The
+tables imitate AWS's names, because state machines match errors by them.
+
+A *pattern* is the suffix of a resource that says when the state ends: "" with the response, `sync` and `sync:2` when
+the job or execution that it has started ends, and `waitForTaskToken` when its token comes back. `sync:2` returns an
+execution's output as JSON, and `sync` as text. A *model* is botocore's description of an API.
+"""
 
 from dataclasses import dataclass
 from typing import Any, Final
@@ -47,9 +56,9 @@ class Optimised:
     actions: dict[str, tuple[str, ...]]
     prefix: str
     shown: str
-    #: Error name for codes that the SDK has no class for.
+    #: The error's name if the service's model does not list its code.
     unmodelled: str
-    #: Suffix of error names, after the code.
+    #: Appended to the name of an error that the model lists, unless that already ends with it.
     suffix: str = ""
 
 
@@ -88,6 +97,7 @@ JOBS: Final = {
     ),
 }
 
+#: The optimised integrations, by the service's name in a resource's ARN.
 OPTIMISED: Final = {
     "dynamodb": Optimised(
         "dynamodb",
@@ -128,6 +138,7 @@ def model_of(service: str) -> Any:
 
 def service_of(resource: Resource) -> str:
     """Return the key of `SERVICES` for a resource."""
+    # `resource.service` is `aws-sdk:NAME`, or else a key of `OPTIMISED`.
     sdk, _, name = resource.service.partition(":")
     return name if sdk == "aws-sdk" else OPTIMISED[resource.service].service
 

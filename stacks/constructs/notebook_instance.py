@@ -1,6 +1,9 @@
 """A notebook instance of SageMaker with this project.
 
 It costs money while it exists, so it is only created if a setting asks for it.
+
+cdk-nag checks the templates against AWS's security rules. Each call of an `acknowledge` function accepts findings, such
+as a wildcard in a policy, and records the reason. It grants nothing.
 """
 
 from collections.abc import Sequence
@@ -48,11 +51,16 @@ ACCESS: Final = Access(
     models=Objects(reads=(PROGRAMS, MODELS, TASK_ARCHIVES), writes=(PROGRAMS, TASK_ARCHIVES)),
     runs=Objects(reads=(RUN_FILES, TRAINING_FILES)),
     state_table=(
+        # `Rows` grants DynamoDB's actions on partitions of the state table. These have the runs, the roll-outs to
+        # devices, and the sample of clients that poll the API.
         Rows(actions=("GetItem", "Query"), partitions=("RUNS", row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_POLLERS)),
+        # What monitoring has stored about drift, and the results of evaluations.
         Rows(actions=("Query",), partitions=(DRIFT, EVALUATIONS)),
+        # The receipts and refusals of a run's clients.
         Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
     ),
 )
+#: cdk-nag's rule -> why the instance breaks it: it is in no VPC, and has direct access to the internet.
 NO_VPC_REASONS: Final = {
     "AwsSolutions-SM1": (
         "a VPC would have to be the account's; the instance only accepts connections that SageMaker authenticates"
@@ -120,10 +128,11 @@ class NotebookInstance(Construct):
         self.name = instance.attr_notebook_instance_name
 
     def _create_role(self, storage: Storage, project: assets.Asset, machines: Sequence[sfn.StateMachine]) -> iam.Role:
-        """Create the instance's role, which allows exactly the calls that the notebooks' libraries make."""
+        """Create the instance's role, for the notebooks' calls, the download of the project, and the instance's log."""
         stack = Stack.of(self)
-        # Each is the service and the resource of an ARN, which is written once for IAM and once for cdk-nag.
-        # Without its suffix, this stack's name is the beginning of the names of all stacks of the deployment.
+        # Each is the service and the resource of an ARN, which is written once for IAM and once for cdk-nag. This
+        # stack's name ends with `EdgetrainCentral`. Without `Central`, it is the beginning of the names of all stacks
+        # of the deployment.
         stacks = ("cloudformation", f"stack/{stack.stack_name.removesuffix('Central')}*/*")
         logs = ("logs", f"log-group:{TRAINING_LOGS}*")
         own_logs = ("logs", f"log-group:{OWN_LOGS}*")
@@ -161,10 +170,12 @@ class NotebookInstance(Construct):
 
 
 def _format_arn(stack: Stack, service: str, resource: str) -> str:
+    """Return an ARN in the stack's account and region. `resource` is the whole last part, with its own separators."""
     return stack.format_arn(service=service, resource=resource, arn_format=ArnFormat.NO_RESOURCE_NAME)
 
 
 def _get_machine_name(machine: sfn.StateMachine) -> str:
+    """Return a token for the attribute `Name` of the machine's CloudFormation resource."""
     return cast("sfn.CfnStateMachine", machine.node.default_child).attr_name
 
 
@@ -175,5 +186,6 @@ def _format_machine_name_for_nag(machine: sfn.StateMachine, reader: Stack) -> st
         # A machine of the same stack is a `Fn::GetAtt`, which cdk-nag writes as `<LogicalId.Name>`. One of another
         # stack is imported, and cdk-nag writes the name of its export.
         return f"<{owner.resolve(_get_machine_name(machine))['Fn::GetAtt'][0]}.Name>"
+    # `export_value` returns the `Fn::ImportValue` of the export that the role's policy needs anyway.
     exported: str = owner.resolve(owner.export_value(_get_machine_name(machine)))["Fn::ImportValue"]
     return exported

@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
 
 
+# `edgetrain.cli.groups` rewrites this signature: `as_json` becomes `--json`, and `deployment` is the Python API for the
+# cloud that the common options choose. The parser `share_` accepts `0.2` and `20%`.
 def hold_out(
     *,
     task: TaskOption,
@@ -39,8 +41,10 @@ def hold_out(
         f"{document.tested_clients} of {document.clients} clients have their own test set: "
         f"{document.tested_examples:,} test examples, {document.examples:,} training examples"
     )
+    # This is the id of the data set that has these test sets.
     console.result(f"data set {document.dataset_id}")
     console.note(
         f"Next: `edgetrain federate --task {shlex.quote(document.task)} --evaluation-clients "
+        # The option is the number of clients that evaluate each round. Ten is only a suggestion.
         f"{min(10, document.tested_clients)}`"
     )

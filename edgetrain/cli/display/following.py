@@ -3,6 +3,12 @@
 `Run.follow` polls the deployment and yields *snapshots* (`RunProgress`). Each has all finished rounds, and what has
 arrived so far in the current one. This module decides what to print when. The text of a round is in `rounds.py`, and
 that of the run's result in `run_result.py`.
+
+An *execution* is one start of the state machine. A resumed run has several, and a `Run` stands for one of them. A
+*remark* or *cause* is a sentence about a round: why updates were refused, which devices were absent, or what is missing
+from its metrics.
+
+Commands import this module at their start. To keep that fast, Rich and the Python API are imported inside functions.
 """
 
 from collections.abc import Iterable
@@ -36,7 +42,7 @@ if TYPE_CHECKING:
 
 #: Terminal lines that are not available for finished rounds: headings, the current round, progress bar, prompt.
 LINES_BESIDE = 8
-#: The different reasons for refused updates and missing metrics that are shown without `--verbose`.
+#: How many different remarks `show_lines` prints without `--verbose`.
 MAX_CAUSES = 10
 
 
@@ -73,7 +79,7 @@ def follow_started(run: "Run", *, as_json: bool) -> None:
     failed = run.error()
     if as_json and document is not None:
         console.emit(document)
-        raise give_up(failed)  # raising `failed` itself would print a second JSON document
+        raise give_up(failed)  # prints the error as text; raising `failed` would print a second JSON document
     raise failed
 
 
@@ -108,6 +114,8 @@ def show_lines(snapshots: "Iterable[RunProgress]", where: "Console") -> "RunProg
     has_noted_wait = False
     for snapshot in snapshots:
         for round_ in snapshot.done[printed:]:
+            # Without `--verbose`, only a selection of a long run's rounds gets a line. Remarks are printed for any
+            # round.
             if shows_round(round_.round, snapshot.rounds):
                 where.print(line_of(round_, snapshot.rounds), soft_wrap=True)
             causes = (*group_by_cause(round_.refused), *absence_remarks([round_]), *metrics_remarks([round_]))
@@ -115,6 +123,7 @@ def show_lines(snapshots: "Iterable[RunProgress]", where: "Console") -> "RunProg
                 note = f"round {round_.round}: {cause}"
                 is_new = cause not in seen_causes
                 seen_causes.add(cause)
+                # A `Detail` is a note that only `--verbose` shows.
                 console.note(note if is_new and len(seen_causes) <= MAX_CAUSES else Detail(note))
         if not has_noted_wait and (wait := describe_long_wait(snapshot)):
             console.note(wait)
@@ -131,6 +140,8 @@ def describe_long_wait(snapshot: "RunProgress") -> str | None:
     from edgetrain.sdk.runs.following import LONG_WAIT_SECONDS
 
     live = snapshot.live
+    # `devices` is the number of devices or sites that a round asks for, and `seconds` is how long the current round has
+    # lasted. `awaited`, below, has the names of the devices that have not come.
     if live is None or not snapshot.devices or snapshot.seconds < LONG_WAIT_SECONDS:
         return None
     # The clients that Lambda functions train in this round, and the requested number of remote ones.
@@ -168,15 +179,22 @@ def render_progress(snapshot: "RunProgress", bar: "Progress", *, lines: int | No
 
     refused: list[Refused] = [refusal for round_ in snapshot.done for refusal in round_.refused]
     refused += snapshot.live.refused if snapshot.live else ()
+    # Refusals are shown for all rounds, but missing metrics and absent devices only for the latest finished one.
+    # `means_remarks` names the columns that are means over clients.
     remarks = (*means_remarks(snapshot.done), *group_by_cause(refused), *metrics_remarks(snapshot.done[-1:]))
     causes = [Text(str(cause), "dim") for cause in (*remarks, *absence_remarks(snapshot.done[-1:]))]
+    # The table already shows how many updates have arrived, so the sentence is added only if it names devices.
     if snapshot.awaited and (wait := describe_long_wait(snapshot)):
         causes.append(Text(wait, "dim"))
     return Group(rounds_table(snapshot, lines=lines), *causes, bar.get_renderable())
 
 
 def rounds_table(snapshot: "RunProgress", *, lines: int | None = None) -> "Table":
-    """Return a table of the finished rounds and, below them, the current one."""
+    """Return a table of the finished rounds and, below them, the current one.
+
+    Without `--verbose`, it has only a selection of a long run's rounds, which always includes the latest finished one.
+    `lines` limits them to that many of the newest.
+    """
     from rich import box
     from rich.table import Table
 
@@ -199,6 +217,7 @@ def rounds_table(snapshot: "RunProgress", *, lines: int | None = None) -> "Table
         # The current round has no loss and no score yet. The last column has its seconds.
         without_scores = [""] * (len(columns) - len(counts) - 1)
         table.add_row(*counts, *without_scores, f"{snapshot.seconds:.0f}", style="dim")
+    # This keeps a narrow terminal from folding the numbers.
     return console.fit_numbers(table)
 
 
@@ -217,7 +236,11 @@ def _require_snapshot(last: "RunProgress | None") -> "RunProgress":
 
 
 def _read_document(run: "Run", *, succeeded: bool) -> "RunDocument | None":
-    """Return the run's document, or None if the execution was rejected and never took part in the run."""
+    """Return the run's document, or None if the execution was rejected and never took part in the run.
+
+    StartRun may reject an execution before the run exists. Or the run's id may belong to another execution, whose
+    document must not be shown as the result of this one.
+    """
     try:
         document = run.read()
     except RunNotFound:

@@ -7,13 +7,15 @@ from edgetrain.cli import console
 if TYPE_CHECKING:
     from edgetrain.sdk.models.documents import Int8Document
 
+#: The metrics' keys -> their headings. Both are average precisions from 0 to 1: at an overlap of 50 %, and COCO's mean.
 NAMES: Final = {"ap50": "AP50", "ap": "AP"}
-#: The loss, in points, that is usual at most.
+#: The largest loss that is usual, in percentage points.
 USUAL_LOSS: Final = 2
 
 
 def show(result: "Int8Document") -> None:
     """Print both models' scores, and a warning if int8 has lost more than usual."""
+    # There were only images for calibrating the conversion, and no others with boxes on which to test it.
     if not result.test_pictures:
         console.note(
             "Its AP was not measured, because no other images have boxes: give --pictures a folder in COCO, "

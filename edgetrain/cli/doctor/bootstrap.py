@@ -5,6 +5,8 @@ matter, so this check does the same.
 
 `edgetrain deploy` bootstraps an empty account by itself. It must not overwrite what an organisation has set up in its
 own way, so most of this module tells these two cases apart.
+
+Each `Finding` is a line of `edgetrain doctor`: a *topic*, what was found, and for a failure or a warning what to do.
 """
 
 import json
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
 #: `edgetrain deploy` answers a failure of this topic with `cdk bootstrap`.
 #: So only an account without any bootstrap fails with it.
 TOPIC: Final = "bootstrap"
+#: The topic of all other failures, which `edgetrain deploy` leaves to the user.
 OWN_TOPIC: Final = "own bootstrap"
 BOUNDARY_TOPIC: Final = "permissions boundary"
 QUALIFIER_KEY: Final = "@aws-cdk/core:bootstrapQualifier"
@@ -85,6 +88,7 @@ def read_expected(qualifier: str | None) -> Expected:
 
     Raises `UsageError` or `SynthesisFailed`.
     """
+    # Only the settings are needed, and nothing is run. Naming the app keeps a cdk.json without one from being an error.
     project = read_project(application_dir(), app="app.py")
     boundary = project.context.get(BOUNDARY_KEY)
     boundary_policy = None
@@ -140,7 +144,7 @@ def _list_bootstrap_stacks(connection: "Connection", name: str) -> list[str]:
             return False
         if any(output["OutputKey"] == "BootstrapVersion" for output in stack.get("Outputs", ())):
             return True
-        # The embedded cloud makes a part of that stack, for `cdk bootstrap` to complete.
+        # The embedded cloud creates an incomplete stack of this name by itself, which `cdk bootstrap` may overwrite.
         return stack["StackName"] == name and not connection.is_local
 
     pages = connection.client("cloudformation").get_paginator("describe_stacks").paginate()
@@ -155,6 +159,7 @@ def _check_boundary(connection: "Connection", expected: Expected) -> Iterator[Fi
     if expected.boundary is not None:
         yield ok(BOUNDARY_TOPIC, f"{expected.boundary} limits the application's roles")
         return
+    # The CDK's name for the role with which CloudFormation creates the application's resources.
     name = f"cdk-{expected.qualifier}-cfn-exec-role-{connection.account}-{connection.resolve().region}"
     try:
         role = connection.client("iam").get_role(RoleName=name)["Role"]

@@ -1,4 +1,10 @@
-"""Read which version a device runs. Nothing is changed or locked, so another process may run the device meanwhile."""
+"""Read which version a device runs. Nothing is changed or locked, so another process may run the device meanwhile.
+
+A device's folder has an `IDENTITY_FILE`, and a *task's folder* (`own`) for each task below `tasks/`. A *release* is the
+folder of one downloaded version, `versions/NAME` in the task's folder. The state file names the release that runs, and
+a *fallback* that replaces it if it fails. The classes used here take a `Disk` for their writes, which the calls of this
+module do not make.
+"""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -15,7 +21,10 @@ from edgetrain.models.inference.predictor import Predictor
 
 
 def find_task_folder(path: Path) -> Path:
-    """Return the folder of a device's task: `path` itself, or the only task with a version of the device in `path`.
+    """Return the folder of a device's task.
+
+    If `path` is a device's folder, that is the folder of its only task that runs a version. Any other `path` is taken
+    to be a task's folder already.
 
     Raises:
         UsageError: the device runs no task, or several.
@@ -49,7 +58,12 @@ def find_installed(own: Path) -> tuple[Path, Manifest] | None:
 
 
 def find_personal_predictor(installed: Path, say: Callable[[str], None]) -> Predictor | None:
-    """Return the personal model of the version in a folder from `find_installed`, if the device answers with one."""
+    """Return the personal model of the version in a folder from `find_installed`, if the device answers with one.
+
+    A personal model is one that the device has adapted to its own examples. The device answers with one if the task was
+    last started with personal models (`is_in_use`). `say` gets a note if the model is damaged; the result is then None.
+    """
+    # `installed` is `versions/NAME` in the task's folder.
     store = PersonalStore(installed.parent.parent, Disk(), say)
     return store.find_predictor(installed.name) if store.is_in_use else None
 

@@ -3,6 +3,9 @@
 Records are numbered and written once. Each has the hash of the one before it, so a change or a gap shows. Each also has
 the totals of what was spent. If two processes charge at the same time, only one can write the next number: the other
 reads the new totals, and checks the budget again.
+
+The totals (`Spent`) count the day's pieces of work and the privacy cost of all that has left so far. To *charge* is to
+add a new piece of work to them, which the owner's limits may refuse.
 """
 
 import hashlib
@@ -27,6 +30,7 @@ class AuditLog:
 
     def today(self) -> str:
         """Return the date in UTC."""
+        # These are the characters of YYYY-MM-DD.
         return self._now()[:10]
 
     def spent(self) -> Spent:
@@ -42,6 +46,8 @@ class AuditLog:
         `charge` gets the totals before the record, and returns those after it or raises `WorkRefused`. It may be called
         more than once: to save a request, the remembered record is first assumed to be the newest.
         """
+        # `is_current` means that `_newest` has been read during this call, and is not only remembered from an earlier
+        # one.
         is_current = self._newest is None
         if is_current:
             self.spent()  # called to load `_newest`
@@ -86,6 +92,9 @@ class AuditLog:
             newest += 1
         if newest == number:
             return []
+        # These keys are looked up lazily, from the newest down, until `takewhile` stops. That is one record further
+        # than the result, so the oldest returned record's link is checked too. A missing record is skipped, and so
+        # breaks the chain.
         keys = filter(self._store.find, map(layout.record, range(newest, 0, -1)))
         return [*takewhile(lambda record: record.number > number, self._follow_chain(keys))][::-1]
 
@@ -96,6 +105,7 @@ class AuditLog:
             if later is not None and (later.previous, later.number) != (digest, record.number + 1):
                 raise _make_chain_error(later)
             yield (later := record)
+        # The oldest record that exists names a predecessor, so the beginning of the log was deleted.
         if later is not None and later.previous is not None:
             raise _make_chain_error(later)
 
@@ -104,7 +114,8 @@ class AuditLog:
         for key in self._store.keys(layout.AUDIT) if keys is None else keys:
             if key.endswith(".json"):  # in a folder, a record has another name until it is complete
                 record, digest = read_digested(self._store, key, AuditRecord)
-                # The checksum protects the totals of the newest record, which has no successor with its hash.
+                # The checksum protects the totals of the newest record, which has no successor with its hash. A record
+                # may have none, as when no privacy cost has been charged yet.
                 if record.checksum not in (None, record.spent.checksum):
                     raise DataInvalid(f"record {record.number} of the audit log was changed: restore {key}")
                 yield record, digest

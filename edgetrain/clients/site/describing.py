@@ -4,7 +4,12 @@
 that the operator asks about. Both answer only from groups of at least `min_group` rows (`groups.py`), and withhold
 columns that may identify people (`identifiers.py`).
 
-The messages of errors may quote the data, so they are only for the owner.
+The *owner* runs the site, and `options` are the settings for its data in the owner's policy. The *operator* runs the
+federation, and must not see single rows. A *gap* is a cell without a value, and a *place* is a column's position.
+`plain` returns a name or word in the form in which they are compared.
+
+The messages of errors may quote the data, so they are only for the owner. `for_the_owner` makes them name options as a
+policy spells them, and turns a `UsageError` into `DataFileInvalid`.
 """
 
 from collections import Counter
@@ -83,6 +88,7 @@ def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[s
             descriptions = tuple(column.column for column in described)
             return SiteColumns(columns=descriptions, min_group=min_group, has_header=tables[0].has_header)
         except ValidationError as error:
+            # The contracts limit the number of columns, and the size of their names and words.
             raise DataFileInvalid(TOO_LARGE) from error
 
 
@@ -92,7 +98,8 @@ def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group
     Raises:
         DataFileInvalid: see `columns_of`.
         WorkRefused: the site has fewer than `min_group` rows.
-            Zeros would count as a site, and leave a masked sum to the others.
+            It does not answer with zeros, because it would then count among the sites that hide each other in a masked
+            sum, without hiding any.
     """
     with for_the_owner(format_as_setting):
         tables, columns = _read(folder, options)
@@ -105,6 +112,7 @@ def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group
             if plain(name) in asked
         }
     # A column that this site lacks gives zeros, so that the tallies of all sites have the same layout.
+    # `Groups(0, 0)` has no values and no gaps.
     parts = (_counted(column, groups.get(plain(column.name), Groups(0, 0))) for column in question.columns)
     return np.array([rows, *(number for part in parts for number in part)], np.int64)
 
@@ -121,8 +129,10 @@ def _counted(asked: ColumnQuestion, groups: Groups) -> list[int]:
     _, digits, _, bins = asked.sizes
     sums = [0] * digits
     if digits and len(numbers):
+        # The exact sums are too large for one integer, so each is split into digits that can be added over sites.
         sums = encode_digits([compute_sum(numbers), compute_sum_of_products(numbers, numbers)]).tolist()
-    # All rows of a group fall into the bin of the group's mean.
+    # All rows of a group fall into the bin of the group's mean. The arguments of `bincount` are each group's bin, its
+    # number of rows as the weight, and the least number of bins.
     counts = np.bincount(np.searchsorted(asked.edges, groups.means, side="right"), groups.sizes, bins)[:bins]
     return [
         groups.values,
@@ -138,6 +148,7 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
     """Return the tables, and the named columns of the first one that the owner does not ignore."""
     if options.format not in (None, "csv"):
         raise DataFileInvalid(f"format is {options.format}: only tables can be described")
+    # All tables below the folder belong to one client, whose name does not matter here.
     files = open_tables(folder, options, "site")
     # `USUAL` are the usual names of a label column, such as "label" and "target".
     reading = replace(files.options.reading, names=() if options.label_column else USUAL)
@@ -149,7 +160,8 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
     first = tables[0]
     ignored = files.places(tables[0])[1]  # the positions of the ignored columns, including that of persons
     has_numbers = any(not first.numbers(place).words.any() for place in range(len(first.names)))
-    # A header is trusted without the owner's word only if it has no number, and stands above a column without words.
+    # Names leave the site, so a first row of data must not be taken for them. Unless the owner has set `header`, it is
+    # trusted only if it has no number, and stands above at least one column without words (`has_numbers`).
     if first.has_header and options.header is None and (any(map(is_number, first.names)) or not has_numbers):
         raise DataFileInvalid(
             f"{first.where}: the first row may be an example, and the names of the columns leave the site: expected "
@@ -223,6 +235,7 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
         seconds = seconds[~np.isnan(seconds)]
         # Dates are described in calendar years with a fraction. `seconds` count from `START`.
         groups = groups_of_numbers(START.year + seconds / YEAR, survey.gaps, min_group)
+        # If an import would learn no part of the date, a column in `describe_anyway` offers all parts in `SPANS`.
         parts = _parts_of_dates(seconds, groups, min_group) or (tuple(SPANS) if is_listed else ())
         # `TREND` is the year. As in an import, it is left out if it only rises from row to row.
         parts = tuple(part for part in parts if part != TREND or is_listed or not survey.drops_year)
@@ -255,7 +268,11 @@ def _parts_of_dates(seconds: Numbers, years: Groups, min_group: int) -> tuple[st
 
 
 def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Described:
-    """Describe a numeric column: as codes if it has only a few different whole numbers, and otherwise as numbers."""
+    """Describe a numeric column: as codes if it has only a few different whole numbers, and otherwise as numbers.
+
+    *Codes* may stand for categories, so they are also counted like words. `found` is the encoding that an import would
+    choose, and `values` are the column's numbers without gaps.
+    """
     groups = groups_of_numbers(values, gaps, min_group)
     if (np.abs(groups.means) >= MAX_MAGNITUDE).any():
         raise DataFileInvalid(
@@ -270,6 +287,8 @@ def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Descr
             groups,
         )
     words = {
+        # A code is named only if enough rows really have it. Its count is that of its group, which others may have
+        # joined.
         spell_number(float(code)): int(groups.sizes[groups.means == code].sum())
         for code in groups.different
         if (values == code).sum() >= min_group

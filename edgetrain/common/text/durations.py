@@ -18,6 +18,7 @@ SECONDS: Final[Mapping[TimeUnit, float]] = {
     "h": 3600,
     "d": 86_400,
 }
+#: Each unit -> a regular expression for the ways to write it, in lower case.
 SPELLINGS: Final[Mapping[TimeUnit, str]] = {
     "ms": "ms(ecs?)?|millis(econds?)?",
     "us": "[uμ]s(ecs?)?|micros(econds?)?",
@@ -35,7 +36,7 @@ MONTH: Final = YEAR // 12
 WEEKS: Final = re.compile("w|wks?|weeks?")
 #: The spellings of periods that have no fixed length -> their months.
 PERIODS: Final = {"mos?|months?": 1, "q|quarters?": 3, "y|yrs?|years?": 12}
-#: A description has fractions of minutes, hours or days only from this number on.
+#: `describe_duration` uses a unit for a number with a fraction only from this number on: `20.5 min`, but `90 s`.
 MIN_FRACTIONAL: Final = 20
 #: A number and a word. A comma before three digits may separate thousands, so it is not read.
 QUANTITY: Final = re.compile(r"(\d{1,12}(?:\.\d*|,\d\d?)?|\.\d+) ?([a-zμ]*)")
@@ -43,6 +44,7 @@ QUANTITY: Final = re.compile(r"(\d{1,12}(?:\.\d*|,\d\d?)?|\.\d+) ?([a-zμ]*)")
 
 def split_quantity(given: object) -> tuple[float, str]:
     """Return the number and the unit of a text such as `2.5 kHz`, or (0, "") if it is no such text."""
+    # `plain` converts to lower case, and removes extra spaces. So the unit is returned in lower case.
     match = QUANTITY.fullmatch(plain(str(given)))
     return (float(match[1].replace(",", ".")), match[2]) if match else (0, "")
 
@@ -50,6 +52,7 @@ def split_quantity(given: object) -> tuple[float, str]:
 def find_seconds(given: object) -> float | None:
     """Return the seconds of a number with a unit of time, or None."""
     number, word = split_quantity(given)
+    # In a duration, `m` means minutes, and not months.
     word = "min" if word == "m" else word
     if WEEKS.fullmatch(word):
         return number * WEEK
@@ -89,6 +92,7 @@ def describe_duration(seconds: float, space: str = " ") -> str:
     units: tuple[TimeUnit, ...] = ("d", "h", "min")
     for unit in units:
         number = round(seconds / SECONDS[unit], 6)
+        # Up to and including one minute, a duration is given in seconds.
         if seconds > SECONDS["min"] and (number.is_integer() or number >= MIN_FRACTIONAL):
             return f"{number:g}{space}{unit}"
     return f"{seconds:g}{space}s"

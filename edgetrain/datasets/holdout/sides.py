@@ -4,6 +4,11 @@ An example's side is training or test. Its key is a hash of its content, which i
 number from 0 to 1 that follows from the content and the seed. An example of an earlier import keeps the side that it
 had there. A new one is a test example if its draw is below the test share. The rest of `Sides.choose` handles data that
 are so small that one side would stay empty.
+
+A *hold-out* has the settings of the test set: its `share`, its `seed`, and `last` to test each client's last examples.
+Its method `rows` chooses by position. With `is_apart`, no client's sides may depend on another client's examples, as
+differential privacy for whole clients requires. A *source* is the data that an import reads. Earlier sides are numbers,
+in the order training, validation, `TEST`, `UNKNOWN`. All masks, keys and draws have one item for each example.
 """
 
 from typing import Final
@@ -81,15 +86,18 @@ class Sides:
         # copy. Such rows are numbered, each with its own key, and `rows.repeats` counts the equal ones before it.
         rows = self._identifier.identify(x, y, total)
         first = rows if first_x is None else self._first_identifier.identify(first_x, y, total)
-        # Clients that Edgetrain has made up share one memory, because rows move between them.
+        # With an `owner`, only that client's earlier examples are looked up. Clients that Edgetrain has made up get
+        # none, because rows move between them from import to import.
         owner = client if hold_out.is_apart and self.pooled is None else None
         earlier = self.known.find(rows.keys, owner=owner)["side"]
         if len(self.known):
             # Rows that are not known by their keys are looked up again by their inputs, as earlier columns encoded
-            # them.
+            # them. Numbered rows that repeat an equal one are left out of this.
             missed = np.flatnonzero((earlier == UNKNOWN) & (rows.repeats == 0))
             inputs = np.array([self._recoded.get(key, key) for key in rows.inputs[missed].tolist()], np.uint64)
-            if first_x is not None:  # rows that were equal then had a key each
+            # If that encoding is the first version's, the row's key of that version is used. It differs from the hash
+            # of the inputs if the row was numbered then.
+            if first_x is not None:
                 inputs = np.where(inputs == first.inputs[missed], first.keys[missed], inputs)
             earlier[missed] = self.known.find(inputs, owner=owner)["side"]
         if first_x is None:
@@ -110,15 +118,18 @@ class Sides:
             earlier: each example's side in earlier imports, or `UNKNOWN`.
         """
         self._keys.append(keys)
+        # The last examples are chosen by position, and in the other two cases there is nothing to choose.
         if hold_out.last or not hold_out.share or not len(keys):
             return hold_out.rows(client, len(keys))
         total = self._estimate_total(hold_out, len(keys))
         # An example is free if neither an earlier import nor another client has decided its side. `earlier < TEST`
         # below means training or validation, and `earlier >= TEST` test or unknown.
         is_free = earlier == UNKNOWN
+        # Small data may get a larger share than `hold_out.share`.
         share = hold_out.choose_share(total)
         tested = np.where(is_free, draws < share, earlier == TEST)
-        if tested.all():  # the whole client was a test client
+        # An earlier import may have tested on this whole client. Now it has to train, so the draws divide it.
+        if tested.all():
             tested = draws < share
         if not is_free.all():
             # Copies follow a known example. If the known ones disagree, training and validation win over the test.
@@ -132,15 +143,19 @@ class Sides:
         distinct_keys = 1 + np.count_nonzero(np.diff(np.sort(keys)))
         # This is the expected size of the whole test set without copies, estimated from this client's share of them.
         is_tiny = share * total * distinct_keys / len(keys) < MIN_EXPECTED
-        if is_tiny and distinct_keys == 1:  # nothing else can be tested on, and the import counts these copies
+        # All examples are copies of one, so keeping them together would leave a side empty. They are divided by
+        # position, and the import counts the copies.
+        if is_tiny and distinct_keys == 1:
             return hold_out.rows(client, len(keys))
-        # Neither side may stay empty: the lowest draw becomes a test example, or the highest a training example.
+        # Neither side may stay empty: the lowest draw becomes a test example, or the highest a training example. The
+        # first is only for tiny data, and only if no example of this client had a side before.
         if is_tiny and not tested.any() and is_free.any() and (earlier == UNKNOWN).all():
             tested = draws == draws[is_free].min()
         if tested.all():
             tested = draws < draws.max()
         if not hold_out.is_apart:
-            # Every client would give a high draw to training, so those keys need not be remembered.
+            # No client's share exceeds this maximum. So every client would give a higher draw to training, and those
+            # keys need not be remembered.
             is_disputable = tested | (draws < max(share, MAX_OF_A_CLIENT)) | is_tiny
             self._decided.update(zip(keys[is_disputable].tolist(), tested[is_disputable].tolist(), strict=True))
         return tested
@@ -148,7 +163,7 @@ class Sides:
     def describe_copies(self, recurring: Keys | None = None) -> list[str]:
         """Return a note about the copies among all examples so far, if there are any.
 
-        `recurring` inputs are no copies.
+        `recurring` has the hashes of inputs that a table has at different times. Those are new readings, and no copies.
         """
         keys = np.sort(np.concatenate([np.empty(0, np.uint64), *self._keys]))
         if recurring is not None:

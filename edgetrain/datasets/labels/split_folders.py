@@ -1,5 +1,7 @@
 """Distinguish the folders of a data set's own splits from those of its classes and clients.
 
+A *split* is a part for training, validation or testing into which the data set's author has already divided it.
+
 Splits may be at the top, as in `train/cats/1.jpg`, or below the clients, as in `anna/train/cats/1.jpg`. `find_splits`
 removes them from each file's folders, so that the other modules here see only `CLASS` or `CLIENT/CLASS`.
 `datasets/splits.py` has the rules for their names.
@@ -29,9 +31,11 @@ def find_splits(folder: Path, paths: Sequence[Path], remarks: Remarks) -> list[F
     places = {path: path.relative_to(folder).parts[:-1] for path in paths}
     splits = _recognise_splits(folder, {*places.values()}, remarks)
     for place, known in sorted(splits.items()):
+        # A name such as `seg_test` gets a note, and an obvious one such as `test` does not.
         if place[-1].lower() not in SPLIT_NAMES:
             remarks.name("Folders that are splits", f"{place[-1]} ({known})")
-    # Unpacking an archive often repeats its name: test_set/test_set/cats.
+    # Unpacking an archive often repeats its name: test_set/test_set/cats. These are the top folders in which every file
+    # is below such a repetition and a further folder.
     repeated = {place[:1] for place in places.values()} - {
         place[:1] for place in places.values() if len(place) <= SPLIT_DEPTH or place[0] != place[1]
     }
@@ -62,6 +66,8 @@ def _recognise_splits(folder: Path, places: set[Place], remarks: Remarks) -> dic
     for depth in range(SPLIT_DEPTH):
         groups = {parent: names for parent, names in sorted(inside.items()) if len(parent) == depth}
         like_splits = {
+            # A folder that is not in `places` has no files of its own. If none has, looser names such as `train_day`
+            # count.
             parent: splits_among_classes(names, have_subfolders=all((*parent, name) not in places for name in names))
             for parent, names in groups.items()
         }
@@ -78,7 +84,11 @@ def _recognise_splits(folder: Path, places: set[Place], remarks: Remarks) -> dic
                 )
             for name in named:
                 remarks.name("Not splits, because the folders next to them are not", "/".join((*parent, name)))
-        # An only folder is a class if others have it among their classes, or if it has files where classes are.
+        # What remains are parents whose subfolders are all named like splits. Such a name is still a class if another
+        # parent has it next to ordinary folders (`classes`). Otherwise it is a split in three cases:
+        # - Some parent has several such folders (`has_several`).
+        # - The folder has no files of its own, so the classes are below it.
+        # - It is below a client, and no client has other folders, as in `anna/train/1.jpg`.
         classes = {plain(name) for names in not_all_splits.values() for name in names}
         has_several = any(len(names) > 1 for parent, names in groups.items() if parent not in not_all_splits)
         splits = {

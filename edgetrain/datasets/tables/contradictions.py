@@ -3,6 +3,12 @@
 Options such as `--keep-column` shape a task when it is generated. For a task that exists, they would have no effect, or
 would make the import read a table differently from predictions. The messages advise generating the task again, except
 to an `owner` (a site or a device), which cannot change it.
+
+A *generated* task is one whose file Edgetrain has written from data or from public bounds; it has a `task_origin`. A
+`Form` is what a task expects of a table: `learned` names the columns with the labels, and `columns` is the encoding of
+the inputs, or None if the task does not describe them. `plain` returns a name in the form in which names are compared,
+which ignores letter case and extra spaces. `option` spells an option as the user has to write it, on the command line
+or in a site's policy.
 """
 
 import shlex
@@ -20,18 +26,25 @@ from edgetrain.tasks.base import Task, advise_generating, columns_of, refuse_opt
 
 
 def check_columns(task: Task, form: Form, options: TableOptions) -> None:
-    """Refuse a column with two roles, and a kept one that the task does not take."""
+    """Refuse a column with two roles, and a kept one that the task does not take.
+
+    The roles are input, label, client, person and ignored. `options.kept` has the columns of `--keep-column`, which are
+    to be inputs although an import would leave them out, and `options.texts` those of `--text-column`.
+    """
     inputs = {plain(column.name): column for column in form.columns.columns} if form.columns else {}
     advice = f". {advise_generating(task)}" if options.owner is None else ""
-    # A table may have both `y` and `Y`, and then the task spells them as it does.
+    # These are the label columns that are also inputs. The first list compares exact spellings, because a table may
+    # have an input `Y` and a label `y`.
     input_labels = [name for name in form.learned if form.columns and name in form.columns.names]
     input_labels += [
-        # In another spelling, an input counts only if the user has named it as the label, and it is not the task's own.
+        # A different spelling counts only if the user has given it as `--label-column`, and it differs from the name of
+        # the task's own label column.
         name
         for name in form.learned
         if plain(name) in inputs and name == options.label_column != _name_label(task)
     ]
-    # A task that reconstructs all of its inputs has them as labels on purpose.
+    # A task that reconstructs all of its inputs has them as labels on purpose. With a single input, that is treated as
+    # a mistake.
     is_autoencoder = form.kind == "regression" and len({*input_labels}) == len(inputs) > 1
     if input_labels and not is_autoencoder:
         raise UsageError(
@@ -57,7 +70,8 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
             raise UsageError(
                 f"--keep-column {shlex.quote(name)} names the label, which is never an input: expected another column"
             )
-        # For a date, `--keep-column` keeps the year, which is its part `TREND`.
+        # For a date, `--keep-column` keeps the year, which is its part `TREND`. Without `inputs`, the task does not
+        # describe its columns, so there is nothing to contradict.
         if inputs and (column is None or (isinstance(column, Date) and TREND not in column.parts)):
             what = "the column to those" if column is None else "the year to its parts in the file"
             raise _refuse_new_column(
@@ -71,7 +85,11 @@ def _refuse_new_column(task: Task, options: TableOptions, reason: str) -> UsageE
 
 
 def check_label_column(task: Task, table: Table, name: str) -> None:
-    """Refuse another label column in a table that has the one for which the task was generated."""
+    """Refuse another label column in a table that has the one for which the task was generated.
+
+    `name` is the value of `--label-column`. It is accepted if the table lacks the task's label column, or if both names
+    lead to the same column. Only a generated task with an encoding of its columns is checked.
+    """
     predicted = _name_label(task)
     if task.task_origin is not None and columns_of(task) and table.find(predicted) not in (None, table.find(name)):
         raise UsageError(
@@ -82,10 +100,11 @@ def check_label_column(task: Task, table: Table, name: str) -> None:
 def compare_notation(task: Task, reading: Reading) -> list[str]:
     """Return a warning for each option by which an import reads cells differently from predictions.
 
+    A *notation* is how cells are written: the order of day and month, the decimal mark, and the texts for gaps.
     Predictions follow the notation that is stored in the task, and not the options of an import.
 
     Raises:
-        UsageError: a text for gaps was a value when the task was generated, or may have been.
+        UsageError: `--missing` names a text that the task would read as a value: a number, a label or a category.
     """
     if (encoding := columns_of(task)) is None:
         return []
@@ -116,4 +135,5 @@ def compare_notation(task: Task, reading: Reading) -> list[str]:
 
 
 def _name_label(task: Task) -> str:
+    """Return the name of the task's label column. Except in a classification, the first label names its own column."""
     return task.label_column if task.kind == "classification" else task.labels[0]

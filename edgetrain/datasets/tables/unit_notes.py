@@ -2,6 +2,11 @@
 
 The clients are sorted by the logarithms of their medians. The largest step between two neighbours divides them into two
 groups. It suggests another unit if it is much larger than the differences within the groups, or if it fits °C and °F.
+
+`ClientNumbers` summarises one column. By client, it has the `quartiles` (lower, median, upper), the `ranges` (lowest,
+highest), and `log_quartiles`, which are of the natural logarithms of the absolute values, without zeros. Another unit
+shifts those. `continuous_clients` counts the clients at which the column looks like a *measurement*, and not like a
+flag, a count or a constant. The thresholds were chosen on public tables with real clients.
 """
 
 import math
@@ -25,11 +30,12 @@ MIN_Z_SCORE: Final = 3.0
 #: A few clients do not show that deviation, so its estimate has a prior:
 #: this share of a client's own interquartile range.
 PRIOR_SHARE_OF_SPREAD: Final = 0.7
-#: The smallest prior if the clients are known to differ, or if the column is no measurement. It is a factor of three.
+#: The smallest prior if the clients are known to differ, or if the column is no measurement. As a logarithm, it stands
+#: for a factor of three.
 MIN_WIDE_PRIOR: Final = 1.1
-#: How far the groups' quartiles may differ after a conversion from Fahrenheit.
+#: By how many °C the groups' quartiles may differ after a conversion from Fahrenheit.
 MAX_CELSIUS_DIFFERENCE: Final = 5
-#: A column has a usual sign if it keeps one at this share of the clients.
+#: Signs are compared only if at least this share of the clients has a clear one.
 MIN_SIGNED_SHARE: Final = 0.75
 
 
@@ -47,8 +53,8 @@ def describe_other_unit(
 ) -> str | None:
     """Return a sentence if a column seems to have two units.
 
-    `clients_differ` says that the clients lie apart in many other columns, too.
-    A step that sets apart only `unusual_clients` has to be two orders of magnitude.
+    `clients_differ` says that the clients are far apart in many other columns, too. `unusual_clients` are the most
+    extreme ones in many other columns. A step that sets apart only those has to be nearly two orders of magnitude.
     """
     step = _find_largest_step(numbers)
     if step is None:
@@ -67,7 +73,10 @@ def describe_other_unit(
 
 
 def describe_other_sign(column: str, numbers: ClientNumbers) -> str | None:
-    """Return a sentence if a column is clearly positive at some clients, and clearly negative at most others."""
+    """Return a sentence if a column has a clear sign at most clients, but not the same one at all of them.
+
+    A client's sign is clear if its median is further from 0 than its interquartile range is wide.
+    """
     positive: list[str] = []
     negative: list[str] = []
     for client, quartiles in sorted(numbers.quartiles.items()):
@@ -121,6 +130,10 @@ def _fits_fahrenheit(numbers: ClientNumbers, step: _Step) -> bool:
 
 
 def _describe_step(column: str, numbers: ClientNumbers, step: _Step) -> str:
+    """Return the note for a step.
+
+    A small step may be no difference of scale, as between °C and °F. If the groups do not overlap, the note says that.
+    """
     highest_below = max(numbers.ranges[client][1] for client in step.below)
     lowest_above = min(numbers.ranges[client][0] for client in step.above)
     finding = f"The scale of {column} differs between clients"
@@ -132,5 +145,6 @@ def _describe_step(column: str, numbers: ClientNumbers, step: _Step) -> str:
 
 def _describe_level(numbers: ClientNumbers, clients: Sequence[str]) -> str:
     level = math.exp(median(numbers.log_quartiles[client].median for client in clients))
+    # Rounding to three digits and printing with up to twelve gives `12,300`, and not `1.23e+04`.
     rounded = float(f"{level:.3g}")
     return f"{rounded:,.12g} at {listed(sorted(clients))}"

@@ -6,6 +6,14 @@ its memory and time limit. The key patterns are explained in `edgetrain.common.k
 
 The construct `Rounds` creates the functions from that table, and passes them to `training_workflow`, which defines
 their order. Both `stacks/federated.py` and the public construct `FederatedTraining` use it.
+
+A `StateSpec` is one entry of the table. `runs_models` adds the layers for inference and images, and `counts_privacy`
+that for privacy accounting. `writes_model_files` makes /tmp as large as the memory, and `reads_quota` allows reading
+the account's quota of concurrent executions.
+
+Its `Access` has `Objects` for each bucket (`data`, `runs`, `models`), and `Rows` for the state table. In `Objects`, the
+fields that end in `_versions` apply to particular S3 versions, and `writes_parts` allows multipart uploads. What a
+function writes once it must also be able to read, because a repeated step reads the result of its first attempt.
 """
 
 from dataclasses import replace
@@ -88,8 +96,9 @@ DEFAULT_MEMORY: Final = FunctionMemory()
 #: One client's examples and stored state. IAM fills in the client and the run from a session's tags (client_role.py).
 OWN_EXAMPLES: Final = f"datasets/*/clients/{CLIENT}.safetensors"
 OWN_STATE: Final = keys.client_states(CLIENT, RUN_OF_SESSION) + "*"
-# `Rows` grants actions on the state table's rows with the given partition keys. `RUNS` has the records of runs, and
-# `PRIVACY` the privacy budgets.
+# `Rows` grants actions on the state table's rows with the given partition keys. The partition "RUNS" has a row for each
+# run, and "PRIVACY" the privacy budgets. The imported `PRIVACY` is something else: the pattern of a round's
+# `privacy.json`.
 RUN_ROWS: Final = Rows(actions=("GetItem", "PutItem"), partitions=("RUNS",))
 BUDGETS: Final = "PRIVACY"
 READS_BUDGETS: Final = Rows(actions=("GetItem",), partitions=(BUDGETS,))
@@ -101,13 +110,16 @@ SIGNALS_EVALUATIONS: Final = (
     Rows(actions=("GetItem", "PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_ATTENTION,)),
     READS_ROLLOUTS,
 )
+#: The sample of the clients that poll the API, from which the size of the fleet is estimated.
 READS_POLLERS: Final = Rows(actions=("Query",), partitions=(row_keys.DYNAMO_POLLERS,))
+#: The work that sites have been given.
 READS_SITE_WORK: Final = Rows(actions=("BatchGetItem",), partitions=(SITE_WORK,))
 #: To record which devices were absent from a round, and to look up their names.
 MARKS_ABSENCES: Final = (
     Rows(actions=("Query", "GetItem", "PutItem"), partitions=(CHECK_INS,)),
     Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),
 )
+#: To close a round that is open for devices and browsers, so that they get no more tickets.
 CLOSES_ROUNDS: Final = Rows(actions=("GetItem", "UpdateItem"), partitions=(OPEN_ROUNDS,))
 
 
@@ -128,7 +140,8 @@ STATES: Final[dict[str, StateSpec]] = {
             ),
             state_table=(
                 RUN_ROWS,
-                # It gives the run its number in the index, and indexes the runs of earlier releases once.
+                # It numbers the run in the index of runs. The first time, it also adds the runs from before that index
+                # existed, for which it queries all runs.
                 Rows(actions=("GetItem", "PutItem", "Query"), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
                 Rows(actions=("Query",), partitions=(row_keys.DYNAMO_RUNS,)),
                 Rows(actions=("GetItem",), partitions=(BUDGETS, row_keys.DYNAMO_ROLLOUTS)),
@@ -177,7 +190,7 @@ STATES: Final[dict[str, StateSpec]] = {
             ),
         ),
     ),
-    # It accesses data only on behalf of single clients: CLIENT_ROLES.
+    # Its own role has no grants. For each client, it assumes a role with the access in `CLIENT_ROLES`.
     "TrainClient": StateSpec(
         access=Access(),
         memory_mb=ONE_VCPU_MB,
@@ -235,8 +248,8 @@ STATES: Final[dict[str, StateSpec]] = {
     "EvaluateModel": StateSpec(
         access=Access(
             data=Objects(reads=(DATA_INDEX, TEST_DATA, VALIDATION_DATA)),
-            # A detector may keep the threshold of its base version.
-            # A version of an earlier task is measured by its export.
+            # A detector may keep the threshold of the version from which its run has started. A run without rounds
+            # measures a version's own `model.tflite` (`FROZEN_MODELS`) if the task has changed since that was trained.
             models=Objects(reads=(PROGRAMS, STRATEGIES, MANIFESTS, DETECTORS, VERSION_SPECS, FROZEN_MODELS, SERVED)),
             runs=Objects(
                 reads=(
@@ -332,7 +345,8 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
     ),
     "EvaluateModel": (
         "EvaluationData",
-        # A run's last detector is also measured on some training images, and folds of clients on their examples.
+        # Besides a client's own test set, it needs the training examples: a run's last detector is also measured on
+        # some training images, and clients that a run has held out for testing on their examples.
         Access(data=Objects(reads=(f"datasets/*/client-tests/{CLIENT}.safetensors", OWN_EXAMPLES, OWN_STATE))),
     ),
 }
@@ -379,9 +393,12 @@ class Rounds(Construct):
             lambdas: The folder that contains the groups of handlers.
             network: The VPC of the functions, if any.
             memory: The memory of the function that trains clients, and of `STATES_HOLDING_MODELS`.
-            keep_updates_days: Delete updates without noise after this many days. None keeps them.
+            keep_updates_days: Delete the updates that clients have sent without noise after this many days. None keeps
+                them.
         """
         super().__init__(scope, construct_id)
+        # "runtime" is the optional layer for the functions that run models. The constructs below whose objects are not
+        # kept add their resources and grants to this one when they are created.
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
         self.functions = create_state_functions(
             self,

@@ -27,7 +27,7 @@ PARTS: Final = re.compile(r"(\d+)|[^\W\d_]+")
 
 
 def person_id(text: str) -> str:
-    """Return what the spellings of an id have in common: `P-007` is `p 7`, and `7.0` is `7`.
+    """Return what the spellings of an id have in common: `P-007` and `p 7` give `p7.`, and `7.0` gives `7.`.
 
     It is empty without letters and digits.
 
@@ -43,12 +43,15 @@ def person_id(text: str) -> str:
 
 
 def with_persons(table: Table, column: str) -> Table:
-    """Return the table without the rows that name nobody. They may be of anyone, who would then count twice.
+    """Return the table without the rows that have no person's id.
+
+    Such a row may belong to a person who has others. Treating it as a new person would let that one count twice.
 
     Raises:
         DataFileInvalid: it has no such column.
     """
     place = _place(table, column)
+    # `cells` are the column's different values, and `codes` has each row's position among them.
     cells, codes = distinct(table.columns[place])
     is_blank = np.array([not person_id(read_cell_text(cell)) for cell in cells], np.bool_)
     return table.drop_rows(table.numbers(place).gaps | is_blank[codes], WITHOUT_PERSON)
@@ -57,6 +60,7 @@ def with_persons(table: Table, column: str) -> Table:
 def person_keys(table: Table, column: str) -> Persons:
     """Return a number for each row that depends only on its person's id, and so is the same in every file."""
     cells, codes = distinct(table.columns[_place(table, column)])
+    # The first eight bytes of an id's hash are its number, which may be negative.
     digests = (hashlib.sha256(person_id(read_cell_text(cell)).encode()).digest()[:8] for cell in cells)
     return np.frombuffer(b"".join(digests), "<i8")[codes]
 
@@ -72,4 +76,5 @@ def number_persons(tables: Sequence[Table], column: str | None) -> Persons:
 
 
 def _place(table: Table, column: str) -> int:
+    """Return the position of the column of persons. The text says what the error expects if it is missing."""
     return table.place(column, f"one for {option('person_column')}")

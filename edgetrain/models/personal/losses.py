@@ -1,7 +1,12 @@
 """Compute the loss of each single example, by which a client's candidate models are compared.
 
-`choosing.py` needs the losses example by example, to tell a real gain from chance. For classes and labels this is the
-Brier score, weighted by what a missed class costs, and for numbers the absolute or squared error.
+A client chooses its personal model among *candidates*. Each is a mixture of a few `Candidates.models`, with the
+proportions in one row of `Candidates.shares`. `choosing.py` needs the losses example by example, to tell a real gain
+from chance.
+
+For classes and labels, the loss is the Brier score, which is the squared error of the probabilities. That of classes is
+also weighted by what a missed class costs. For numbers it is the absolute or squared error, as the task's score
+suggests. If none of these fits, it is the program's own loss. A *standalone* model is a forest, which has no network.
 """
 
 from collections.abc import Iterable
@@ -21,8 +26,7 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 SQUARED_SCORES: Final = ("mean_squared_error", "root_mean_squared_error", "r2_score")
 #: The loss of an answer that is not finite.
 MAX_LOSS: Final = 1e100
-#: Differences in the Brier score of classes and labels are measured against at least this much,
-#: where a mistake costs up to 1.
+#: The least standard error of a sum of differences in the Brier score, in which one mistake costs up to 1.
 MIN_SPREAD: Final = 0.15
 #: With `balanced` classes, one that a client lacks counts this many times as much as its most frequent one.
 MAX_BALANCED_COST: Final = 20
@@ -31,13 +35,15 @@ MAX_BALANCED_COST: Final = 20
 def weigh_classes(spec: TaskSpec, training: Examples) -> Float64:
     """Return what it costs to miss each class, as the task's thresholds and class weights imply.
 
-    The least cost is 1.
+    The result is [classes], or a single 1 if the task has neither. The least positive cost is 1. `training` are the
+    client's examples, whose counts decide the `balanced` weights.
     """
     # A class with half the threshold is worth twice as much.
     costs = np.ones(1) if spec.thresholds is None else 1 / np.array(spec.thresholds)
     if spec.class_weight == "balanced":
         counts = np.bincount(training.y[spec.y[0].name].astype(np.intp).ravel(), minlength=len(spec.labels))
         costs = costs / np.maximum(counts, counts.max() / MAX_BALANCED_COST)
+    # Weights that are all 0 are ignored, because no cost would be left to divide by.
     elif spec.class_weight is not None and any(spec.class_weight):
         costs = costs * spec.class_weight
     return np.asarray(costs / costs[costs > 0].min())
@@ -74,13 +80,14 @@ def find_min_spread(spec: TaskSpec, costs: Float64) -> float:
 
 
 def _needs_own_loss(spec: TaskSpec) -> bool:
-    """Return whether only the program's loss can judge an answer: for heads, padding, or an unusual score."""
+    """Return whether only the program's loss can judge an answer: for several outputs, padding, or another score."""
     has_known_score = spec.kind != "regression" or _name_score(spec) in (MAE, *SQUARED_SCORES)
     # `spec.masked` means that the model's output has a mask, as for padded sequences.
     return not spec.is_standalone and (bool(spec.heads) or spec.masked or not has_known_score)
 
 
 def _name_score(spec: TaskSpec) -> str:
+    """Return the full name of the metric by which the task is judged, or that of its loss function."""
     return spec.loss if spec.score == "loss" else SHORT_METRICS.get(spec.score, spec.score)
 
 
@@ -89,7 +96,10 @@ def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples, costs: F
 
     The Brier score tells models apart with fewer examples than a count of their mistakes does.
     """
+    # `answers` are logits or numbers [examples, ..., outputs]. `labels` has a class number for each answer, or else a
+    # value for each output. At the end, the losses of an example's steps and outputs are averaged into [examples].
     labels = examples.y[spec.y[0].name]
+    # A candidate that has diverged may overflow. `_limit` gives it `MAX_LOSS`.
     with np.errstate(all="ignore"):
         if spec.kind == "regression":
             errors = np.abs(answers.astype(np.float64).reshape(labels.shape) - labels)

@@ -2,6 +2,11 @@
 
 A network is continued by further rounds of gradient steps, a solved last layer by `layers.py`, and boosted trees by
 `forests.py`. This module also knows when a model that is trained alone is worth its time.
+
+The *shared* model is the federation's. To *continue* it is to train it further on one client's examples, and to train
+*alone* is to start anew with only those. `Candidates` are some models and the mixtures of them among which the client
+chooses. A task with a *learner* computes its model from sums, and not by gradient steps: either it `is_solved`, which
+means a network's last layer, or it `is_standalone`, which means a forest.
 """
 
 from collections.abc import Callable, Sequence
@@ -26,9 +31,9 @@ from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
 from edgetrain.models.runtime.training_program import TrainingProgram
 
-#: A network is a candidate after each of these numbers of further rounds.
+#: A network is continued in stages of these numbers of rounds, and is a candidate after each stage.
 FURTHER_ROUNDS: Final = (1, 3)
-#: The rounds of a network that is trained alone, and of one for tables.
+#: The rounds of a network that is trained alone. The second number is for a generated network for tables.
 ROUNDS_ALONE: Final = 10
 TABLE_ROUNDS_ALONE: Final = 30
 #: A network trains alone if continuing leaves at most this share of the shared model's loss:
@@ -46,9 +51,18 @@ class OutOfTime(Exception):
 
 @dataclass(frozen=True)
 class LocalTrainer:
-    """Trains one client's models, from the `shared` weights or from a network's `first` ones.
+    """Trains one client's models.
 
-    If the task has a learner, `program` has no frozen layers, and takes their output.
+    Attributes:
+        program: The task's training program. It may skip frozen layers, and then takes their output as its examples. It
+            always does if a solved layer follows such layers.
+        shared: The weights of the shared model.
+        first: A network's initial weights. Without them, no network is trained alone.
+        settings: The batch size, learning rate and other settings of a round.
+        seed: Seeds the random choices, together with `client`.
+        client: The client's name.
+        until: The deadline as a time of `clock`, or None.
+        clock: Returns the current time in seconds.
     """
 
     program: TrainingProgram
@@ -72,12 +86,14 @@ class LocalTrainer:
             raise OutOfTime
         if spec.learner is None:
             return self.continue_network(examples, FURTHER_ROUNDS)
+        # This leaves out the examples whose weight is 0.
         labelled = weigh_examples(program, examples)
         if not len(labelled.x):
             return None
         if spec.is_solved:
             return continue_layer(spec, RescaledLinear.model_validate(spec.learner.settings), self.shared, labelled)
         assert isinstance(program, StandaloneProgram) and isinstance(program.learner, TreesLearner)  # noqa: S101, PT018
+        # The 0 takes the place of a round's number in the generator's seed.
         return continue_forest(spec, program.learner, self.shared, labelled, make_client_rng(self.seed, 0, self.client))
 
     @property
@@ -107,7 +123,8 @@ class LocalTrainer:
         """Return the model of only these examples, or None if it diverges or misses the deadline."""
         program = self.program
         spec = self.program.spec
-        first = self.first or self.shared  # a solved layer does not depend on it
+        # A learner may have no `first`. A solved layer does not depend on where it starts, and a forest starts empty.
+        first = self.first or self.shared
         if isinstance(program, StandaloneProgram) and spec.is_standalone:
             first = program.learner.make_initial_model()
         rounds = TABLE_ROUNDS_ALONE if spec.has_table_defaults else ROUNDS_ALONE
@@ -150,6 +167,7 @@ class LocalTrainer:
             )
         except TrainingFailed:
             return None
+        # Rounds that a learner leaves out by `stops_early` count as done, so only the deadline can cause this.
         if done < rounds:
             raise OutOfTime
         return model if all(np.isfinite(one).all() for one in model.values()) else None

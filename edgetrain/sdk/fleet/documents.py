@@ -1,4 +1,11 @@
-"""JSON documents of the commands for devices and roll-outs."""
+"""JSON documents of the commands for devices and roll-outs.
+
+A device *enrols* with a code from the operator. A *fleet* is the devices that have enrolled with one shared code. A
+*roll-out* brings a version to a task's devices. A *revoked* device has lost its access for good, while a suspension can
+be lifted. Fields that end in `_at` are times in ISO 8601.
+
+The docstrings of these classes and the descriptions of their fields are published in JSON schemas.
+"""
 
 from pydantic import Field
 
@@ -11,6 +18,7 @@ from edgetrain.contracts.drift import Attention
 class DeviceDocument(Document):
     """A device with its last report for each task."""
 
+    # `device` is its id, and `name` is what people call it.
     device: str
     name: str
     fleet: str | None = Field(default=None, description="The fleet with whose code it has enrolled, if any.")
@@ -40,6 +48,7 @@ class DeviceTask(DeviceHealth, Document):
         default=None,
         description="A version that it cannot run until Edgetrain is upgraded on it, or it gets what it `lacks`.",
     )
+    # What the device needs for that version: ONNX Runtime, a later Edgetrain, or a feature of one.
     lacks: Lack | None = None
 
 
@@ -70,6 +79,7 @@ class ClientDocument(Document):
     counted: int = Field(description="Number of accepted updates.")
     refused: int = Field(description="Number of refused updates since the last accepted one.")
     reason: str | None = Field(description="Reason for the last refusal.")
+    # This suspension is automatic, unlike that of `suspended_at`.
     set_aside_at: str | None = Field(description="Since when refused updates have suspended it.")
     suspended_at: str | None = Field(default=None, description="Since when an operator has suspended it.")
 

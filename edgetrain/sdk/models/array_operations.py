@@ -1,4 +1,9 @@
-"""NumPy's operators and methods for `Predictions`, so that `predictions == y` and `predictions.mean()` work."""
+"""NumPy's operators and methods for `Predictions`, so that `predictions == y` and `predictions.mean()` work.
+
+`Predictions` is the result of a model's `predict`, and inherits from `ArrayOperations`. Its *answers* are an array with
+one answer for each row, such as the predicted class or number. Its attribute `values` has the probabilities behind
+them. NumPy's mixin defines the operators, and passes each to `__array_ufunc__`.
+"""
 
 from typing import TYPE_CHECKING, Any, Final
 
@@ -7,7 +12,8 @@ from numpy.lib.mixins import NDArrayOperatorsMixin
 
 from edgetrain.common.array_types import Array
 
-#: What is passed on to the array. `argmax` is not, because its user expects probabilities, which are in `values`.
+#: The attributes that are looked up on the answers. `argmax` is left out: a user who calls it expects probabilities,
+#: which are in `Predictions.values`.
 ARRAY_ATTRIBUTES: Final = frozenset(
     {"dtype", "size", "T", "astype", "copy", "flatten", "ravel", "reshape", "squeeze", "clip", "round"}
     | {"all", "any", "max", "mean", "min", "std", "sum", "var"}
@@ -32,7 +38,8 @@ class ArrayOperations(NDArrayOperatorsMixin):
         def _name_answers(self) -> Array: ...
 
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> Array:
-        # Without a demand from NumPy it is a copy, so that a change of the user's column changes no answer.
+        # The result is a copy unless NumPy asks for `copy=False`. So changing a column that was filled from these
+        # predictions does not change them.
         return np.array(self._answers, dtype, copy=copy is not False)
 
     def __array_ufunc__(self, ufunc: np.ufunc, method: str, *inputs: Any, **options: Any) -> Any:
@@ -40,6 +47,7 @@ class ArrayOperations(NDArrayOperatorsMixin):
         if ufunc in (np.equal, np.not_equal) and method == "__call__" and not options:
             other = inputs[1] if inputs[0] is self else inputs[0]
             return self == other if ufunc is np.equal else self != other
+        # NumPy would call this method again for an object of this class in `out` or `where`.
         for name in options.keys() & {"out", "where"}:
             options[name] = _unwrap(options[name])
         return getattr(ufunc, method)(*_unwrap(inputs), **options)
@@ -50,7 +58,8 @@ class ArrayOperations(NDArrayOperatorsMixin):
         # These are NumPy's kinds for objects, and for strings of fixed and of variable length.
         is_text = given.dtype.kind in "OUT" and any(isinstance(one, str) for one in given.flat)
         answers = self._name_answers() if is_text else self._answers
-        return answers == (other if hasattr(other, "iloc") else given)  # pandas' result has the user's index
+        # An object with `iloc` is from pandas. It is not converted, so that the result keeps its index.
+        return answers == (other if hasattr(other, "iloc") else given)
 
     def __ne__(self, other: object) -> Any:
         return ~(self == other)

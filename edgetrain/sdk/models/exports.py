@@ -5,6 +5,11 @@ trainer's optional function `export(weights, folder)` writes it in a usable form
 predictions, endpoints and devices can use it.
 
 Only a file of this machine is executed, never the code that is stored with a version.
+
+A `state_dict` has all weights by name: the trained ones, and the *frozen* ones, which never change and are stored as a
+separate file. `ONNX_FILES` are a `model.onnx`, its description and its self-test. They are *attached* if they are
+already stored with the version. The modules that check them are imported inside the methods, so that saving only the
+weights does not load the package `onnx`.
 """
 
 import inspect
@@ -67,7 +72,9 @@ class NoExport(UsageError):
 class Exporter:
     """Converts the weights of one version. `task` returns the task whose `export` may get them, or raises `NoExport`.
 
-    `attached` returns the version's `ONNX_FILES`, if it has them. `min_score` is a detector's threshold.
+    `trainer` is the trainer's entry in the version's `spec`. `note` shows a sentence to the user. `delivery` provides
+    the stored files that the trainer names, and its frozen weights. `attached` returns the version's `ONNX_FILES`, if
+    it has them. `min_score` is a detector's threshold.
     """
 
     spec: TaskSpec
@@ -93,6 +100,8 @@ class Exporter:
         """Return the version's program with the code of this machine's file. Raises `NoExport` as `task` does."""
         if not isinstance(task := self.task(), TrainerTask):
             raise _without_export(self.trainer)
+        # The Python files are this machine's, and the other files are the version's. The entry gets the name and the
+        # hash of that combination, because the program checks its code against them.
         code = replace(task.code, named=self.trainer.files)
         trainer = self.trainer.model_copy(update={"file": code.main, "code": code.sha256})
         return TrainerProgram(code.archive(), self.spec, trainer, self.delivery)
@@ -174,6 +183,7 @@ class Exporter:
         attached = self.attached()
         state_dict = safetensors.numpy.save(self.state_dict(weights))
         write_files(staged, {keys.STATE_DICT_FILE: state_dict, **attached})
+        # The folder is inside `staged`, so that it is on the same file system, and can be renamed into its place.
         with _empty_folder(staged) as fresh:
             try:
                 self.export(weights, fresh)
@@ -193,6 +203,11 @@ class Exporter:
         return None
 
     def _save_onnx(self, exported: Path, weights: Weights, folder: Path, *, is_needed: bool) -> None:
+        """Check the export in `exported`, and write its `ONNX_FILES` into `folder`.
+
+        An unusable graph is only a note, unless it `is_needed`. It is then a `UsageError`, which `stage` does not
+        catch, so that the request fails at once.
+        """
         try:
             write_files(folder, self._check_onnx(exported, weights))
         except TaskInvalid as error:
@@ -238,9 +253,11 @@ class Exporter:
             return False
         if difference is not None:
             raise ProgramInvalid(difference)
-        return self.spec.kind != "detection"  # which may find nothing in made-up images
+        # Agreement proves nothing for a detector, because both may find no object in made-up images.
+        return self.spec.kind != "detection"
 
     def _read_onnx_files(self, folder: Path) -> dict[str, bytes]:
+        """Return the `ONNX_FILES` for the `model.onnx` in a folder. Raise `TaskInvalid` if it does not fit the task."""
         if not (file := folder / keys.ONNX_FILE).is_file():
             raise NoExport(f"export writes no {keys.ONNX_FILE}", is_expected=False)
         from edgetrain.sdk.models.exported_onnx import make_served_files
@@ -263,6 +280,7 @@ def open_exporter(session: "Session", manifest: Manifest, typed: str) -> Exporte
     spec = parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
     if (trainer := spec.trainer) is None:
         return None
+    # Finding the task executes the user's file, so that happens only when it is needed, and its result is kept.
     task = cache(lambda: _own_task(session, typed, trainer, files[keys.TRAINER_FILE]))
 
     def fetch_attached() -> dict[str, bytes]:
@@ -313,6 +331,8 @@ def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: byt
     # the other files that the trainer names, if they differ.
     current = {trainer.file if path == task.code.main else path: body for path, body in task.code.files.items()}
     changed = (path for path, file in trainer.files.items() if task.code.named.get(path) != file)
+    # `model_change` returns where the code may define another model than in training. Comments, an added `export` and
+    # other new names do not count.
     if (place := model_change(trained, current) or next(changed, None)) is not None:
         raise NoExport(
             f"the model's code has changed since this version was trained ({place}): undo that, or take the code from "

@@ -2,6 +2,11 @@
 
 Central training runs the federation's own training program, in one process and one thread, on all clients' examples.
 It starts from the same weights and by default uses the same number of examples.
+
+A *way* is one of the three. The federated way is a run that exists already, and is only read. Its *curve*, like those
+of the central ways, has the test metrics over the epochs trained so far. Three objects describe the run: `RunDocument`
+has its input and rounds, `RunRecord` what was fixed at its start, and `RunFacts` all that its report shows, including
+the task's spec and the index of the data. `client` has the settings of the clients' training.
 """
 
 from collections.abc import Callable, Sequence
@@ -92,8 +97,10 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
     # The phases are: refuse runs that cannot be compared, describe the federated way from its records, and train in
     # both central ways.
     run = read_run(federation, run_id)
+    # Central training adds no noise, so it is refused for data with a privacy budget.
     refuse_without_privacy(federation.state_table.privacy_budget(run.input.task), INSTEAD_OF_CENTRAL)
     record = read_run_record(federation.runs, run_id)
+    # A learner, such as boosted trees, computes its model from sums. A trainer is the user's own training code.
     if record.learner is not None:
         raise UsageError(
             f"run {run_id!r} has the learner {record.method}, which gives the same model on pooled data if all clients "
@@ -103,8 +110,9 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
         raise UsageError(without_central(run.input.task))
     if run.input.sites:
         raise UsageError(f"the data of run {run_id!r} are at its sites: expected a run on imported data")
-    # The clients' optimiser alone would make central training look bad,
-    # unless the task has settings for local training.
+    # With fedmuon, the server's optimiser does the real work, so the clients' optimiser alone would make central
+    # training look bad. A run with the task's `fedsgd` defaults is the exception, because central training then takes
+    # the task's own settings for clients (see `local` below).
     has_fedsgd = record.defaults is not None and record.defaults.fedsgd is not None
     if run.input.strategy.name == "fedmuon" and not has_fedsgd:
         raise UsageError(
@@ -116,14 +124,18 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
         raise UsageError(f"run {run_id!r} has no evaluated round: expected a run with at least one")
     facts = read_facts(federation, run_id)
     pooled = _read_pooled(federation, facts)
-    if run.input.privacy is not None:  # any other run is a use without privacy itself
+    # This empty marker lets the report on the task's privacy show that a private run's data were also used without
+    # privacy. Any other run is listed as such a use anyway.
+    if run.input.privacy is not None:
         federation.runs.put_once(keys.central_comparison(run_id), b"")
     begin = evaluate(pooled.program, pooled.initial, pooled.test.x, pooled.test.y)
     federated = _summarise_federated_run(
         run, rounds, facts, _point(Point(0.0, 0.0, begin), facts.spec.score), len(pooled.train.x)
     )
-    # In these two cases, central training takes the task's own settings for clients, and not those of the run.
+    # The defaults for `fedsgd` and for DP-SGD give clients settings that rely on the server's optimiser. If the run has
+    # either, central training takes the task's own settings for clients, and not those of the run.
     local = run.model_copy(update={"client": facts.spec.client}) if has_fedsgd or record.has_dp_sgd else run
+    # A `Plan` is a batch size with a course of the learning rate. That of `plain` is constant.
     small = plain(local.client.batch_size, local.client.learning_rate)
     large = large_batch(small, settings.times, settings.warm_up_epochs, local.client.optimizer)
     epochs = settings.epochs or federated.epochs
@@ -145,6 +157,7 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
         run_id=run_id,
         rounds=len(rounds),
         clients_per_round=run.input.clients_per_round,
+        # Clients that take one step on all their examples, or a fixed number of steps, do not train by epochs.
         local_epochs=None if run.client.full_batch or run.client.steps else run.client.epochs,
         optimizer=run.client.optimizer,
         strategy=run.input.strategy,
@@ -163,6 +176,11 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
 def _summarise_federated_run(
     run: RunDocument, rounds: tuple[RoundDocument, ...], facts: RunFacts, begin: CurvePoint, examples: int
 ) -> WayDocument:
+    """Return the federated way from the run's evaluated `rounds`.
+
+    `begin` is the point of the initial weights, and `examples` is the number of all clients' training examples. With
+    `full_batch`, a client's batch is all its examples, so the batch size is given as that of the largest client.
+    """
     # Epochs are the examples that the accepted updates have trained on, divided by those of all clients.
     curve = [begin]
     trained = 0
@@ -195,6 +213,8 @@ def _central(
     way: Central, plan: Plan, run: RunDocument, pooled: _Pooled, epochs: float, instance: str, progress: Progress
 ) -> WayDocument:
     """Train centrally by one plan, and return its curve and cost. A training that diverges keeps its curve so far."""
+    # The numbers of trained examples after which the model is evaluated. The first point is that of the initial
+    # weights, and comes before any training, so `curve` has it even if the training diverges.
     marks = marks_of(len(pooled.train.x), epochs)
     points = train_centrally(
         pooled.program,
@@ -241,6 +261,7 @@ def _central(
 
 
 def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
+    """Read the run's program, its initial weights (the global model of round 0), and all training and test examples."""
     record = facts.record
     spec = facts.spec
     program = federation.models.get(keys.program_file(record.task, record.program_id, keys.PROGRAM_FILE))
@@ -258,6 +279,7 @@ def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
 
 
 def _examples(bodies: Sequence[bytes], names: Sequence[str]) -> Examples:
+    """Join safetensors files of examples. Each has the inputs as `x`, and the tensors of labels under these `names`."""
     parts = [weights.decode(body) for body in bodies]
     x, *y = (np.concatenate([part[name] for part in parts]) for name in ("x", *names))
     return Examples(x, dict(zip(names, y, strict=True)))

@@ -1,4 +1,9 @@
-"""Finds, checks and stores users' own strategies, from a Python file or an installed package."""
+"""Finds, checks and stores users' own strategies, from a Python file or an installed package.
+
+A *strategy* turns a round's updates into the next global model. A user's own is a class whose fields are its
+*settings*, which are all numbers. `RATE` is the name of the setting for the server's learning rate. The source is
+stored in the bucket for models under its SHA-256, which the run's input names as `strategy.code`.
+"""
 
 import hashlib
 from importlib.metadata import entry_points
@@ -36,6 +41,8 @@ def find_own_strategy(name: str | None) -> Path | None:
             raise UsageError(f"strategy file {name} does not exist")
         return path
     for entry_point in entry_points(group=GROUP, name=name):
+        # Only the module's file is needed, because its source is stored and executed like that of any other strategy
+        # file.
         spec = find_spec(entry_point.module)
         if spec is not None and spec.origin is not None:
             return Path(spec.origin)
@@ -45,7 +52,8 @@ def find_own_strategy(name: str | None) -> Path | None:
 def upload_strategy(models: ObjectStore, file: Path, run_input: dict[str, Any]) -> None:
     """Check the strategy in a file, store its source code, and add it to a run's input with all its settings.
 
-    The input's `strategy` can have the fields of all strategies, and `settings`.
+    `run_input["strategy"]` is replaced. Of what the user has given there, `settings`, the server's learning rate,
+    `schedule`, `weighting` and `population` are used.
 
     Raises:
         StrategyInvalid: the file does not define a strategy that can be applied to a model.
@@ -58,7 +66,10 @@ def upload_strategy(models: ObjectStore, file: Path, run_input: dict[str, Any]) 
 
 
 def _first_tensor(models: ObjectStore, task: str | None) -> str:
-    """Return the name of one of the task's weights, to try the strategy with. It is empty without a program."""
+    """Return the name of one of the task's weights, to try the strategy with. It is empty without a program.
+
+    A strategy is told which tensor it is applied to, and may depend on that name.
+    """
     program = None if task is None else current_program(models, task)
     if program is None:
         return ""
@@ -73,6 +84,8 @@ def _describe_strategy(file: Path, code: bytes, typed: dict[str, Any], tensor: s
     """
     rate = {RATE: typed[RATE]} if RATE in typed else {}
     strategy = load_custom_strategy(code, {**(typed.get("settings") or {}), **rate}, str(file))
+    # This runs the strategy on a few made-up numbers, only to raise `StrategyInvalid` before the run starts.
+    # `describe_client_side` checks and describes the part of the strategy that clients execute, if it has one.
     try_strategy(strategy, describe_client_side(CUSTOM_STRATEGY, strategy, None), tensor)
     settings = read_strategy_settings(strategy)
     if typed.get("schedule") and RATE not in settings:
@@ -83,6 +96,7 @@ def _describe_strategy(file: Path, code: bytes, typed: dict[str, Any], tensor: s
     if RATE in settings:
         rate = {RATE: settings.pop(RATE)}
     common = {name: value for name, value in typed.items() if name in ("schedule", "weighting", "population")}
+    # A rule combines the single updates in place of their sum, as a median does. The value is `combine` or `weigh`.
     if strategy.rule is not None:
         common["rule"] = strategy.rule
     return {**common, **rate, "name": CUSTOM_STRATEGY, "code": hashlib.sha256(code).hexdigest(), "settings": settings}

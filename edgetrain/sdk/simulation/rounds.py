@@ -1,4 +1,9 @@
-"""The third step of a simulation: execute the rounds with the steps of a deployed run, and report each."""
+"""The third step of a simulation: execute the rounds with the steps of a deployed run, and report each.
+
+`execute_run` calls the same steps as the state machine, in a loop. Two functions take the place of Lambda's parallel
+invocations: `train` trains a round's clients, and `measure` evaluates a model. A *trainer* is a user's own training
+code, and a *learner*, such as boosted trees, computes its model from sums.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -32,8 +37,11 @@ def execute_rounds(
         workspace.path,
         stores,
         processes,
+        # This gets a trainer's notes, and the reasons for which clients were refused.
         reporter.note if run.task.is_trainer or run.task.learner else None,
         has_trainer=run.task.is_trainer,
+        # A learner's total can be computed without single updates. They are made anyway if the user keeps the records,
+        # or has chosen the run's id (ADR 98).
         needs_updates=workspace.keeps_records or run.is_named,
     )
     with workers as (train, measure), reporter.counting("rounds") as count:
@@ -45,11 +53,14 @@ def execute_rounds(
             if on_round is not None:
                 cohort = RunHistory(stores.runs, stores.state_table, stores.tickets).cohort(run.run_id, number)
                 on_round(round_document(record, cohort, FinishedRound.of(evaluated)))
+            # `tidy` is None if the user keeps all records.
             if workspace.tidy is not None:
                 best = None if evaluated.best is None else evaluated.best.round
                 # This deletes the earlier rounds' models, except the best one, which may still be published.
                 workspace.tidy.after_round(run.run_id, number, best)
 
+        # `SharedStores` gives every client the same stores, in place of a role for each. `PROGRAMS` is this process's
+        # cache of the training program.
         yield execute_run(
             stores, SharedStores(stores), PROGRAMS, run.run_id, run.run_input, train, report_round, measure
         )

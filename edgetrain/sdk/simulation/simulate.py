@@ -1,6 +1,9 @@
 """`edgetrain.simulate(...)`: execute a whole run in one call, and return its result.
 
 Each of its steps has a module here, in this order: `settings`, `preparing`, `rounds`, `outcome` and `finishing`.
+
+`settings` checks the arguments, `preparing` builds the task and imports its data, and `rounds` trains. `outcome` reads
+what was published, and `finishing` adds the baselines and saves the result.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -30,6 +33,7 @@ from edgetrain.sdk.wording.boundary import word_for_python
 from localcloud.system import allow_many_files
 
 
+# The decorator rewords errors and notes, so that they name arguments (`rounds=5`) and not options (`--rounds 5`).
 @word_for_python()
 def simulate(
     task: TaskLike,
@@ -140,12 +144,18 @@ def simulate(
         >>> result.keras_model().predict(test_x, verbose=0).shape
         (297, 10)
     """
-    parameters = select_arguments(locals())  # first, while the parameters are the only local names
+    # This picks the parameters that describe the task and its data, which is why most are not named again below. It
+    # has to come first, while the parameters are the only local names.
+    parameters = select_arguments(locals())
+    # `_unnamed` exists only to explain a call like Keras's `fit(x, y)`. The message completes this beginning of a call.
     refuse_unnamed(_unnamed, "simulate(keras_model")
     reporter = choose_reporter(progress if say is None else Notes(say))
     run_options = {**options, "seed": seed, "strategy": strategy}
+    # `options` has those of the run and those of the data. This moves the second kind out of `run_options`.
     data_options = {name: run_options.pop(name) for name in DATA_OPTIONS if name in options}
 
+    # What needs no task is checked now, because building and importing may take minutes. `checked` is a run's input
+    # with placeholders for the task.
     checked = check_run_options(run_options, reporter)
     kept_folder = choose_kept_folder(save, folder)
     keeps_records = folder is not None
@@ -154,6 +164,7 @@ def simulate(
 
     allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:
+        # A claimed folder is locked against other simulations. It gets the model, and with `folder=` also all records.
         claimed = None
         if kept_folder is not None:
             claimed = stack.enter_context(claim_folder(kept_folder, keeps_records=keeps_records))
@@ -164,6 +175,8 @@ def simulate(
         with execute_rounds(run, processes, on_round, reporter) as published:
             outcome = read_outcome(run, published, reporter)
         result, save_error = finish_run(run, outcome, claimed, baselines, reporter)
-    if save_error is not None:  # only now, because an error in the block removes a generated task
+    # An error within the block would remove the file of a task that this call has generated. A run that has only
+    # failed to save its model keeps that file.
+    if save_error is not None:
         raise save_error
     return result

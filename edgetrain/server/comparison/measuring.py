@@ -1,6 +1,11 @@
 """Measure a new version and the live one on the same examples, by runs without rounds (evaluations).
 
 The caller starts the runs, and asks again when one has ended.
+
+The *live* version is the one that is served now. An *evaluation* is a run that trains nothing, and measures one version
+at a *place*: in the cloud, at the sites or on the devices. Its result is a `ReportedRound`. Nothing is remembered here
+between calls: the runs' ids follow from the two versions, so each call finds the results so far. A text in place of a
+result always says why there is none.
 """
 
 import hashlib
@@ -58,6 +63,7 @@ FindResult = Callable[[Evaluation], ReportedRound | str | None]
 
 def pair_versions(run: RunRecord, new: Manifest, live_version: int, place: TestedBy | None) -> VersionPair:
     """Return a run's version with another one. The same two versions always get the same ids for their evaluations."""
+    # The run's id is cut to leave room for the hash and a suffix within the length of an id.
     digest = hashlib.sha256(f"{run.run_id} {new.version} {live_version}".encode()).hexdigest()
     return VersionPair(run, new, live_version, place, f"{run.run_id[:RUN_CHARACTERS]}-{digest[:8]}")
 
@@ -73,7 +79,8 @@ def find_finished_result(stores: EvidenceStores, evaluation: Evaluation) -> Repo
 def measure_pair(stores: EvidenceStores, pair: VersionPair, find_result: FindResult) -> Results | Evaluation | str:
     """Return the results; or the evaluation to wait for; or why there are none.
 
-    If the two results are not of the same examples, both versions are measured once more.
+    If a measurement has failed, or the two results are not of the same examples, both versions are measured once more,
+    except with noise or masks.
 
     Args:
         stores: Where the versions and their runs are.
@@ -99,6 +106,7 @@ def _measure_once(
     """Measure the new version and then the live one, which has to ask the same devices. `suffix` ends the runs' ids."""
 
     def measure(run_id: str, version: int, **fields: str) -> ReportedRound | Evaluation | str:
+        # `measure_pair` has ruled out a place of None, so "cloud" is only there for the type.
         given = make_evaluation_input(pair.run.input, pair.place or "cloud", version)
         evaluation = Evaluation(run_id, given | fields)
         result = find_result(evaluation)
@@ -106,6 +114,7 @@ def _measure_once(
 
     new_id = f"{pair.prefix}-new{suffix}"
     live_id = f"{pair.prefix}-live{suffix}"
+    # The sites have measured the new version at the end of its run. With noise, that result is reused to save budget.
     new = _read_last_report(stores, pair) if _is_noisy(pair) else measure(new_id, pair.new.version)
     if not isinstance(new, ReportedRound):
         return new
@@ -139,7 +148,8 @@ def _explain_other_examples(
     """Return why the two results are not of the same examples, as far as their clients and counts show that."""
     if {*new.sites, *new.devices} != {*live.sites, *live.devices}:
         return f"different {pair.place} have measured the two versions"
-    # The live version is measured second, so it may have met examples that were added in between.
+    # The live version is measured second, so it may have met examples that were added in between. A little growth is
+    # accepted only for a forecast, whose logs never stop growing.
     growth = live.examples - new.examples
     if 0 < growth <= MAX_FORECAST_GROWTH * new.examples and is_forecaster(stores, pair.new):
         return None

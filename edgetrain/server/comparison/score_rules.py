@@ -1,4 +1,12 @@
-"""The gate's rules for the results on today's examples. Only `gate` may import them."""
+"""The rules by which a new version's results on today's examples decide whether it goes live.
+
+The *live* version is the one that is served now. The *gate* (`gate.decide_going_live`) is the one function that makes
+this decision, and only it may import these rules. It may also consider earlier results, which these rules ignore.
+
+A `Decision` has reasons for programs, and a sentence for people. The reasons `chosen_by_person`, `first_version` and
+`no_worse` let a version go live, `worse` and `worse_than_constant` reject it, and the others here leave it to a person.
+A *constant box* is a detector's baseline, which answers every image with the same box.
+"""
 
 from typing import Final
 
@@ -14,7 +22,10 @@ MIN_NOISY_DIFFERENCE: Final = 2
 
 
 def judge_choice(scores: Scores, *, force: bool) -> Decision:
-    """Pass a version that a person has named, unless it is a detector that has learned nothing."""
+    """Pass a version that a person has named, unless it is a detector that has learned nothing.
+
+    With `force`, even such a detector passes.
+    """
     if not force and (rejection := _check_constant_box(scores)) is not None:
         return rejection
     return Decision(("chosen_by_person",), "a person has chosen it")
@@ -29,7 +40,17 @@ def judge_unmeasured(unmeasured: Unmeasured) -> Decision:
 
 
 def judge_scores(scores: Scores, *, margin: float, min_examples: int, is_change_accepted: bool | None) -> Decision:
-    """Decide by the results of both versions. The first rule that applies wins; the gate describes the arguments."""
+    """Decide by the results of both versions. The first rule that applies wins.
+
+    Args:
+        scores: `metrics` are the new version's results and `live_metrics` the live one's, and `metric` names the one
+            that decides. `change` says how the versions' inputs and answers differ, if they do.
+        margin: How much worse than the live version the new one may be. For an error, it is a fraction of the live
+            version's.
+        min_examples: With fewer test examples, a person decides.
+        is_change_accepted: The user's answer to such a change. With None, it passes unless the new version would refuse
+            input that the live one takes.
+    """
     metric = scores.metric
     if metric is None:
         return _leave_to_person("inconclusive", explain_missing_score(scores.metrics, scores.live_metrics))
@@ -53,6 +74,7 @@ def judge_scores(scores: Scores, *, margin: float, min_examples: int, is_change_
     live_value = scores.live_metrics[metric]
     has_lost = is_worse(metric, scores.metrics[metric], live_value, margin)
     result = _describe_result(metric, margin, has_lost=has_lost)
+    # These sentences help to read the score, and decide nothing.
     remarks = filter(None, (explain_score(metric, scores.metrics), *scores.caveats))
     why = f"{score}, compared with {format_decimal(live_value)} for version {scores.live_version}: {result}"
     why += "".join(map(_continue_with, remarks)) + on_change
@@ -80,6 +102,7 @@ def _explain_chance(scores: Scores, metric: str, min_examples: int) -> str | Non
     both = f"{metric} {format_decimal(value)} and {format_decimal(live_value)}"
     if scores.examples < min_examples:
         return f"{both} rest on {scores.examples} examples, fewer than {min_examples}"
+    # `deviation` is that of the noise which sites have added for privacy, and 0 without any.
     if abs(value - live_value) < MIN_NOISY_DIFFERENCE * scores.deviation:
         return f"the sites' noise hides the difference between {both}"
     return None
@@ -87,6 +110,7 @@ def _explain_chance(scores: Scores, metric: str, min_examples: int) -> str | Non
 
 def _find_obstacle(scores: Scores, metric: str) -> str | None:
     """Return why the two versions cannot be compared by this metric, if they cannot."""
+    # It says why the live version could not be measured on these examples.
     if scores.obstacle is not None:
         return scores.obstacle
     if metric not in scores.metrics or metric not in scores.live_metrics:
@@ -95,6 +119,7 @@ def _find_obstacle(scores: Scores, metric: str) -> str | None:
 
 
 def _describe_result(metric: str, margin: float, *, has_lost: bool) -> str:
+    """Return the words for the outcome. "Below the margin" means worse than it allows, also for an error."""
     if not margin:
         return "worse" if has_lost else "no worse"
     allowed = f"{100 * margin:g} %" if metric_of(metric).is_error else f"{margin:g}"

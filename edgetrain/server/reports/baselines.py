@@ -3,6 +3,12 @@
 A simulation also trains *baselines* (ADR 72): one model on the pooled data, each client's model alone, and the shared
 model without some clients, to see how it does for new ones. Each baseline is a *row* of `Baselines`, with its scores,
 the run's scores on the same examples, and the outcome of that comparison. This module only puts them into words.
+
+In a row, `metrics` are the baseline's scores and `federated` the run's, and `reason` is set if it was not measured. The
+*shared model* is the run's. A run with the option `personal` has a further row for *personal models*, which each client
+makes from the run's model and its own examples; that is the *local step*. The row's `choices` count the clients by the
+kind of model that they keep, with `shared` for no change. `Baselines.is_personal` is something else: the run's strategy
+itself gives each client a model, so the run's scores are those of these models.
 """
 
 from typing import Final, NamedTuple
@@ -86,6 +92,7 @@ def conclude(baselines: Baselines) -> str:
     for name, (*words, question) in ROWS.items():
         if (outcome := getattr(baselines, name).outcome) == "unclear":
             unclear.append(question)
+        # Only the row of new clients can have this: its model has trained on less data, which explains why it is worse.
         elif getattr(baselines, name).is_due_to_size:
             clauses.append("with fewer clients the model is worse for new and known ones, so more data may help")
         elif outcome is not None:
@@ -118,6 +125,7 @@ def explain_personal_score(baselines: Baselines) -> list[str]:
     name = baselines.metric
     if row is None or "shared" not in row.choices or row.outcome not in ("worse", "unclear"):
         return []
+    # `worsening(a, b)` is positive if the score `a` is worse than `b`.
     return [CHOSEN_AGAIN] if metric_of(name).worsening(row.metrics[name], row.federated[name]) > 0 else []
 
 
@@ -126,11 +134,13 @@ def compare_for_new_clients(baselines: Baselines, folds: AnswerResults | None) -
 
     `folds` are the run's results on clients that were held out of its training. Without them there is no sentence.
     """
+    # `for_others` is the score of the clients' own models on each other's test examples.
     if folds is None or baselines.alone.for_others is None:
         return []
     sentence = (
         f"For new clients, a single client's model scores {format_metric(baselines.metric, baselines.alone.for_others)}"
     )
+    # `name_first_metric` returns the key under which these results have the task's score.
     if (federated := folds.scores.get(name_first_metric(folds))) is not None:
         sentence += f", and a federated one {format_metric(baselines.metric, federated)}"
     return [f"{sentence}."]
@@ -138,6 +148,7 @@ def compare_for_new_clients(baselines: Baselines, folds: AnswerResults | None) -
 
 def list_lines(baselines: Baselines) -> list[str]:
     """Return the lines for a terminal."""
+    # The user has interrupted the measurements before any row was finished.
     if all(row.reason == INTERRUPTED.reason for row in _list_rows(baselines).values()):
         return []
     tests = _group_by_test(baselines)
@@ -179,7 +190,7 @@ def build_section(baselines: Baselines | None) -> Markup | None:
 
 
 def _list_rows(baselines: Baselines) -> dict[str, Baseline]:
-    """Return the table's rows by their fields. Only a run with `personal` has that one."""
+    """Return the table's rows by their fields' names. The row `personal` exists only in a run with that option."""
     return {name: row for name in MODELS if (row := getattr(baselines, name)) is not None}
 
 
@@ -236,7 +247,9 @@ def _describe_metric(name: str) -> str:
 
 
 def _describe_test(row: Baseline, clients: int) -> str:
+    """Describe a row's test examples. `clients` is the number of all clients with training examples."""
     words = counted(row.examples, "example")
+    # The row names no clients if it was measured on the run's whole test set.
     if not row.clients:
         return words
     if len(row.clients) < clients:

@@ -1,7 +1,11 @@
 """Choose the *place* where versions are measured and compared: the cloud, the sites or the devices.
 
-Privacy limits the choice. A private version is never measured on clients' examples without noise, because its epsilon
-would not cover the result.
+Privacy limits the choice, because an epsilon does not cover an exact measurement on the clients' examples. A run with
+`privacy` protects whole clients, so its version is measured only on a *public* test set, which belongs to no client. A
+run with `example_privacy` protects single examples. Its version may be measured on the imported test set, or at sites
+that add noise, but not on devices.
+
+The *live* version is the one that is served now. A *run without rounds* trains nothing, and only measures a version.
 """
 
 from collections.abc import Callable
@@ -12,6 +16,7 @@ from edgetrain.contracts import DataIndex, Manifest, RunInput, SiteRow, TaskSpec
 from edgetrain.contracts.assessment import TestedBy
 from edgetrain.federated.privacy.origins import PRIVACY, has_public_test
 
+#: Returns a site's row in the state table by its name, or None if there is no such site.
 FindSite = Callable[[str], SiteRow | None]
 WORDS: Final = {"cloud": "on the imported test set", "sites": "at the sites", "devices": "on the devices"}
 UNCOVERED: Final = "no epsilon would cover a measurement on the clients' examples"
@@ -20,7 +25,8 @@ UNCOVERED: Final = "no epsilon would cover a measurement on the clients' example
 def choose_place(run: RunInput, index: DataIndex, spec: TaskSpec, find_site: FindSite) -> TestedBy | None:
     """Return where the version of a run is compared with the live one, or None if that is possible nowhere."""
     # Devices and sites that may report exact metrics come first, and then the cloud. Sites that add noise are the last
-    # resort.
+    # resort. With `cloud_measures=False`, devices count even if the cloud has a test set, unless the run is private or
+    # has turned `device_metrics` off. `sites_report` means that the run has sites, and no `privacy`.
     if run.asks_devices(cloud_measures=False):
         return "devices"
     if run.sites_report and run.example_privacy is None:
@@ -32,6 +38,7 @@ def choose_place(run: RunInput, index: DataIndex, spec: TaskSpec, find_site: Fin
 
 def can_cloud_measure(run: RunInput, index: DataIndex, spec: TaskSpec) -> bool:
     """Return whether functions can measure a run's version on an imported test set, and may publish the result."""
+    # The cloud's Lambda functions do not measure a task with a trainer, which is the user's own code.
     if not index.test_examples or not spec.metrics or spec.trainer is not None:
         return False
     return run.privacy is None or has_public_test(index)
@@ -46,8 +53,9 @@ def explain_missing_place(run: RunInput) -> str:
 
 def explain_unmeasurable(private: Manifest, run: RunInput, index: DataIndex, find_site: FindSite) -> str | None:
     """Return why the private version must not be measured automatically by this run without rounds; None if it may."""
-    # These entries of a lineage mark privacy for whole clients. Any other private version protects single examples.
-    # Below, `run.devices` counts sites too, so a run without it measures in the cloud.
+    # A version's lineage records how it was trained. These entries mark privacy for whole clients. Any other private
+    # version protects single examples. Below, `run.devices` counts sites too, so a run without it measures in the
+    # cloud.
     protects_clients = not private.lineage.keys().isdisjoint({PRIVACY, "epsilon"})
     if not run.devices and has_public_test(index):
         return None
@@ -65,9 +73,11 @@ def make_evaluation_input(run: RunInput, place: TestedBy, version: int) -> dict[
     if place == "cloud":
         return fields
     fields |= run.model_dump(mode="json", include={"sites", "device_wait_seconds", "secure_aggregation"})
+    # All sites measure, or as many devices as a round of `run` waits for, up to a limit.
     clients = len(run.sites) or min(run.device_goal or run.devices, limits.MAX_COMPARING_DEVICES)
     if place == "devices":
         fields["cohort"] = {"device": clients}
+    # `min_clients` is the quorum. It is not taken over if it has also counted clients that Lambda functions train.
     if run.min_clients is not None and not run.functions:
         fields["min_clients"] = min(run.min_clients, clients)
     return fields

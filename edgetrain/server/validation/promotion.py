@@ -2,6 +2,9 @@
 
 The comparison itself happens after the last round (`server/comparison/`). Checking at the start saves training a model
 that could then not be promoted. The *rival* is the live version, if devices or sites have to measure it.
+
+To *promote* a version is to make it the live one, which is served. With the option `promote`, a run does that itself if
+its result is no worse. `places.py` has the rules for where versions may be measured.
 """
 
 from edgetrain.contracts import DataIndex, RunInput, SiteNeeds, TaskSpec
@@ -52,6 +55,7 @@ def check_promotion(
         refusal = f"promote: the result cannot be compared with the live version {rival}, because"
         if place is None:
             raise InvalidRunInput(f"{refusal} {explain_missing_place(wanted)}: {later}")
+        # With privacy for single examples, sites share only a noisy accuracy, so the task needs that metric.
         if wanted.example_privacy is not None and find_noisy_metric(spec) is None:
             raise InvalidRunInput(f"{refusal} sites add noise only to an accuracy, which the task lacks: {later}")
         # These sites have room for the training, but not for measuring afterwards.
@@ -62,7 +66,9 @@ def check_promotion(
                 f"--example-epsilon; or {later}"
             )
     if place is None:
+        # There is no live version to compare with, so the result can go live without a measurement.
         return "nowhere"
+    # A run has either sites or devices, and the cloud was ruled out above.
     return "sites" if wanted.sites else "devices"
 
 
@@ -74,6 +80,10 @@ def describe_comparison(place: ComparedAt | None, rival: int | None) -> list[str
 
 
 def _explain_unusable_import(task: str, index: DataIndex, spec: TaskSpec, remedy: str) -> str:
+    """Return why the imported test set cannot decide a promotion, followed by the `remedy`.
+
+    The cause cannot be a trainer, because `conflicts.py` refuses `promote` for a task with one.
+    """
     if not index.test_examples or not spec.metrics:
         lacks = "no metric" if index.test_examples else "no test set here"
         return f"task {task!r} has {lacks} to compare the result with the live version: {remedy}"

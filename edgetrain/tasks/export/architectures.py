@@ -4,6 +4,10 @@ The file is safetensors. Its header has Keras's description of the layers, and i
 training changes. Loading it must run no code, so a description may name only Keras's own layers and their settings. For
 a model that needs anything else, the file only records why (`NeedsCode`).
 
+A task's *builder* is its function that returns the Keras model, and `spec` is its `task.json`. A *backbone* is a
+pretrained network within the model. Its layers have its name in the attribute `MARK`, which exports need, and which
+Keras does not store. So the description has these marks too.
+
 Importing this module imports TensorFlow.
 """
 
@@ -60,6 +64,7 @@ def encode_architecture(model: Any, spec: TaskSpec) -> bytes:
     If the model needs the user's code, the file only says why.
     """
     try:
+        # `adapt_to_examples` gives the model one input and one output, as in the training program.
         description, constants = _describe(adapt_to_examples(model, spec.x), spec)
     except NeedsCode as reason:
         description = {"needs_code": str(reason)}
@@ -69,6 +74,9 @@ def encode_architecture(model: Any, spec: TaskSpec) -> bytes:
 
 def build_from_architecture(body: bytes, spec: TaskSpec, weights: Weights, frozen: bytes | None) -> Any:
     """Return the Keras model of an architecture file, with a version's weights.
+
+    The result is compared with `frozen` on random examples. A difference, like any error from a damaged file, becomes
+    `NeedsCode`, because the task's own code is then the way to get the model.
 
     Args:
         body: The bytes of the architecture file.
@@ -113,7 +121,8 @@ def load_keras_file(path: Path, spec: TaskSpec, frozen: bytes | None) -> Any:
         with zipfile.ZipFile(path) as archive:
             _refuse_code(_drop_compile_settings(json.loads(archive.read("config.json"))))
         model = keras.models.load_model(path, compile=False, safe_mode=True)
-        if spec.heads:  # as in the program
+        # Heads are a model's several outputs. The training program joins them into one row, and so does `frozen`.
+        if spec.heads:
             model = adapt_to_examples(model, spec.x)
         compare_outputs("it", lambda x: model(x, training=False), model, spec, frozen)
     except (KeyError, TypeError, ValueError, ProgramInvalid, zipfile.BadZipFile) as error:
@@ -123,12 +132,16 @@ def load_keras_file(path: Path, spec: TaskSpec, frozen: bytes | None) -> Any:
 
 def _describe(model: Any, spec: TaskSpec) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return a model's description, and the weights that training does not change, by their positions."""
+    # A version's weights are assigned by name, so the names and shapes have to be the same.
     if weight_specs(model) != spec.weights:
         raise NeedsCode("its weights are not those of the training program")
     names = {id(variable): name for name, variable in program_variables(model).items()}
     try:
+        # This replaces Edgetrain's own layers by Keras's operations. The variables stay the same objects, so `names`
+        # still applies.
         model = inline_our_layers(model)
         _refuse_own_layers(model)
+        # The round trip fails here for what JSON cannot hold, and gives the form that a reader of the file will get.
         config = json.loads(json.dumps(_drop_compile_settings(keras.saving.serialize_keras_object(model))))
     except NeedsCode:
         raise

@@ -2,6 +2,10 @@
 
 They are only a fallback because they ignore unknown properties silently. A model that cannot update or delete leaves
 that method abstract, which `__isabstractmethod__` shows.
+
+A *provider* creates, changes and deletes the resources of one type (`resources.Provider`). `Declared` is a resource as
+the template wants it, `Resource` one that exists, and `Made` has the values for `Ref` and `Fn::GetAtt`. A moto *model*
+is a class whose instances are the resources.
 """
 
 from collections.abc import Iterator, Mapping
@@ -14,15 +18,18 @@ from localcloud.place import ACCOUNT, REGION
 class MotoProvider:
     """A provider that wraps one of moto's models. The model decides which properties it uses."""
 
+    # No change of a property replaces the resource, and None means that any property is accepted.
     immutable: frozenset[str] = frozenset()
     properties: frozenset[str] | None = None
 
     def __init__(self, kind: str, model: Any) -> None:
         self.kind = kind
+        # The property by which a template may name the resource, or "" if there is none.
         self.named_by = str(model.cloudformation_name_type() or "")
         self._model = model
 
     def create(self, declared: Declared) -> Made:
+        # `declared.name` is for a resource that the template does not name.
         name = declared.properties.get(self.named_by, declared.name) if self.named_by else declared.name
         instance = self._model.create_from_cloudformation_json(
             name,
@@ -49,6 +56,7 @@ class MotoProvider:
         return Made(instance.physical_resource_id, Attributes(instance))
 
     def delete(self, resource: Resource) -> None:
+        """Delete the resource in whichever of moto's two ways its model has. With neither, it silently stays."""
         instance = _instance(resource)
         if hasattr(instance, "delete"):
             instance.delete(ACCOUNT, REGION)
@@ -60,7 +68,11 @@ class MotoProvider:
 
 
 class Attributes(Mapping[str, Any]):
-    """The attributes that moto returns for Fn::GetAtt. Their names are not known in advance."""
+    """The attributes that moto returns for Fn::GetAtt. Their names are not known in advance.
+
+    So iterating yields nothing, although lookups work. The object also carries moto's `instance` from the creation to
+    later updates and the deletion.
+    """
 
     def __init__(self, instance: Any) -> None:
         self.instance = instance
@@ -81,6 +93,7 @@ class Attributes(Mapping[str, Any]):
 
 
 def _instance(resource: Resource) -> Any:
+    """Return moto's object for a resource, or None if its attributes do not carry one."""
     attributes = resource.attributes
     return attributes.instance if isinstance(attributes, Attributes) else None
 

@@ -7,6 +7,14 @@ the worst examples. It is built up in steps, each of which returns a copy with m
 - `assess_metrics` needs only the metrics.
 - `assess_counts` and `assess_errors` add what follows from counts and sums, which sites and devices can share.
 - `assess_answers` adds everything else, and needs the answer for each example.
+
+`answers` are logits or predicted numbers [examples, ..., n]. The middle axes exist if each *step* of an example, such
+as a token or a pixel, has its own answer. `labels` are class numbers [examples, ...], or otherwise have the shape of
+the answers. `counted` [examples, ...] is false for padding. `answers_of` flattens the steps into rows: its `given` are
+the labels, `raw` the logits [rows, n], and `decided` the predicted classes after any thresholds.
+
+A *head* is one of a model's several outputs, and a *trainer* is a user's own training code. A *forecast* predicts later
+readings of a log. `Z` is the normal distribution's quantile for a 95 % interval.
 """
 
 import math
@@ -50,7 +58,8 @@ MIN_MISSED_EXAMPLES: Final = 3
 WORST_EXAMPLES: Final = 12
 MAX_PLOTTED_NUMBERS: Final = 3
 MAX_PLOTTED_ANSWERS: Final = 400
-#: The seconds of the units of a timeline, and how many of its unit it covers at least.
+#: A timeline plots forecasts and true values over time. These are the seconds of the units for its axis. It takes the
+#: largest one of which it covers at least `MIN_TIME_UNITS`.
 TIME_UNITS: Final[Mapping[TimelineUnit, float]] = {
     "days": 86_400,
     "hours": 3_600,
@@ -75,7 +84,7 @@ def assess_metrics(
     is_accuracy = spec.kind == "classification" and SHORT_METRICS.get(metric, metric) in ACCURACIES
     has_interval = is_accuracy and examples and not clients and 0 <= metrics[metric] <= 1
     intervals = {metric: compute_wilson_interval(metrics[metric], examples)} if has_interval else {}
-    # The shape of a colour image is (height, width, 3).
+    # `image_model` and `has_dates` only record facts about the task. The shape of a colour image is (height, width, 3).
     has_images = spec.kind == "classification" and spec.trainer is None and spec.x.shape[2:] == (3,)
     image_model = spec.model if has_images else None
     is_dated = spec.kind == "regression" and has_dates(spec.preprocessing.get(TABLE_COLUMNS))
@@ -129,6 +138,8 @@ def assess_answers(
         return with_head_results(whole, by_head)
     assessment = _assess_examples(spec, metrics, labels, answers, counted)
     client_count = len({*clients})
+    # A naive answer needs no model: it is an earlier reading for a forecast, and a copy of one input for a table. So it
+    # needs one row of `x` for each label, without padding.
     if x is not None and spec.kind == "regression" and counted is None and len(x) == len(labels):
         naive = score_naive_answers(spec, assessment.metric, compute_naive_answers(spec, x), labels)
         timeline = _make_timeline(spec, x, labels, answers, owners)
@@ -151,6 +162,7 @@ def assess_answers(
     for name, score in scorers.items():
         # The last argument is the highest possible score: errors have none, and accuracies end at 1.
         ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
+        # The result covers both this interval and the one over examples.
         low, high = assessment.intervals.get(name, ends)
         intervals[name] = min(low, ends[0]), max(high, ends[1])
     return assessment.model_copy(update={"clients": client_count or assessment.clients, "intervals": intervals})
@@ -170,16 +182,17 @@ def with_head_results(whole: Assessment, by_head: Mapping[str, Assessment]) -> A
 def _assess_probabilities(
     found: Assessment, spec: TaskSpec, labels: Array, answers: Array, counted: Array | None, clients: Sequence[int]
 ) -> Assessment:
-    """Add what other thresholds would find, and whether the probabilities are clearly off.
+    """Add what other thresholds would find (`trades`), and whether the probabilities are clearly off.
 
-    The second test is left out if each step of an example has a class, because these steps are not independent.
+    If each step of an example has a class, the second test is left out, because these steps are not independent. The
+    first is then made only for a task with thresholds.
     """
     has_steps = counted is not None or answers.ndim > 2
     if has_steps and spec.thresholds is None:
         return found
     kept = slice(None) if counted is None else counted
     answered = answers_of(spec.kind, labels[kept], answers[kept])
-    # A model that lacks a class of the examples gives it no probability.
+    # A model that lacks a class gives it no logit, or `NEVER_LOGIT` in every row. Its probabilities are not judged.
     if answered.raw.shape[1] != len(spec.labels) or (answered.raw.max(0) <= NEVER_LOGIT).any():
         return found
     truth = answered.given.astype(np.int64)
@@ -220,6 +233,7 @@ def score_clients(
     answered = answers_of(kind, labels, answers, thresholds)
     truth = answered.given
     raw = answered.raw
+    # A label is predicted if its logit is positive. Each row gets its share of right labels, or whether its class is.
     right = ((raw > 0) == truth.round()).mean(1) if kind == "multilabel" else truth == answered.decided
     return "accuracy", average_by_client(owners, add_up(right), counts)
 
@@ -260,7 +274,9 @@ def _assess_examples(
         width = answers.shape[-1]
         truth, predicted = (one.reshape(-1, width).astype(np.float64) for one in (labels, answers))
         assessed = _assess_numbers(known, _name_columns(spec, width), truth, predicted, with_worst=is_one_row_each)
-        if spec.steps and counted is None:  # a constant answer may differ between steps, as the mean image does
+        # The best constant answer may differ between steps, as a mean image differs between pixels. So the baseline is
+        # computed again from the labels in their own shape.
+        if spec.steps and counted is None:
             return assessed.model_copy(update={"baseline": assessed.baseline | _score_constant(labels)})
         return assessed
     answered = answers_of(spec.kind, labels, answers, spec.thresholds)
@@ -314,7 +330,8 @@ def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: A
         return known.model_copy(update={**fields, "scores": scores, "baseline": baseline})
     if not true.any():
         return known
-    # The steps of one example depend on each other, so they count as one for the intervals.
+    # The steps of one example depend on each other, so they count as one for the intervals: `sizes` scales each class's
+    # number of rows down to examples.
     recalls = right[true > 0] / true[true > 0]
     sizes = true[true > 0] * min(1, known.examples / rows)
     accuracy = float(right.sum() / true.sum())
@@ -323,6 +340,7 @@ def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: A
         "balanced_accuracy": _combine_intervals(recalls, sizes),
     }
     fields["scores"] = {"accuracy": accuracy, "balanced_accuracy": float(recalls.mean())}
+    # Always answering with the most frequent class (`constant`) finds all of that class, and none of the others.
     fields["baseline"] = {"accuracy": float(true.max() / true.sum()), "balanced_accuracy": 1 / len(recalls)}
     return known.model_copy(update={**fields, "constant": names[true.argmax()], "intervals": intervals})
 
@@ -376,6 +394,7 @@ def _assess_numbers(
     }
     assessment = assess_errors(known, numbers)
     sizes = np.abs(errors).mean(1)
+    # This is the interval of the mean squared error, and its roots are that of the RMSE.
     low, high = _estimate_mean(np.mean(errors**2, 1), known.examples)
     intervals = {MAE: _estimate_mean(sizes, known.examples), RMSE: (math.sqrt(low), math.sqrt(high))}
     worst_count = WORST_EXAMPLES if with_worst else 0
@@ -418,6 +437,7 @@ def _make_timeline(spec: TaskSpec, x: Array, labels: Array, answers: Array, owne
     client_rows = np.flatnonzero(np.array(owners) == client) if owners else np.arange(len(x))
     rows = client_rows[-MAX_TIMELINE_ANSWERS:]
     seconds = settings.estimate_times(x[rows])
+    # `seconds` count from the first of these examples, so the last is the span. A single example has none.
     if seconds is None or not seconds[-1]:
         return None
     fitting = [unit for unit, length in TIME_UNITS.items() if seconds[-1] >= MIN_TIME_UNITS * length]
@@ -437,7 +457,10 @@ def _round_plotted(values: Array) -> tuple[float, ...]:
 
 
 def _estimate_mean(values: Array, examples: int) -> Interval:
-    """Return the 95 % confidence interval of the mean of values that are not negative, by the normal distribution."""
+    """Return the 95 % confidence interval of the mean of values that are not negative, by the normal distribution.
+
+    `examples` is how many count as independent. It is less than the number of values if each step has one.
+    """
     half = Z * float(values.std()) / math.sqrt(max(examples - 1, 1))
     return max(0.0, float(values.mean()) - half), float(values.mean()) + half
 
@@ -454,7 +477,7 @@ def _count_confusion(names: Sequence[str], truth: Array, chosen: Array, counts: 
 
 
 def _name_columns(spec: TaskSpec, width: int) -> Sequence[str]:
-    """Return the task's labels, or numbers if a trainer's answers have other ones."""
+    """Return the task's labels, or positions from 0 if a trainer's answers have another `width` than their number."""
     return spec.labels if len(spec.labels) == width else [*map(str, range(width))]
 
 

@@ -4,6 +4,9 @@ A trainer is a user's own training code. `Code.of_file` collects it on the opera
 as an archive. There, `Code.of_program` checks its hash without executing anything. `Code.run` then imports the modules
 from the checked bytes in memory, through a finder on `sys.meta_path`. A copy on disk exists for code that opens files
 next to its `__file__`.
+
+An *owner* is whoever has the data at a site or on a device. A *program* is a built task, whose `task.json` has the
+trainer's entry (`TrainerSpec`). A *finder* is an object that Python's import system asks for modules.
 """
 
 import json
@@ -31,7 +34,9 @@ from edgetrain.errors import ProgramInvalid, TaskInvalid
 from edgetrain.models.runtime.trainers.named_files import named_files
 from edgetrain.models.runtime.trainers.own_folder import OwnFolder
 
-#: The main file under its module's name, for a process that does not have it in memory.
+#: The source of a module that executes the main file. A child process imports it under `Code._module_name`, to find the
+#: functions and classes that its parent refers to by that name. The seed is the one with which `modules.anew` executes
+#: the file in the parent.
 CHILDS_MAIN: Final = """from edgetrain.models.runtime.trainers.calls import seeded as _seeded
 __file__ = {file!r}
 with _seeded(0), open(__file__, "rb") as _source:
@@ -64,6 +69,9 @@ class Code:
         Raises:
             TaskInvalid: its `files` are invalid, or cannot be read.
         """
+        # `files_of` returns modules as bytes, and other files that the source mentions as paths. Of those, a trainer
+        # gets only what it lists in `files = [...]`. Listed Python files join the modules, and the others become
+        # `named`.
         files = {name: body for name, body in files_of(file).items() if isinstance(body, bytes)}
         places = {name: path.absolute() for name, path in named_files(file, files[file.name]).items()}
         try:
@@ -88,7 +96,8 @@ class Code:
         code = replace(cls.of_archive(body, trainer.file), named=trainer.files, delivery=delivery)
         if code.sha256 != trainer.code:
             raise ProgramInvalid(f"the trainer's code has the hash {code.sha256}, and task.json names {trainer.code}")
-        # The hash does not cover the name of the main file.
+        # The paths will be written to disk, so none may lead out of the folder. The hash does not cover the name of the
+        # main file, and `of_file` never puts that file into a subfolder, or a Python file among the `named` ones.
         invalid = [
             name for name in (*code.files, *code.named) if not is_inside(name) or (name == code.main and "/" in name)
         ]
@@ -148,6 +157,7 @@ class Code:
 
     @cached_property
     def _own(self) -> OwnFolder:
+        """The folder for the copy of the files. It is created empty on first use, and `folder` fills it."""
         return OwnFolder(self.delivery.folder)
 
     def _content(self, name: str) -> Iterable[bytes]:
@@ -160,6 +170,8 @@ class Code:
 
     def run(self) -> ModuleType:
         """Execute the main file as a new module, which can import the other files. Raises whatever the code raises."""
+        # This gives our finder precedence over those of other tasks, and removes modules of these names that a task or
+        # trainer has imported before from `sys.modules`.
         _FINDER.make_latest(path.removesuffix(".py").replace("/", ".") for path in self.files)
         _FINDER.files = self.files
         _FINDER.folder = self.folder()
@@ -172,10 +184,12 @@ class Code:
 
     @property
     def _module_name(self) -> str:
+        """The main module's name. It has the hash, so that trainers do not share an entry of `sys.modules`."""
         return f"edgetrain_trainer_{self.sha256[:12]}"
 
     @cached_property
     def _for_children(self) -> OwnFolder:
+        """The folder for `CHILDS_MAIN`. It is separate, because `folder` removes all other files from its own."""
         return OwnFolder(self.delivery.folder)
 
     @contextmanager
@@ -183,6 +197,8 @@ class Code:
         """Let processes that the block starts without a fork, such as a data loader's, import the code's modules.
 
         They inherit only `sys.path`, and not our finder, so folders with the files are added to it.
+
+        The copy of the files is written by `run`, which has to be called before such a process starts.
         """
         source = CHILDS_MAIN.format(file=str(self._own.path / self.main)).encode()
         self._for_children.fill([f"{self._module_name}.py"], lambda _: [source])
@@ -220,11 +236,13 @@ class _BeforeOriginals(MetaPathFinder):
     def find_spec(
         self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
-        # `path` is None for a top-level module.
+        # `path` is None for a top-level module. `look_up` only asks whether the trainer has the module, while
+        # `find_spec` below also records it for `make_latest`.
         is_own = path is None and _FINDER.look_up(name, None) is not None
         if not is_own or (found := PathFinder.find_spec(name)) is None:
             return None
-        # The folder in which Python has found the package or module. It is the original if it has the same main file.
+        # The folder in which Python has found the package or module. It is the original if it has the same main file. A
+        # module in the current folder gives way to the trainer's in any case.
         folder = Path(next(iter(found.submodule_search_locations or ()), found.origin) or "").parent
         main = folder / self._code.main
         is_original = main.is_file() and main.read_bytes() == self._code.files[self._code.main]
@@ -243,6 +261,7 @@ class _Loader(SourceFileLoader):
         lines = decode_source(self._body).splitlines(keepends=True)
         # The entry is (size, time of change, lines, name). Without a time, `linecache` never checks it against a file.
         linecache.cache[self._name] = len(self._body), None, lines, self._name
+        # `dont_inherit` keeps any `__future__` imports of this module from applying to the user's code.
         return compile(self._body, self._name, "exec", dont_inherit=True)
 
 
@@ -269,6 +288,7 @@ class _Finder(TaskFinder):
         """Return the spec of the module in the file with this path."""
         loader = _Loader(module, self.folder, name, self.files.get(name, b""))
         spec = ModuleSpec(module, loader, origin=loader.path, is_package=is_package)
+        # This makes Python set the module's `__file__` to `origin`.
         spec.has_location = True
         return spec
 

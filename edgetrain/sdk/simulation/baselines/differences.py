@@ -1,9 +1,13 @@
 """Decide whether two models differ on the same test examples by more than chance explains.
 
+A simulation compares its run's model with *baselines*, which are other ways to train, such as on pooled data (ADR 72).
+Each comparison is a *row* (`Baseline`): `metrics` are those of the baseline's model, and `federated` those of the
+run's. The task's *score* is the metric that decides.
+
 A *tally* has the counts and sums of a model's answers on a group of examples, from which its metrics follow. The margin
-of a difference is a jackknife's: it comes from leaving out one group at a time. A baseline is `better` or `worse` than
-the run if its lead exceeds both that margin and what is too small to matter. It is `similar` if the lead stays small
-even with the margin, and otherwise `unclear`.
+of a difference is half of its 95 % interval, which a jackknife finds by leaving out one group at a time. A baseline is
+`better` or `worse` than the run if its lead exceeds both that margin and the amount that is too small to matter. It is
+`similar` if the lead and the margin together are at most twice that amount, and otherwise `unclear`.
 """
 
 import math
@@ -36,11 +40,12 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     # [groups, 2, numbers], with the baseline's model first and the run's second.
     tallies = np.array(pairs)
     metric = metric_of(name)
+    # `tallies.sum(0)` has one tally for each of the two models.
     baseline, run = (metrics_of(spec, total) for total in tallies.sum(0))
     if name not in baseline or name not in run:
         return Baseline(reason=f"{name} cannot be computed over these test examples")
 
-    # By how much the baseline is better on these groups. For an error, less is better.
+    # By how much the baseline is better on these groups, which are positions or a mask. For an error, less is better.
     def compute_lead(groups: Array) -> float:
         first, second = (metrics_of(spec, total).get(name, math.nan) for total in tallies[groups].sum(0))
         return second - first if metric.is_error else first - second
@@ -53,8 +58,8 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     small = SMALL_ERROR * abs(run[name]) if metric.is_error and not metric.is_share else SMALL_SCORE
     row = Baseline(metrics=baseline, federated=run, examples=examples, outcome="unclear")
     if not math.isfinite(margin):
-        # Without a margin, the only conclusion is for a learner: its sums are exact, so equal tallies show the same
-        # model.
+        # Without a margin, a conclusion is possible only for a learner, such as boosted trees. It computes its model
+        # from exact sums, so equal tallies are taken to show the same model.
         is_same_model = np.array_equal(tallies[:, 0], tallies[:, 1]) and spec.learner is not None
         return row.model_copy(update={"outcome": "similar"}) if is_same_model else row
     if name == "balanced_accuracy":
@@ -68,7 +73,10 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
 
 
 def keep_run(by_client: Mapping[str, list[Pair]], *, except_for: Collection[str]) -> dict[str, list[Pair]]:
-    """Return the clients' tallies with those of the run's model on both sides, except for some clients."""
+    """Return the clients' tallies with those of the run's model on both sides, except for some clients.
+
+    Such a client counts as a tie: it is as if it had kept the run's model.
+    """
     return {
         client: pairs if client in except_for else [(of_run, of_run) for _, of_run in pairs]
         for client, pairs in by_client.items()
@@ -78,13 +86,14 @@ def keep_run(by_client: Mapping[str, list[Pair]], *, except_for: Collection[str]
 def compare_personal(spec: TaskSpec, found: Mapping[str, list[Pair]], switched: Collection[str]) -> Baseline:
     """Return the row that compares the clients' personal models with the run's model.
 
-    The figure has all clients, because their test examples have decided who switches: leaving out the losses of the
-    others would flatter it. But a client that keeps the run's model neither gains nor loses. So a difference is named
-    only if it remains when those clients count as ties.
+    Each client uses its test examples to decide whether it *switches* to a personal model. The row's metrics cover all
+    clients, because leaving out those whose personal model has lost would flatter the result. But a client that keeps
+    the run's model neither gains nor loses in practice. So the outcome is `better` or `worse` only if it stays so when
+    those clients count as ties.
 
     Args:
         spec: The task's description.
-        found: Each client's cross-fitted tallies.
+        found: Each client's tallies. Each example is answered by the model that its client would choose without it.
         switched: The clients that have left the run's model in the end.
     """
     # `row` has all clients' personal models, and `delivered` has ties for the clients that keep the run's.
@@ -93,6 +102,7 @@ def compare_personal(spec: TaskSpec, found: Mapping[str, list[Pair]], switched: 
         for tallies in (found, keep_run(found, except_for=switched))
     )
     outcome = row.outcome
+    # The outcome is None if the score could not be computed.
     if outcome is not None and not switched:
         outcome = "similar"
     elif outcome in ("better", "worse") and delivered.outcome != outcome:
@@ -117,6 +127,7 @@ def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) ->
     control = compare_tallies(spec, known)
     if new.outcome != "worse" or control.reason is not None:
         return new
+    # `worsening(a, b)` is by how much the score `a` is worse than `b`.
     of_new, of_known = (metric_of(name).worsening(row.metrics[name], row.federated[name]) for row in (new, control))
     return new.model_copy(update={"is_due_to_size": 2 * of_known >= of_new})
 
@@ -125,6 +136,8 @@ def count_gains(spec: TaskSpec, clients: Sequence[Sequence[Pair]]) -> dict[str, 
     """Return for how many clients the run's model is the better one, and the worse one.
 
     Ties and undefined metrics are neither.
+
+    The keys are the fields `gaining` and `losing` of a row. A client's metric is undefined if it would divide by 0.
     """
     name = spec.score
     losses = []

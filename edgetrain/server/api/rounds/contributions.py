@@ -4,6 +4,9 @@ Devices and browsers cannot be called, so they ask for work (ADR 19). The state 
 table, and waits with a task token. A client that is selected gets a *ticket*, which is good for one update. Each ticket
 takes one of the round's limited *seats*, which is freed if the client fails or falls silent. When enough updates have
 been counted, these routes tell the state machine to continue.
+
+An `OpenRound` is what the state machine has stored. `Opened` has it as `round`, together with the current numbers of
+tickets and updates.
 """
 
 import hashlib
@@ -28,7 +31,8 @@ from edgetrain.server.state.waiting import WaitingTasks
 BETWEEN: Final = "~"
 #: Digits of a SHA-256: enough to distinguish people and their browsers, and short enough for an id.
 DIGITS: Final = 20
-# The task, the run's id and the round's number, each as a group: `digits~my-run~3`.
+# The task, the run's id and the round's number, each as a group: `digits~my-run~3`. The first two have the pattern of
+# an id, without its anchors.
 ROUND_ID: Final = re.compile(BETWEEN.join((*[f"({ID_PATTERN.strip('^$')})"] * 2, "([1-9][0-9]{0,4})")), re.ASCII)
 
 
@@ -36,7 +40,8 @@ ROUND_ID: Final = re.compile(BETWEEN.join((*[f"({ID_PATTERN.strip('^$')})"] * 2,
 class Rounds:
     """The stores and the clock that these routes use, with the caches of a warm function.
 
-    `waiting` reaches the executions that wait for updates. `now` returns seconds since 1970.
+    `waiting` reaches the executions that wait for updates. `models` and `runs` are the two buckets. `now` returns
+    seconds since 1970.
     """
 
     tickets: TicketStore
@@ -49,12 +54,12 @@ class Rounds:
 
     #: The most recently read `task.json`, which never changes.
     specs: dict[StoredFile, TaskSpec] = field(default_factory=dict)
-    #: The pause of idle devices, if the deployment fixes it.
+    #: The seconds that a device without work waits before it asks again, if the deployment fixes them.
     idle_seconds: int | None = None
 
     @cached_property
     def pace(self) -> Pace:
-        """Return this process's view of the fleet's pace."""
+        """Return what computes the pauses between clients' requests, from this process's estimate of their number."""
         return Pace(self.tickets.pollers, self.idle_seconds)
 
     def spec(self, file: StoredFile) -> TaskSpec:
@@ -76,7 +81,9 @@ class Rounds:
 class Sender:
     """Who has sent a request: a device, or a person with any number of browsers.
 
-    A device is one client, whose id is its name. Each browser is a client with the id `b-PERSON-BROWSER`, made of two
+    `name` is a device's id, or the digest of a person's.
+
+    A device is one client, with its own id. Each browser is a client with the id `b-PERSON-BROWSER`, made of two
     digests. So the id in a ticket is enough to check that the ticket belongs to the sender.
     """
 
@@ -103,6 +110,7 @@ def sender_of(request: Request) -> Sender:
         RequestRefused: an operator has suspended it.
     """
     check_not_suspended(request)
+    # `caller` has what the authoriser of devices has found. A person has signed in, and has the `claims` of a token.
     if "device" in request.caller:
         return Sender("device", request.caller["device"])
     # `sub` is the user's permanent id in the token.
@@ -140,6 +148,7 @@ class Held:
             raise self.late("is over")
         if now >= self.opened.round.deadline:
             raise self.late("is past its deadline")
+        # The round is open and in time, so this can only mean that it has reached its goal.
         if not self.opened.waits(now):
             raise self.late("has enough updates")
         return self.opened
@@ -175,6 +184,7 @@ def tell_waiting(rounds: Rounds, held: Held) -> None:
     if opened.is_complete:
         rounds.waiting.succeed(opened.round.task_token)
     else:
+        # A heartbeat tells Step Functions that the waiting task is still alive.
         rounds.waiting.beat(opened.round.task_token)
 
 

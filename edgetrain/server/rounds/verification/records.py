@@ -3,6 +3,10 @@
 A round has three records: its cohort (who was to train), its seal (whose updates arrived) and `closed.json` (what the
 model was made from). The last has the SHA-256 of the other two and of the previous round's `closed.json`. So a record
 cannot be changed afterwards without breaking a link. `verify_run.py` makes these checks before it recomputes the round.
+
+Nothing here raises an error for a wrong record. Each is added to the `Findings` with a code: `missing`, `unreadable`,
+`altered` (its SHA-256 is not the recorded one), `chain` (it does not name the records before it) or `differs` (its
+content does not follow from the others).
 """
 
 import hashlib
@@ -46,7 +50,8 @@ class ChainLink:
 class RoundRecords:
     """A round's records, each None if it is missing or unreadable.
 
-    `statistics` points to the normalisation statistics with which its model was measured, if it has its own.
+    `link` stands for its `closed.json`, which the next round has to name. `statistics` points to the normalisation
+    statistics with which its model was measured, if it has its own.
     """
 
     link: ChainLink
@@ -90,7 +95,8 @@ class RecordChecker:
     def of_round(self, run: RunRecord, number: int, previous: ChainLink, *, is_last: bool) -> RoundRecords:
         """Read the round's records, and check them against the chain.
 
-        Only the last round may lack the record of its evaluation.
+        `previous` is the link of the round before, or of the run's record. Only the last round may lack the record of
+        its evaluation, because a run may have stopped between closing a round and evaluating it.
         """
         key = keys.closed_round(run.run_id, number)
         closed, sha256 = self.read(key, ClosedRound)
@@ -124,6 +130,7 @@ class RecordChecker:
             )
         self._chained = self._chained or any(named)
         for link, sha256 in links:
+            # A record that is missing has its own finding already.
             if None not in (sha256, link.sha256) and sha256 != link.sha256:
                 self._findings.add(
                     "altered",
@@ -167,6 +174,8 @@ class RecordChecker:
         expected: dict[str, Any] = {
             "run_id": run.run_id,
             "round": number,
+            # How updates are encoded as integers. It follows from the run's input and the cohort, so it is computed
+            # again.
             "number_format": choose_round_format(run, cohort.clients, cohort.privacy),
         }
         if base is not None:
@@ -183,6 +192,8 @@ class RecordChecker:
             self._findings.add("differs", key, f"{key} is of run {sealed.run_id}, round {sealed.round}")
         if sealed.tiles != sampling.split_into_tiles(len(sealed.accepted), run.input.updates_per_tile):
             self._findings.add("differs", key, f"{key}: its tiles are not those of {len(sealed.accepted)} updates")
+        # `cohort.clients` are those that functions train. Devices, browsers and sites are remote, and need not be
+        # listed.
         members = {member.client: member for member in cohort.clients}
         seen: set[str] = set()
         for receipt in sealed.accepted:
@@ -192,6 +203,7 @@ class RecordChecker:
                 problem = "is accepted twice"
             elif member is None and not is_remote(receipt.kind):
                 problem = "is not in the cohort"
+            # The numbers have to be equal, unless the import could not count a trainer's examples.
             elif member is not None and not member.may_have(receipt.num_examples):
                 problem = f"has {receipt.num_examples} examples: its cohort says {member.num_examples}"
             elif member is None and receipt.num_examples > run.input.max_device_examples:

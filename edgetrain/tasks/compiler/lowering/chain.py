@@ -1,4 +1,9 @@
-"""A chain: the blocks of one row of layers, which run one after the other."""
+"""A chain: the blocks of Keras layers that run one after the other, without branches.
+
+To *lower* a model is to rewrite it as the TensorFlow operations of a training program, with a backward pass that is
+written by hand. A *block* is the lowered form of one layer, or of a few that are computed together. Its *activation* is
+its output.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -9,13 +14,18 @@ from edgetrain.tasks.compiler.lowering.ops import Tensor
 
 @dataclass
 class Chain:
-    """The lowered form of a row of layers. The `blocks` store intermediate results of a pass."""
+    """The lowered form of a sequence of layers.
+
+    Each block keeps from `forward` what its `backward` needs, so `backward` has to follow the `forward` of the same
+    batch. Both take the `weights` of all blocks as one list, in the order of `weight_names`. The weights' gradients
+    have the same order.
+    """
 
     blocks: list[Block]
 
     @property
     def weight_names(self) -> list[str]:
-        """Return the row's trainable weights, in order."""
+        """Return the names of all blocks' trainable weights, in order."""
         return [name for block in self.blocks for name in block.weight_names]
 
     def forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
@@ -41,6 +51,7 @@ class Chain:
         return (d if need_input else None), [gradient for group in gradients for gradient in group]
 
     def _with_weights(self, weights: Sequence[Tensor]) -> list[tuple[Block, list[Tensor]]]:
+        """Return each block with its part of the chain's `weights`."""
         pairs = []
         position = 0
         for block in self.blocks:
