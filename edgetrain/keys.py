@@ -5,7 +5,15 @@ central trainings write. docs/reference/objects.md says who reads and writes wha
 patterns of `edgetrain.common.key_patterns`, so a new kind of object needs a pattern there, too.
 
 Rounds count from 1. `globals/00000` holds the initial weights; round r starts from `globals/(r-1)` and writes
-`globals/r`. Numbers are padded with zeros, so that S3 lists them in order.
+`globals/r`. Most numbers are padded with zeros, so that S3 lists them in order.
+
+- A *program* is one build of a task's model for training. A *version* is a published model, with a *manifest* that
+  lists its files. A *pointer* is a small record that names the current data set, program or version.
+- A *trainer* is a task's own training code, which takes the place of a compiled program.
+- An example's *side* says whether it was used for training or for testing. A deleted data set keeps the sides, so that
+  later imports and evaluations still recognise examples on which a model was trained.
+- An *erasure* removes one client's data from everything that is stored.
+- *Reference histograms* describe the usual input of a model. Monitoring compares later input with them.
 """
 
 import re
@@ -14,6 +22,7 @@ from typing import Final
 # --- DataBucket --------------------------------------------------------------------------------------
 
 
+#: The record that describes a data set and lists its clients.
 INDEX_FILE: Final = "index.json"
 #: The keys of one client's examples, or of their *sides*: whether each was used for training or for testing.
 CLIENT_DATA: Final = re.compile(r"datasets/[^/]+/[^/]+/(?:clients|client-tests|sides)/(?P<client>[^/]+)\.safetensors")
@@ -21,7 +30,7 @@ CLIENT_DATA: Final = re.compile(r"datasets/[^/]+/[^/]+/(?:clients|client-tests|s
 COMMON_DATA: Final = re.compile(
     r"datasets/[^/]+/[^/]+/(?:(?:test|validation)\.safetensors|instances_\w+\.json|\w+\.manifest)"
 )
-#: The keys of all files of a data set except its records: the index and the sides.
+#: The keys that pruning deletes from a data set. They do not include its index and its sides, which stay.
 DATASET_CONTENT: Final = re.compile(rf"datasets/[^/]+/[^/]+/(?:clients|client-tests)/.+|{COMMON_DATA.pattern}")
 
 
@@ -52,12 +61,15 @@ def known_sides(task: str) -> str:
 
 
 def dataset_sides_prefix(task: str, dataset_id: str) -> str:
-    """Return the prefix of what a deleted data set remembers of its examples."""
+    """Return the prefix of all keys of `dataset_sides`. It has no final slash, so that it covers both forms."""
     return f"datasets/{task}/{dataset_id}/sides"
 
 
 def dataset_sides(task: str, dataset_id: str, client: str = "") -> str:
-    """Return the key at which a deleted data set keeps the sides of a client's examples, or of those without one."""
+    """Return the key at which a deleted data set keeps the sides of a client's examples.
+
+    Without `client`, the key is for the examples that belong to no client.
+    """
     prefix = dataset_sides_prefix(task, dataset_id)
     return f"{prefix}/{client}.safetensors" if client else f"{prefix}.safetensors"
 
@@ -91,7 +103,7 @@ def client_states(client: str, run_id: str) -> str:
 
 
 def client_state(client: str, run_id: str, round_number: int, update_sha256: str) -> str:
-    """Return the key of the state with which a client continues if this update of it counts."""
+    """Return the key of the state with which a client continues if the round accepts the update with this checksum."""
     return f"{client_states(client, run_id)}{round_number:05d}-{update_sha256}.safetensors"
 
 
@@ -152,8 +164,9 @@ def feedback_image(task: str, feedback_id: str, extension: str) -> str:
 
 # --- ModelsBucket ------------------------------------------------------------------------------------
 
+#: The compiled training program.
 PROGRAM_FILE: Final = "program.tflite"
-#: In its place, for a task with its own trainer: the code.
+#: The code of a trainer. A task with a trainer has this file in place of `PROGRAM_FILE`.
 TRAINER_FILE: Final = "trainer.tar.gz"
 WEIGHTS_FILE: Final = "weights.safetensors"
 SPEC_FILE: Final = "task.json"
@@ -169,13 +182,16 @@ MODEL_FILE: Final = "model.tflite"
 TEMPLATE_FILE: Final = "model.template"
 DETECTOR_FILE: Final = "detector.json"
 LICENSE_FILE: Final = "LICENSE"
-#: The `LICENSE` of a program's versions, if its own lacks a notice. It is not part of the program's id.
+#: All licence notices of a program's pretrained networks, if its `LICENSE` lacks one of them. Versions then get this
+#: text as their `LICENSE`. Unlike that file, it is not part of the program's id, so stored programs keep their ids.
 NOTICES_FILE: Final = "NOTICES"
 #: Next to a program, and in a saved folder: the Keras model as data, from which other formats are made.
 #: It is not part of the program's id.
 ARCHITECTURE_FILE: Final = "architecture.safetensors"
 KERAS_FILE: Final = "model.keras"
+#: An input with its expected output, by which a device or an endpoint checks a version.
 SELF_TEST_FILE: Final = "self_test.json"
+#: The reference histograms.
 REFERENCE_FILE: Final = "reference.json"
 #: In a download: a classifier's thresholds by class, and their rule. It is for people and other programs;
 #: Edgetrain reads `SPEC_FILE`.
@@ -195,8 +211,8 @@ ONNX_SPEC_FILE: Final = "onnx.json"
 GOLDEN_FILE: Final = "golden.jpg"  # the image of a detector's self-test
 #: All output of a central training's job, including the SavedModel.
 ARCHIVE_FILE: Final = "model.tar.gz"
-#: The files of a version in which earlier releases have stored test examples,
-#: and the mark of one that has only its manifest left.
+#: The keys by which an erasure finds versions: the two files in which earlier releases have stored test examples, and
+#: the `DELETED_FILE` of a pruned version.
 VERSION_EXAMPLES: Final = re.compile(r"models/[^/]+/(?P<version>[0-9]+)/(?:golden\.jpg|model\.tar\.gz|deleted\.json)")
 #: The key of a version's reference histograms.
 VERSION_REFERENCE: Final = re.compile(r"models/(?P<task>[^/]+)/(?P<version>[0-9]+)/reference\.json")
@@ -207,7 +223,8 @@ PROGRAMS_PREFIX: Final = "programs/"
 POINTER_FILE: Final = "current.json"
 
 
-#: The parts of tasks that the training image lacks (`edgetrain.tasks.files.job_archive`).
+#: Archives with what a central training's job needs and its container image lacks: a task's sources and pretrained
+#: weights (`edgetrain.tasks.files.job_archive`).
 TASKS_PREFIX: Final = "tasks/"
 
 
@@ -217,6 +234,7 @@ def job_archives(task: str) -> str:
 
 
 def job_archive(task: str, program_id: str, task_sha256: str | None) -> str:
+    """Return the key of a program's archive. `task_sha256` is the checksum of the task's sources, if it is known."""
     return f"{job_archives(task)}{program_id}/{task_sha256 or 'task'}.tar.gz"
 
 
@@ -263,7 +281,8 @@ def models_prefix(task: str | None = None) -> str:
 def allowed_rollout(task: str) -> str:
     """Return the key of the stages in which a task's schedule may roll out.
 
-    Only the route's function that signs may write it.
+    Among the API's functions, only RollOutModel, which signs roll-outs, may write it. The plan is not taken from the
+    state table, because anything that can write a row could then get a roll-out signed.
     """
     return f"schedules/{task}/rollout.json"
 
@@ -300,7 +319,7 @@ def version_comparison(task: str, version: int, other: int) -> str:
 
 
 def attached_file(task: str, version: int, sha256: str, name: str) -> str:
-    """Return the key of a file that a version's `ONNX_SPEC_FILE` names."""
+    """Return the key of a file that was attached to a version after publication. Its `ONNX_SPEC_FILE` lists it."""
     return model_file(task, version, f"attached/{sha256}/{name}")
 
 
@@ -358,7 +377,7 @@ ROUND_CONTENT: Final = re.compile(
     r"runs/[^/]+/rounds/(?P<round>[0-9]{5})/"
     r"(?:(?:updates|tallies/[a-z]+)/(?P<client>[^/]+)\.(?:safetensors|json)|partials/[0-9]+\.[if]64)"
 )
-#: The keys of what goes when a run is deleted: all that has weights, tallies or secrets, and its stored reports.
+#: The keys that are removed when a run is deleted: all objects with weights, tallies or secrets, and its reports.
 RUN_CONTENT: Final = re.compile(
     r"runs/[^/]+/(?:.+\.(?:safetensors|[if]64|bin|html)|rounds/[0-9]+/tallies/.+|noise/seed)"
 )
@@ -378,7 +397,10 @@ def deletions_prefix(run_id: str, round_number: int | None = None) -> str:
 
 
 def deletion(run_id: str, round_number: int, client: str | None) -> str:
-    """Return the key of the record that a client's update was erased, or without a client that all have expired."""
+    """Return the key of the record that a client's update was erased.
+
+    Without `client`, the record says that all updates of the round have expired.
+    """
     return deletions_prefix(run_id, round_number) + ("expired.json" if client is None else f"clients/{client}.json")
 
 
@@ -404,7 +426,7 @@ def round_privacy(run_id: str, round_number: int) -> str:
 def noise_seed(run_id: str) -> str:
     """Return the key of the secret seed for a private run's noise and selection of clients.
 
-    Only one role may read it.
+    The bucket's policy lets only one role read it (`edgetrain.deployment.constructs.noise_role`).
     """
     return f"runs/{run_id}/noise/seed"
 
@@ -433,7 +455,7 @@ def update_parts(run_id: str, round_number: int, client: str = "") -> str:
 
 
 def tally(run_id: str, round_number: int, work: str, client: str) -> str:
-    """Return the key of a device's tally from a round's training, or from the evaluation of its model."""
+    """Return the key of a device's tally. `work` is "train" for a round's training, or "evaluate" for an evaluation."""
     return round_prefix(run_id, round_number) + f"tallies/{work}/{client}.json"
 
 
@@ -448,7 +470,7 @@ def partial_sum(run_id: str, round_number: int, tile: int) -> str:
 
 
 def combined_range(run_id: str, round_number: int, tile: int) -> str:
-    """Return the key of a robust rule's result for one range of the parameters."""
+    """Return the key of a robust rule's result, such as a median of the updates, for one range of the parameters."""
     return round_prefix(run_id, round_number) + f"partials/{tile:04d}.f64"
 
 
@@ -458,7 +480,7 @@ def tile_result(run_id: str, round_number: int, tile: int) -> str:
 
 
 def mask_sum(run_id: str, round_number: int) -> str:
-    """Return the key of the mask keeper's answer: the sum of the masks of the counted clients."""
+    """Return the key of the sum of the accepted clients' masks, which the mask keeper returns in secure aggregation."""
     return round_prefix(run_id, round_number) + "masks.bin"
 
 
@@ -531,16 +553,17 @@ def run_report(run_id: str, execution: str) -> str:
 
 
 def interim_report(run_id: str, sha256: str) -> str:
-    """Return the key of a report that was written on request, as for a running or stopped run, by its checksum."""
+    """Return the key of a report that was written on request, as for a running run. `sha256` is its checksum."""
     return f"runs/{run_id}/reports/interim/{sha256}.html"
 
 
 def training_file(training_id: str, name: str) -> str:
-    """Return the key of a central training's file. The constants below are the possible names."""
+    """Return the key of a central training's file. `name` is a file name below, or `DELETED_FILE`."""
     return f"trainings/{training_id}/{name}"
 
 
 TRAININGS_PREFIX: Final = "trainings/"
+# A central training writes these records when it starts, has scored its model, tries to promote it, and ends.
 TRAINING_FILE: Final = "training.json"
 SCORED_FILE: Final = "scored.json"
 PROMOTION_FILE: Final = "promotion.json"

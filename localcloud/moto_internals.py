@@ -68,7 +68,8 @@ NAMES: Final = {
 }
 #: Our name -> a module of moto that is used as a whole.
 MODULES: Final = {"cognito_models": "moto.cognitoidp.models", "s3_notifications": "moto.s3.notifications"}
-#: Private attributes of an S3 object. They are saved under these names.
+#: Private attributes of moto's S3 objects. `localcloud.s3.keeping` also uses these names as keys in the rows that it
+#: saves, so existing data folders depend on them.
 ETAG_FIELD: Final = "_etag"
 OBJECT_FIELDS: Final = ("_storage_class", ETAG_FIELD, "_is_versioned")
 
@@ -85,7 +86,11 @@ def __getattr__(name: str) -> Any:
 
 
 def look_up_once(file_loader: Any) -> None:
-    """Make moto cache the services' models, which `file_loader` reads, and the names of its own methods."""
+    """Make moto cache the services' models, which `file_loader` reads, and the names of its own methods.
+
+    A service's model is botocore's JSON description of its API. A botocore loader caches the files that it has read, so
+    all of moto is made to share one. `file_loader` is a `JSONFileLoader` of botocore.
+    """
     from moto.core import loaders, utils
     from moto.core.base_backend import AccountSpecificBackend
 
@@ -98,7 +103,10 @@ def look_up_once(file_loader: Any) -> None:
 
 @cache
 def list_methods_once() -> None:
-    """Have moto keep the names of its handlers' methods, which it would list again for each request."""
+    """Make moto cache the names of its handlers' methods, which it would list again for each request.
+
+    The decorator makes a repeated call do nothing, so that the cached names are kept.
+    """
     from moto.core import responses, utils
 
     responses.method_names_from_class = cache(utils.method_names_from_class)
@@ -127,7 +135,10 @@ def import_ssm_without_ec2() -> None:
 
 
 def services_in_use() -> list[Any]:
-    """Return the dictionary of back ends of each service that has one."""
+    """Return a dictionary of back ends, by account and region, for each service of moto that has been used.
+
+    A *back end* holds the state of a service.
+    """
     from moto.core.base_backend import BackendDict
 
     return list(BackendDict._instances)
@@ -137,7 +148,8 @@ def services_in_use() -> list[Any]:
 def serialise_unchanged(is_plain: Callable[[str, Any], bool]) -> None:
     """Make moto copy a structure into a JSON answer unchanged if `is_plain(shape's name, value)` is true.
 
-    The cache makes a repeated call do nothing, so that moto's method is wrapped only once.
+    This saves moto's walk through the structure's members. The cache makes a repeated call with the same function do
+    nothing, so that moto's method is wrapped only once for it.
     """
     from moto.core.serialize import BaseJSONSerializer
 
@@ -172,13 +184,14 @@ def qualified_function(name: str, qualifier: str | None) -> Any:
 
 
 def _functions() -> Any:
+    """Return moto's storage of Lambda functions, in the embedded cloud's account and region."""
     from moto.awslambda.models import lambda_backends
 
     return lambda_backends[ACCOUNT][REGION]._lambdas
 
 
 def body_of(version: Any) -> Any:
-    """Return the open file with the body of an S3 object."""
+    """Return the open file with the body of an S3 object. Here and below, `version` is moto's `FakeKey`."""
     return version._value_buffer
 
 

@@ -1,4 +1,9 @@
-"""Estimates for a run that has not started: its time, cost and privacy loss."""
+"""Estimates for a run that has not started: its time, cost and privacy loss.
+
+A run's differential privacy protects either whole clients (`PrivacyPlan`) or single examples by DP-SGD
+(`ExamplePrivacyPlan`). In both, `epsilon` and `delta` are the two parameters of the guarantee, and the *clip norm*
+bounds what one client or one example contributes.
+"""
 
 from typing import Final
 
@@ -9,7 +14,7 @@ from edgetrain.contracts.sites.run_needs import SiteNeeds
 from edgetrain.contracts.tasks import Carried
 from edgetrain.contracts.trainers import TrainerSettings
 
-#: The description of the fields `concurrency_quota`.
+#: The description of the field `concurrency_quota`, for every document that has one.
 CONCURRENCY_QUOTA: Final = "The account's unreserved concurrent Lambda executions; null if they may not be read."
 
 
@@ -22,6 +27,8 @@ class PrivacyPlan(Document):
     clients_per_round: int = Field(description="Expected number of clients in each round.")
     rounds: int
     noise_multiplier: float = Field(description="Standard deviation of the noise, as a multiple of the clip norm.")
+    # The random selection of clients strengthens the guarantee, but only against observers who do not know its result.
+    # That is why there are two epsilons.
     epsilon: float = Field(description="For those who do not know who was drawn.")
     cohort_epsilon: float = Field(
         description="For those who know who was drawn: the operator, and readers of the report."
@@ -40,6 +47,7 @@ class ExamplePrivacyPlan(Document):
     """The maximum privacy loss of a run per example, and its noise."""
 
     steps: int = Field(description="Number of a client's steps in each round.")
+    # The probability that an example is in a step's batch.
     sampling_rate: float
     noise_multiplier: float = Field(
         description="Standard deviation of each step's noise, as a multiple of the clip norm."
@@ -75,10 +83,13 @@ class PlanDocument(Document):
     frozen: int = Field(default=0, description="Number of parameters in frozen layers, which are not sent.")
     privacy: PrivacyPlan | None = Field(default=None, description="Null if the run is not private.")
     example_privacy: ExamplePrivacyPlan | None = Field(default=None, description="Null if the run has none.")
+    # If the task has changed since the base version: sentences on which weights are carried over, and which start
+    # afresh.
     carried: Carried = ()
     site_needs: SiteNeeds | None = Field(
         default=None, description="What its sites require, and what it takes of their budgets."
     )
+    # For a task with its own training code, or with a learner such as trees: the settings that have an effect on it.
     trainer_settings: TrainerSettings = None
     round_timeout_seconds: int | None = Field(default=None, description="The deadline of each round.")
     concurrency_quota: int | None = Field(default=None, description=CONCURRENCY_QUOTA)

@@ -1,4 +1,6 @@
-"""Build targets of layers and functions: (architecture, Python version, platform tags).
+"""Describe the *targets*: the platforms for which Lambda's layers and functions are packaged.
+
+A target has an architecture, a Python version, and the platform tags of the wheels that pip may install.
 
 `aws` is Lambda's `python3.13` on Amazon Linux 2023 (glibc 2.34); `host` is this machine, for the embedded cloud.
 """
@@ -16,9 +18,9 @@ TargetName = Literal["aws", "host"]
 TARGET_VARIABLE: Final = "EDGETRAIN_TARGET"
 
 AWS_PYTHON: Final = "3.13"
-#: Amazon Linux 2023's glibc: wheels for newer ones do not load there.
+#: Amazon Linux 2023's glibc: wheels for newer ones do not load there. Tests check the tags and the lock files by it.
 AWS_GLIBC: Final = (2, 34)
-#: The newest tag in use: every package that we need has wheels with it or an older one.
+#: The glibc version of the newest tag in use: every package that we need has wheels with it or an older one.
 MAX_MANYLINUX: Final = (2, 28)
 #: The oldest tag that is still common (manylinux2014). pip takes tags literally, so all tags in between are listed.
 MIN_MANYLINUX: Final = (2, 17)
@@ -30,7 +32,11 @@ ARCHITECTURES: Final = tuple(MACHINES)
 
 @dataclass(frozen=True, kw_only=True)
 class Target:
-    """The platform of a layer. `platforms` is empty for this machine, whose tags pip knows."""
+    """The platform of a layer. `python` is a version such as "3.13".
+
+    `platforms` has the values for pip's `--platform`, the newest first. It is empty for this machine, whose tags pip
+    knows.
+    """
 
     name: TargetName
     architecture: Architecture
@@ -44,7 +50,9 @@ class Target:
 
 
 def make_target(name: str, architecture: str | None = None) -> Target:
-    """Return the target for the context's values.
+    """Return the target for the values that a user has given, as in the CDK's context.
+
+    Without `architecture`, `aws` has x86_64, and `host` that of this machine.
 
     Raises:
         UsageError: an unknown name or architecture, or a host with another architecture than the requested one.

@@ -1,7 +1,10 @@
 """Find the answers of which a model is unsure, because their input is the most useful to label and train on.
 
 A detection is doubtful if its score is near the threshold for reporting it. A class is doubtful if it is barely ahead
-of the next one.
+of the next one. A classifier may have a threshold for each class, by which the probabilities are divided first.
+
+A detector's *doubt score* is the score below which its detections are doubtful. It is recorded in the `lineage` of the
+version's manifest, the part that says how the version was made.
 """
 
 from dataclasses import dataclass, replace
@@ -27,7 +30,7 @@ CLEAR_RATIO: Final = 3.0
 
 @dataclass(frozen=True)
 class Doubts:
-    """The `score` below which a version's detections are doubtful, if its validation has given one."""
+    """Finds a version's doubtful detections. `score` is its doubt score, or None if it has none."""
 
     score: float | None
 
@@ -38,12 +41,14 @@ class Doubts:
         return cls(score if isinstance(score, int | float) else None)
 
     def answer(self, predictor: Predictor, inputs: Inputs) -> tuple[Answers, tuple[Detection, ...]]:
-        """Return the answers with their counts, and the doubtful detections in the first image.
+        """Return the answers with their `counts`, the histograms for monitoring, and the first image's doubtful boxes.
 
         The doubtful ones may include detections that are too weak to be in the answers. Raises as `Predictor.predict`
         does.
         """
         if self.score is None or predictor.detector is None:
+            # `as_flag` spells the options for tables as command-line flags in error messages. A detector reads no
+            # tables, so the call below does without it.
             answers = predictor.predict(inputs, words=as_flag, count=True)
             return answers, _below(DOUBTFUL_SCORE, answers)
         min_score = predictor.detector.min_score
@@ -54,6 +59,8 @@ class Doubts:
             tuple(detection for detection in in_image if detection.score >= min_score)
             for in_image in wider.detections or ()
         )
+        # `values` [images, classes] has each class's best score, and has to match the reported detections. The `counts`
+        # need no correction, because they are always taken at the detector's own threshold.
         values = compute_best_scores(reported, len(wider.labels))
         return replace(wider, detections=reported, values=values), _below(self.score, wider)
 
@@ -61,7 +68,8 @@ class Doubts:
 def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
     """Return a classifier's answer for the first image if it is doubtful, and otherwise nothing.
 
-    The answer is a detection that covers the whole image, so that the keeper can treat it like a detector's.
+    The answer is a detection that covers the whole image. `Keeper`, which stores doubtful input for the owner to label,
+    can then treat it like a detector's.
     """
     probabilities = answers.values[0]
     if _is_clear(probabilities, answers.interface.thresholds):
@@ -71,9 +79,9 @@ def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
 
 
 def list_doubtful_windows(answers: Answers) -> list[tuple[int, int]]:
-    """Return the position and the class of each doubtful answer.
+    """Return the position and the class of each doubtful answer for the windows (time slices) of a recording.
 
-    Equal probabilities for all classes mean silence, which is no doubt.
+    A silent window has equal probabilities for all classes, and is not doubtful.
     """
     return [
         (index, int(label))
@@ -83,11 +91,13 @@ def list_doubtful_windows(answers: Answers) -> list[tuple[int, int]]:
 
 
 def _is_clear(probabilities: Float64, thresholds: Thresholds | None) -> bool:
+    """Return whether the best of one answer's `probabilities` [classes] is clearly ahead of the second."""
     second, best = sorted(divide_by_thresholds(probabilities, thresholds))[-2:]
     return bool(best >= CLEAR_RATIO * second)
 
 
 def _below(score: float, answers: Answers) -> tuple[Detection, ...]:
+    """Return the first image's detections with a lower score. A model that is not a detector has none."""
     return (
         tuple(detection for detection in answers.detections[0] if detection.score < score) if answers.detections else ()
     )

@@ -1,6 +1,9 @@
 """Run a device's two loops: the caller's thread answers the input, and a second thread talks to the API.
 
 The second thread polls for versions, reports, and sends images. A slow or absent network therefore delays no answer.
+
+To *synchronise* (`Device.sync`) is to do all three. To send *news* (`Device.send_news`) is to report a changed state
+and send queued images, without a poll. The API may answer a poll with a *requested pause*, the time until the next one.
 """
 
 import math
@@ -25,7 +28,7 @@ from edgetrain.errors import (
     UsageError,
 )
 
-#: Bounds the exponent of the backoff. So many doublings turn even a millisecond into more than a month.
+#: Bounds the exponent of the backoff. This number of doublings turns even a millisecond into more than a month.
 MAX_DOUBLINGS: Final = 32
 
 
@@ -40,6 +43,7 @@ class Pauses:
     seconds: float = limits.DEVICE_POLL_SECONDS
     longest: float = limits.DEVICE_AWAY_SECONDS
     chance: Callable[[float, float], float] = random.uniform
+    #: The number of requests in a row that got no answer.
     failed: int = 0
     #: Whether `seconds` is only a default, which the API may extend while nothing is happening.
     may_sleep: bool = False
@@ -76,13 +80,22 @@ class Runner:
         say: Callable[[str], None],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`tell` receives each instance's answer with its origin, time and version, `say` messages for people."""
+        """Prepare the loops without starting them.
+
+        Args:
+            device: Has the model versions, and makes the requests to the API.
+            source: The input, or None if there is none to answer.
+            pauses: Computes the pauses between requests.
+            tell: Gets the answer for each image, row or window, with its origin, time and version.
+            say: Gets messages for people.
+            clock: Returns seconds, for timing a requested pause.
+        """
         self._device = device
         self._source = source
         self._pauses = pauses
         self._say = say
         self._stopped = threading.Event()
-        #: The death of one of these ends `run`.
+        #: The background threads. If one of them raises, `stop` is called, and `run` raises too.
         self.threads = WatchedThreads(self.stop)
         self._clock = clock
         # The end of the pause that the API has requested: no poll is made before it.
@@ -95,7 +108,11 @@ class Runner:
         return self._answerer.unanswered
 
     def once(self, prepare: Callable[[], None] | None = None) -> None:
-        """Synchronise with the API, call `prepare`, answer the available input, and synchronise again."""
+        """Synchronise with the API, call `prepare`, answer the available input, and synchronise again.
+
+        `prepare` makes the device's personal model, which adapts the running version to its own data. Before that,
+        `check_personal` raises `UsageError` if the version cannot have one.
+        """
         self._try_requests(self._device.sync)
         try:
             if prepare is not None:
@@ -111,7 +128,8 @@ class Runner:
         """Run until `stop`, or until the input ends. Nothing is read before a version runs.
 
         Raises:
-            ThreadDied: a thread has died. No source waits for more than a moment, so that also shows without input.
+            ThreadDied: a background thread has died. This is noticed even if no input arrives, because no source
+                blocks for more than a moment.
         """
         if self._source is not None and self._device.models.running is None:
             self._say(f"the input waits until a version of task {self._device.task} is rolled out to this device")
@@ -121,6 +139,8 @@ class Runner:
             while not self._stopped.is_set():
                 self._answer_input(is_last=False)
                 if source is not None and source.has_ended:
+                    # The API thread ends first, because this thread sends the last news itself. `end_input` checks a
+                    # large input for drift, and may make a last report due.
                     self.stop()
                     api_thread.join()
                     self.threads.check()
@@ -136,7 +156,9 @@ class Runner:
         self.threads.check()
 
     def check_answered(self, *, once: bool) -> None:
-        """Raise an error after `once` or `run` if input was left unanswered.
+        """Raise an error if input was left unanswered. The argument says whether `once` was called, or else `run`.
+
+        A source that `is_live`, such as a camera, skips input by design, so it fails only if nothing was answered.
 
         Raises:
             UsageError: no version runs, so that nothing was read.
@@ -196,9 +218,14 @@ class Runner:
         return True
 
     def _answer_input(self, *, is_last: bool) -> None:
+        """Answer what is new in the source. `is_last` means that the source will not be read again."""
+        # This call is made even without a source. It checks that the version fits the owner's options, and otherwise
+        # falls back to the previous version or raises.
         predictor = self._device.predictor(has_camera=self._source is not None and self._source.is_live)
         if self._source is None or predictor is None:
             return
         for part in self._source.read(predictor, is_last=is_last):
-            if not self._answerer.answer(part):  # the source must not take it for answered
+            # False means that the work was cut short. The source counts a part as answered when the next one is
+            # requested, so the loop must end here.
+            if not self._answerer.answer(part):
                 return

@@ -3,6 +3,13 @@
 `admit` checks the budgets before the work begins. Afterwards, `release` records and charges a result before it is sent,
 or `withhold` does so for work whose result is not sent: even a failure can reveal something about the data. The totals
 remember the latest results and attempts, so that a repeated step is not charged twice.
+
+- The *policy* has the owner's rules. Its budgets are a number of pieces of work a day, and limits on epsilon.
+- An *order* is one piece of work, such as training in a round. `order.result` is the name of its result, a hash that is
+  the same whenever the work is the same. An *attempt* is one try at an order, and has a separate id.
+- The *output* is what the work has produced for the operator. It waits in the *outbox* until it is sent.
+- `about` describes the work in the log's record, and `Spent` has the *totals* that were charged so far.
+- The *control keys* are the objects with which the owner pauses all work or approves a program.
 """
 
 import hashlib
@@ -23,9 +30,12 @@ DIGITS: Final = 24
 
 
 class Ledger:
-    """The budgets in an audit log. `spec` describes the program of an order, if it has one."""
+    """Checks and charges the budgets in the audit log that `store` holds.
 
-    #: False for a device without a policy's file, which runs any program.
+    In all methods, `spec` is the `task.json` of the order's program, or None for work without a model.
+    """
+
+    #: Whether a program needs the owner's approval. It is False for a device without a policy file.
     checks_programs = True
 
     def __init__(self, store: ObjectStore, clock: Callable[[], float] = time.time) -> None:
@@ -83,11 +93,13 @@ class Ledger:
     ) -> SiteOutput | None:
         """Record and charge work that had access to the data, but whose `result`, if it has one, does not leave now.
 
-        The budgets pay for it if it `has_begun` what they cover. A result that is sent later is not charged again.
+        `has_begun` says whether the work got as far as the computation that the privacy budgets cover. If so, they are
+        charged, and otherwise the work only counts against `rounds_per_day`. A `result` that is sent later is not
+        charged again.
 
         Returns:
-            The `record`'s output; or if the limits have no room, their own refusal,
-            which does not depend on how the work ended.
+            What the operator may be told, which is normally the `record`'s output. If the budgets have no room for the
+            charge, their refusal replaces that output, so that the answer does not reveal how the work ended.
         """
         attempt = (record.about.attempt if record.about else "")[:DIGITS]
         task = order.terms.task
@@ -109,13 +121,15 @@ class Ledger:
                 return _remember_result(self._charge(policy, order, spec, result, spent), attempt)
             # There is no result, so the charge is remembered under the attempt's id.
             charged = self._charge(policy, order.model_copy(update={"result": attempt}), spec, None, spent)
-            # `sums` has the last round of each run for which an update has left. None has left here.
+            # `sums` has, for each run whose noise a mask keeper adds, the last round in which an update was sent. No
+            # update was sent here, so it keeps its old value.
             return charged.model_copy(update={"sums": spent.sums})
 
         if has_begun:
             try:
                 return self._append(record.model_copy(update={"charged": "budget"}), charge_in_full).output
             except WorkRefused as refusal:
+                # A record without an output sends nothing to the operator, and so stays without one.
                 output = record.output and SiteOutput(result=SiteResult(refusal=refusal.code))
                 record = record.model_copy(update={"output": output, "reason": str(refusal)})
         return self._append(record.model_copy(update={"charged": "work"}), count_only).output
@@ -137,13 +151,17 @@ class Ledger:
     def _charge(
         self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, output: SiteOutput | None, spent: Spent
     ) -> Spent:
-        """Return the totals after an order's output. The same bytes are charged once."""
+        """Return the totals after an order's output, or raise `WorkRefused` if the budgets have no room.
+
+        Sending the same output again reveals nothing new, and is free. Another output under the same name is charged.
+        """
         name = order.result[:DIGITS]
         model = order.model if order.terms.work == "train" else None
         # `spent.recent` maps a result's name to the hash of its charged output, or to "" if there was none.
         digest = "" if output is None else hashlib.sha256(output.model_dump_json().encode()).hexdigest()[:DIGITS]
         if spent.recent.get(name) == digest:
             return spent
+        # Only training makes an update, whose privacy cost follows from the round's terms and the program.
         update = None if model is None or spec is None else (model.terms, spec)
         charged = rules.charge_work(policy, spent, self.log.today(), order.terms.task, update)
         if spec is not None:
@@ -152,4 +170,5 @@ class Ledger:
 
 
 def _remember_result(spent: Spent, name: str, digest: str = "") -> Spent:
+    """Return the totals with this name in `recent`, which keeps only its last `RECENT` entries."""
     return spent.model_copy(update={"recent": dict([*spent.recent.items(), (name, digest)][-RECENT:])})

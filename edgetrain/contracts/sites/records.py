@@ -3,7 +3,13 @@
 A site's work is divided between two parts. The *courier* speaks to the operator's API, but cannot read the data. It
 hands a `SiteOrder` to the *worker*, which trains on the data, and returns a `SiteOutput`. Before anything leaves, it is
 written to the audit log (`AuditRecord`), a chain of records of which each has the privacy ledger so far (`Spent`).
-docs/adr/0032-sites.md has the reasons.
+docs/adr/0032-sites.md has the reasons. Devices use the same orders and the same log.
+
+An *attempt* is one try at an order, and its id names the objects that are stored for it. `SiteTerms` say which work is
+wanted, such as training or a tally, and `RoundTerms` have the settings of a round's training. A *mask keeper* is the
+function that helps to unmask a sum under secure aggregation. Sites can instead mask against each other, as *peers*.
+
+A field that is `optional`, or whose `exclude_if` holds, is left out of the JSON.
 """
 
 import hashlib
@@ -27,7 +33,7 @@ from edgetrain.contracts.terms import RoundTerms
 from edgetrain.contracts.tickets import StoredFile, TicketId
 from edgetrain.contracts.tunable import OwnFigures
 
-#: Kinds of steps of DP-SGD, each with their number.
+#: Pairs of the settings of a DP-SGD step, such as its noise and sampling rate, and the number of such steps.
 Steps = tuple[tuple[ExamplePrivacy, int], ...]
 
 
@@ -36,13 +42,18 @@ class ModelOrder(Contract):
 
     terms: RoundTerms
     program: StoredFile
+    # The program's `task.json`.
     spec: StoredFile
     weights_sha256: Sha256
+    # The run's initial weights, if the site is to train from them on its own data, for a comparison.
     first: StoredFile | None = None
-    #: The files that a trainer names.
+    #: The further files that a trainer, a task's own training code, needs.
     files: tuple[StoredFile, ...] = Field(default=(), exclude_if=lambda files: not files)
+    # The Python file of a user's strategy, if a part of it runs at the clients.
     strategy: StoredFile | None = optional()
+    # If clients keep state between rounds: this client's last update that has counted in the run.
     last_update: CountedUpdate | None = optional()
+    # Whether a tally may also count the examples that the client has left out.
     wants_omissions: bool = Field(default=False, exclude_if=lambda wants: not wants)
 
 
@@ -57,7 +68,9 @@ class SiteOrder(Contract):
     is_done: bool = False
     site: Identifier
     terms: SiteTerms
+    # None for a question about the site's tables, which needs no model.
     model: ModelOrder | None
+    # The time at which the work has to end, by the clock of the code that does it.
     deadline: float
     peers: PeerSeeds | None = optional("For masks against peers. The site's key cannot be derived from them.")
 
@@ -68,6 +81,7 @@ class SentUpdate(Contract):
     sha256: Sha256
     size: int
     examples: int
+    # The training's loss and metrics, if they are sent too.
     loss: float | None = optional()
     train_metrics: OwnFigures | None = optional()
 
@@ -126,7 +140,8 @@ class Spent(Contract):
     recent: dict[str, str] = Field(default_factory=dict)
     #: For each run whose noise a mask keeper adds: the last round whose sum has an update.
     sums: dict[str, int] = Field(default_factory=dict, exclude_if=lambda sums: not sums)
-    #: What `cost` includes of devices, which may move to another log: for each, the cost and the number of its updates.
+    #: For each device whose spending `cost` includes: its part of that cost, and the number of its updates. A device
+    #: may move to another log, and these parts keep its spending from being counted twice.
     parts: dict[str, tuple[float, int]] = Field(default_factory=dict, exclude_if=lambda parts: not parts)
     #: The same for `example_steps`.
     example_parts: dict[str, Steps] = Field(default_factory=dict, exclude_if=lambda parts: not parts)
@@ -134,6 +149,7 @@ class Spent(Contract):
     @property
     def checksum(self) -> str | None:
         """Return the checksum of what `max_epsilon` and devices have charged; None if that is nothing."""
+        # `AuditLog` compares stored checksums with this value, so the hashed text must not change.
         steps = [self.model_dump_json(include={"example_steps", "example_parts"})] if self.example_parts else []
         charged = json.dumps([self.cost, self.sums, self.parts, *steps])
         return hashlib.sha256(charged.encode()).hexdigest() if self.cost or steps else None
@@ -187,6 +203,7 @@ class AuditedWork(Contract):
     task: Identifier
     run_id: Identifier
     round: RoundNumber
+    # The hash by which a policy approves the program. Work without a model has no `program`, `spec` or `training`.
     program: Sha256 | None = optional()
     spec: StoredFile | None = optional()
     terms: SiteTerms | None = optional()
@@ -230,6 +247,10 @@ class AuditRecord(Contract):
 class SiteStep(Contract):
     """The request of a site's functions. Its state machine has the policy, so that no message can change it."""
 
+    # The courier's steps: `ask` fetches work, `send` sends its output, `fail` gives it up, `join` and `leave` change
+    # the site's membership, `key` and `renew` return or replace its key for peers, and `program` fetches a program's
+    # description. The worker's steps: `work` does an order, `compare` trains on the site's data alone after the last
+    # round, and `read` only opens the data, as a trial.
     step: Literal["ask", "work", "send", "fail", "compare", "read", "join", "leave", "key", "renew", "program"]
     policy: SitePolicy
     run_id: Identifier | None = None

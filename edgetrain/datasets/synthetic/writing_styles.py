@@ -13,7 +13,7 @@ import numpy.typing as npt
 
 from edgetrain.datasets.synthetic.glyphs import CAPITAL, SQUARE, Alphabet, Ink
 
-#: Pixels of an image, and samples of each pixel along a side (their mean is the pixel).
+#: An image has SIDE x SIDE pixels. Each pixel is the mean of FINE x FINE points, its *fine samples*.
 SIDE: Final = 28
 FINE: Final = 3
 #: Images that are drawn at a time; each of their fine samples takes a few numbers in memory.
@@ -23,6 +23,7 @@ STRANGE: Final = 0.15
 #: LEAF's FEMNIST: 805,263 samples of 3,550 writers, mean 226.83, standard deviation 88.94.
 MEAN_SAMPLES: Final = 226.83
 DEVIATION: Final = 88.94
+#: The bounds of the number of one writer's images.
 MIN_SAMPLES = 19
 MAX_SAMPLES = 600
 #: Digits, capitals and small letters in EMNIST's ByClass, the source of LEAF's writers: the number of labels in each
@@ -66,7 +67,10 @@ class WritingStyle:
 
 
 def draw_writing_style(rng: np.random.Generator, alphabets: int) -> WritingStyle:
-    """Draw a random writer. The number of samples is distributed like LEAF's (log-normal, truncated at both ends)."""
+    """Draw a random writer, who takes each letter from one of `alphabets` fonts.
+
+    The number of images is log-normal with LEAF's mean and deviation, and is clipped at both ends.
+    """
     # These parameters give the log-normal distribution LEAF's mean and standard deviation.
     spread = np.sqrt(np.log1p((DEVIATION / MEAN_SAMPLES) ** 2))
     samples = rng.lognormal(np.log(MEAN_SAMPLES) - spread**2 / 2, spread)
@@ -108,7 +112,8 @@ def write(
 ) -> FloatArray:
     """Return an image for each label: [n, 28, 28], background 1.0, ink 0.0, in steps of 1/255.
 
-    `letters` are the labels' names.
+    `hand` is the writer's style. `labels` [n] are positions in `letters`, the characters to write. `alphabets` are the
+    fonts to which `hand.sources` refers.
     """
     # Glyphs are drawn larger than the image, with capitals of `CAPITAL` pixels, so the pen grows in proportion.
     pen = hand.pen * CAPITAL / hand.size
@@ -120,7 +125,11 @@ def write(
 
 
 def _images(hand: WritingStyle, inks: Ink, which: npt.NDArray[np.intp], rng: np.random.Generator) -> FloatArray:
-    """Draw images: for each fine sample, look up the glyph's point that the writer's distortion moves there."""
+    """Draw images: for each fine sample, look up the glyph's point that the writer's distortion moves there.
+
+    `inks` [letters, SQUARE, SQUARE] has the undistorted glyphs, from 0 for no ink to 255. `which` [images] selects one
+    for each image.
+    """
     places = [_pixel(points * np.float32(CAPITAL / hand.size)) for points in _glyph_points(hand, len(which), rng)]
     right, down = places
     # `right` and `down` are [images, SIDE * FINE, SIDE * FINE]. With the offset of each image's glyph, they index the
@@ -134,15 +143,23 @@ def _images(hand: WritingStyle, inks: Ink, which: npt.NDArray[np.intp], rng: np.
 
 
 def _pixel(places: FloatArray) -> npt.NDArray[np.int32]:
-    """Return columns or rows in a glyph's square. Points outside are moved to its edge, which has no ink."""
+    """Convert distances from a glyph's middle into columns or rows of its square.
+
+    Points outside the square are moved to its edge, which has no ink.
+    """
     pixels: npt.NDArray[np.int32] = np.clip(places + np.float32(SQUARE / 2), 0, SQUARE - 1).astype(np.int32)
     return pixels
 
 
 def _glyph_points(hand: WritingStyle, count: int, rng: np.random.Generator) -> tuple[FloatArray, FloatArray]:
-    """Return where each fine sample of `count` images is on the undistorted letter: right and down of its middle."""
+    """Return where each fine sample of `count` images is on the undistorted letter: right and down of its middle.
+
+    Both arrays are [count, SIDE * FINE, SIDE * FINE], in pixels of the image. This is the inverse of the distortion, so
+    a larger letter divides the distances.
+    """
 
     def deviations(deviation: float) -> FloatArray:
+        """Draw one normal number for each image, [count, 1, 1]."""
         return rng.normal(0, deviation * hand.unsteady, (count, 1, 1)).astype(np.float32)
 
     # The centres of the fine samples, in pixels from the image's middle. `across` is [count, 1, samples] and `along` is

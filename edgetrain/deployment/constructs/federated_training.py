@@ -1,4 +1,9 @@
-"""The construct `FederatedTraining`: storage and rounds in one stack of any application."""
+"""The public construct `FederatedTraining`, which adds federated training to one stack of a user's CDK application.
+
+It combines two constructs that Edgetrain's own application deploys in separate stacks: `StorageResources`, with the
+buckets and the table, and `Rounds`, with the functions and their state machine. A *mask keeper* is a separate function
+that secure aggregation needs to remove the clients' masks from a sum.
+"""
 
 from typing import TYPE_CHECKING
 
@@ -91,18 +96,25 @@ class FederatedTraining(Construct):
         _check_keep_updates_days(keep_updates_days)
         super().__init__(scope, construct_id)
         stack = Stack.of(self)
+        # The target is the platform for which the functions are packaged: AWS, or this machine for the embedded cloud.
+        # `application` is the folder that has their sources in `lambdas/`.
         target = resolve_target(self, architecture)
         application = application_dir()
+        # The call adds statements to the key's policy. It returns False for an imported key, whose policy the CDK
+        # cannot change.
         if encryption_key is not None and not grant_key_to_services(encryption_key, stack):
             Annotations.of(self).add_warning_v2(
                 "edgetrain:importedKey",
                 "encryption_key is imported: "
                 "its policy has to admit CloudWatch Logs and DynamoDB (docs/deploying.md#the-cdk-construct)",
             )
+        # If the CDK does not know the ARN of the bucket's KMS key, `data` is a second reference to the bucket, with a
+        # key that IAM can grant. The attribute `data_bucket` remains the user's own object.
         data = None if data_bucket is None else ensure_grantable_key(self, data_bucket)
         storage = StorageResources(self, "Storage", key=encryption_key, data=data).storage
         network = None if vpc is None else self._create_network(vpc, vpc_subnets)
-        # The id `Default` does not become part of logical ids.
+        # The CDK leaves the id `Default` out of logical ids. Another id would make CloudFormation replace these
+        # resources in existing stacks.
         rounds = Rounds(
             self,
             "Default",
@@ -192,6 +204,7 @@ class FederatedTraining(Construct):
 
     def _create_network(self, vpc: "ec2.IVpc", subnets: "ec2.SubnetSelection | None") -> Network:
         """Create a security group for the Lambda functions, and return it with their VPC and subnets."""
+        # Only this method needs the module at run time. Elsewhere it appears only in annotations.
         from aws_cdk import aws_ec2 as ec2
 
         return Network(vpc, subnets, ec2.SecurityGroup(self, "Functions", vpc=vpc, description="Edgetrain: functions"))
@@ -220,6 +233,7 @@ def _check_memory(name: str, size: object) -> None:
 
 def _check_serving(memory: object, concurrency: object, image_uri: object) -> None:
     """Raise `UsageError` if a serverless endpoint's memory, concurrency or ECR image URI is invalid."""
+    # The exact type is compared, here and below, because `isinstance` would accept True as an integer.
     if type(memory) is not int or memory not in limits.SERVERLESS_MEMORY_MB:
         raise UsageError(
             f"memory_size is {memory!r}: expected one of {', '.join(map(str, limits.SERVERLESS_MEMORY_MB))}"

@@ -11,8 +11,8 @@ import numpy as np
 from edgetrain.common.array_types import Float64
 from edgetrain.contracts import SsdAnchors
 
-#: Scale and aspect ratio of the anchors in each cell of a first map that has fewer:
-#: a small square, and two of `min_scale`.
+#: With `fewer_in_first_map`, a cell of the first feature map has only three anchors: a square of this scale, and two
+#: with the map's own scale and these aspect ratios. A scale is a fraction of the input's size.
 FIRST_SMALL_SCALE = 0.1
 FIRST_ASPECT_RATIOS = (2.0, 0.5)
 
@@ -29,6 +29,7 @@ def ssd_anchors(parameters: SsdAnchors, height: int, width: int) -> Float64:
         shapes = np.array(cell_shapes(parameters, index))  # [anchors per cell, 2]
         rows = math.ceil(height / stride)
         columns = math.ceil(width / stride)
+        # A cell is `stride` pixels wide and high. `offset` is the position of its anchors' centre in it, from 0 to 1.
         y, x = np.meshgrid(
             (np.arange(rows) + parameters.offset) / rows,
             (np.arange(columns) + parameters.offset) / columns,
@@ -47,6 +48,7 @@ def cell_shapes(parameters: SsdAnchors, index: int) -> list[tuple[float, float]]
 
     With scale s and aspect ratio a an anchor is s / sqrt(a) high and s * sqrt(a) wide. Map k of m has the scale
     s_k = min + (max - min) * k / (m - 1), and an additional anchor of scale sqrt(s_k * s_(k+1)), where s_m is 1.
+    That anchor has the `interpolated_aspect_ratio`, and is left out if this is 0.
     """
     scale = _scale(parameters, index)
     if index == 0 and parameters.fewer_in_first_map:
@@ -61,6 +63,7 @@ def cell_shapes(parameters: SsdAnchors, index: int) -> list[tuple[float, float]]
 
 
 def _scale(parameters: SsdAnchors, index: int) -> float:
+    """Return the scale s_k of the feature map `index`. A single map gets the middle of the range."""
     count = len(parameters.strides)
     if count == 1:
         return (parameters.min_scale + parameters.max_scale) / 2

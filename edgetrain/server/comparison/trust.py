@@ -1,5 +1,9 @@
 """The gate's rules for a version's track record (ADR 86). Only `gate` may import them.
 
+The *gate* decides whether a new version goes live. It first compares it with the live version on *today's examples*,
+the current test examples. The *track record* adds what earlier versions have achieved. A version's *verdict* is the
+rating of its quality by itself, without another version.
+
 Today's test examples share the faults of today's training data, so winning on them is not enough. A version is also
 held to *yardsticks*: the results with which the live version and earlier ones were published, and the amounts of data
 that they have learned from. A shortfall never rejects it, but leaves the decision to a person. The thresholds below
@@ -26,13 +30,18 @@ from edgetrain.server.comparison.facts import TrackRecord
 MAX_LACKING_SHARE: Final = 0.25
 #: A version knows a class if it finds this many of its test examples.
 MIN_FINDS: Final = 5
-#: A class is also lost if its recall falls below this share of the earlier one, by this many standard deviations.
+#: A known class is lost if none of its examples is found. It is also lost if its recall is below this share of the
+#: earlier one, and at the same time its finds are this many standard deviations fewer than expected.
 MIN_KEPT_RECALL: Final = 0.5
 MIN_LOST_DEVIATIONS: Final = 3
 
 
 def judge_track_record(record: TrackRecord, today: Decision) -> Decision:
-    """Return the decision on `today`'s examples, unless the track record leaves the version to a person."""
+    """Return `today`, the decision on today's examples, with any doubts from the track record as further reasons.
+
+    A doubt holds the version back for a person. If the version does not pass, the explanation also names a client
+    whose labels may be wrong.
+    """
     lost = _list_lost_classes(record)
     doubts = _find_doubts(record, today, lost)
     if not doubts and today.is_good_enough:
@@ -54,6 +63,7 @@ def judge_track_record(record: TrackRecord, today: Decision) -> Decision:
 def _find_doubts(record: TrackRecord, today: Decision, lost: list[str]) -> dict[Reason, str]:
     """Return each reason to distrust the version, with its sentence."""
     doubts: dict[Reason, str] = {}
+    # A forecast's error follows the season and the clients' levels, so earlier results are not comparable.
     if not record.is_forecast and (lower := _find_shortfall(record, _explain_lower_result)):
         doubts["lower_result"] = lower
     if lacking := _find_shortfall(record, _explain_lacking_data):
@@ -83,10 +93,12 @@ def _find_shortfall(record: TrackRecord, explain: Callable[[Yardstick, Yardstick
 
 
 def _explain_lower_result(new: Yardstick, old: Yardstick, whose: str) -> str | None:
+    """Return a sentence if `new` is clearly worse than `old` in a metric that both have. `whose` names `old`."""
     if (metric := find_shared_metric(new, old)) is None:
         return None
     # The smaller test set leaves more to chance. An unknown size is 0, and if both are unknown, the margin is widest.
     examples = min(filter(None, (new.test_examples, old.test_examples)), default=1)
+    # `deviation` is that of the noise which sites have added to a result. The two noises are independent.
     margin = compute_margin(metric, examples, hypot(new.deviation, old.deviation))
     if not is_worse(metric, new.metrics[metric], old.metrics[metric], margin):
         return None
@@ -99,6 +111,7 @@ def _explain_lower_result(new: Yardstick, old: Yardstick, whose: str) -> str | N
 
 
 def _explain_lacking_data(new: Yardstick, old: Yardstick, whose: str) -> str | None:
+    """Return a sentence if `new` has learned from far fewer clients or examples than `old`, which `whose` names."""
     counts = {
         "clients": (new.training.clients, old.training.clients),
         # Rounds differ if their clients are sampled, so the largest new round is held to the smallest earlier one.
@@ -112,6 +125,8 @@ def _explain_lacking_data(new: Yardstick, old: Yardstick, whose: str) -> str | N
 
 def _list_lost_classes(record: TrackRecord) -> list[str]:
     """Return the classes that an earlier version has known, and that the new one does not find or has not learned."""
+    # `finds` and `live_finds` are counted on today's examples. A yardstick's `classes` are the same counts on the test
+    # set of its own training.
     lost = _compare_finds(record.finds, record.live_finds)
     own = record.own
     for old in _name_yardsticks(record.terms).values():
@@ -145,7 +160,9 @@ def _find_disagreeing_client(results: ClientResults | None) -> str | None:
     if results is None:
         return None
     usual = results.p50
-    if len(results.weakest) == results.clients:  # among so few clients, the weakest would pull the median to itself
+    # `weakest` has up to 100 clients, the worst first. If those are all, the worst would pull the median towards its
+    # own value, so the median is taken without it.
+    if len(results.weakest) == results.clients:
         usual = median(one.value for one in results.weakest[1:])
     for one in results.weakest:
         if is_worse(results.metric, one.value, usual, compute_margin(results.metric, one.examples)):

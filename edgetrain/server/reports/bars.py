@@ -1,4 +1,9 @@
-"""Draw stacked bars as inline SVG: accepted updates, and above them, hatched, refused ones."""
+"""Draw bars as inline SVG for the HTML reports.
+
+`draw_bars` draws a chart of stacked bars, such as each round's accepted updates with the refused ones hatched above
+them. A chart's *key* is its legend. `draw_shares` draws small bars for a table's cell. The colours come from the CSS
+classes in `style.py`.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -21,13 +26,17 @@ from edgetrain.server.reports.charts import (
 )
 from edgetrain.server.reports.markup import Markup, element
 
-#: With more bars than this a line would show the same.
+#: Callers thin their values out to about this many bars, because more could not be told apart.
 MAX_BARS: Final = 100
 
 
 @dataclass(frozen=True, kw_only=True)
 class Bars:
-    """A bar chart with one bar for each pair of `values` (accepted, refused), in this order."""
+    """A bar chart with one bar for each pair of `values` (accepted, refused), in this order.
+
+    `title` is its caption, `description` is for screen readers, and `x_title` is the title of the horizontal axis.
+    `names` label the lower and the upper part of the bars in the key.
+    """
 
     title: str
     description: str
@@ -41,6 +50,8 @@ def draw_bars(bars: Bars, identity: str) -> Markup:
     if not bars.values:
         return element("p", "There are no data yet.", class_="note")
     marks = whole_ticks(max(sum(parts) for parts in bars.values))
+    # A `Scale` maps the range of its first two arguments to the positions from its third (`start`) to its fourth
+    # (`stop`).
     y = Scale(marks[0], marks[-1], HEIGHT - BOTTOM, TOP)
     labels = label_ticks(marks)
     x = Scale(0, len(bars.values), measure_margin(labels), WIDTH - RIGHT)
@@ -62,6 +73,7 @@ def whole_ticks(high: int) -> list[float]:
 
 
 def _hatch(identity: str) -> Markup:
+    """Define the pattern that fills the refused parts. They refer to it by its id."""
     # One diagonal across a tile of 6 by 6, and two short pieces that continue it across the corners.
     stripe = element("path", d="M-1 1l2 -2M0 6l6 -6M5 7l2 -2", class_="stripe")
     pattern = element("pattern", stripe, id=f"{identity}-hatch", width=6, height=6, patternUnits="userSpaceOnUse")
@@ -84,6 +96,7 @@ def _bar(left: float, room: float, values: tuple[int, int], y: Scale, identity: 
 
 
 def _key(bars: Bars, identity: str) -> list[Markup]:
+    """Return the items of the legend. The hatched one is left out if nothing was refused."""
     fills = (("bar", None), ("refused", f"url(#{identity}-hatch)"))
     return [
         key_item(element("rect", x=1, y=1, width=32, height=12, class_=kind, fill=fill), name)
@@ -95,7 +108,8 @@ def _key(bars: Bars, identity: str) -> list[Markup]:
 def draw_shares(shares: Sequence[float | None]) -> Markup:
     """Draw small horizontal bars for shares from 0 to 1, one below the other.
 
-    Screen readers skip them, because the numbers are shown next to them.
+    None leaves its row empty. The style sheet has colours for two rows. Screen readers skip the bars, because the
+    numbers are shown next to them.
     """
     # Each bar is 6 high with a gap of 1, and a share of 1 is 100 wide.
     bars = [

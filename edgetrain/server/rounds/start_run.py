@@ -6,6 +6,10 @@ A run can outlast an execution of the state machine, so an execution reaches thi
 - It resumes a run that exists. The step makes it the run's owner, in place of the earlier execution.
 - It was started by another execution, whose history would otherwise grow too long. This is a *hand-over* (ADR 15), and
   the owner stays the same.
+
+A run's *record* is its `run.json`, which is written once and fixes its settings. Its *row* in the state table changes,
+and has its status, its progress and its owner. The step returns the run's *position*, from which the state machine
+decides what to do next. A *trainer* is a task's own training code, and a *learner* computes a model from sums.
 """
 
 import hashlib
@@ -57,6 +61,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
         PrivacyBudgetSpent: more rounds would exceed the run's epsilon per example.
         RunTakenOver: the execution that handed over the run no longer owns it.
     """
+    # Only the input of a hand-over has this field, with the ARN of the execution that has started this one.
     if isinstance(request.input, Mapping) and STARTED_BY in request.input:
         return _continue_after_hand_over(stores, request.input, clock())
     run_id = _parse_run_input(request.input).run_id or run_id_from(request.execution_name)
@@ -82,6 +87,8 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     stores.state_table.run_index.add_earlier()
     row = stores.state_table.create_run(first_row(record))
     stores.state_table.run_index.add(row)
+    # Further rounds are refused if what they read has been deleted, if early stopping has ended the run, or if the run
+    # is not private although the task's data have got a privacy budget since.
     if not _is_complete(row, run_input.rounds):
         check_not_deleted(stores, record, row.rounds_done + 1)
         check_patience_left(stores.runs, record, row)
@@ -90,7 +97,8 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
         run_id, lambda row: _take_over_run(request.execution_arn, run_input.rounds, row)
     )
     if row.status == "SUCCEEDED" or not can_afford_round(stores, record, row.rounds_done):
-        # Only this copy is changed, so that the position has no more rounds.
+        # The run is complete, or its `budget_dollars` do not cover another round. Only this copy of the row is changed,
+        # so that the position has no more rounds.
         row = row.model_copy(update={"rounds": row.rounds_done})
     return find_run_position(stores, record, row, clock())
 
@@ -101,6 +109,8 @@ def _parse_run_input(raw_input: Any) -> RunInput:
     If its only errors are unknown fields, the message adds that the deployment may be out of date.
     """
     try:
+        # `stored` checks only the format, because the run may exist already. `check_run` applies the rules to a new
+        # one.
         return parse_input(raw_input, stored=True)
     except InvalidRunInput as error:
         cause = error.__cause__
@@ -117,7 +127,8 @@ def _parse_run_input(raw_input: Any) -> RunInput:
 def _continue_after_hand_over(stores: RoundStores, raw_input: Mapping[str, Any], now: float) -> RunPosition:
     """Return the position of a handed-over run.
 
-    Its row keeps naming the execution that handed it over, whose status is the run's.
+    The row is not changed: the execution that has handed the run over remains its owner, and that execution's status is
+    the run's status.
     """
     try:
         part = ContinuedRun.model_validate(raw_input)
@@ -146,14 +157,19 @@ def _build_run_record(
     needs_total_examples = (
         run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
     )
+    # If the cloud measures the model, devices are not asked for metrics by default. It cannot without an imported test
+    # set, and it runs no trainer. `compared_at` is set if the version is judged elsewhere for its promotion.
     cloud_measures = bool(index.test_examples) and spec.trainer is None and checked.compared_at is None
     total_examples = None
+    # With `counts_own_data`, only the trainer's results reveal a client's number of examples.
     if needs_total_examples and not spec.counts_own_data:
         total_examples = sum(member.num_examples for member in index.clients)
     client_means = None
     if spec.trainer is not None:
         client_means = _list_averaged_metrics(checked, is_simulated=stores.is_simulated)
     base_result = None
+    # A run without rounds compares its result with the one that its version was published with. With other thresholds,
+    # the two would not be comparable.
     if run_input.is_evaluation and checked.base and run_input.thresholds is None:
         base_result = read_published_result(checked.base, is_imported=not (run_input.devices or run_input.sites))
     return RunRecord(
@@ -173,7 +189,9 @@ def _build_run_record(
         code_version=__version__,
         clients=len(index.clients),
         examples=total_examples,
+        # Secure aggregation makes its masks with the keys of the other sites (`peers`), or else of the mask keeper.
         masks=choose_run_masks(run_input, checked.peers or checked.keeper),
+        # The noise that the mask keeper adds in a private run depends on the model's size.
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
         defaults=checked.defaults,
         trainer=None if spec.trainer is None else spec.trainer.code,
@@ -189,6 +207,7 @@ def _build_run_record(
         devices_report=run_input.asks_devices(cloud_measures=cloud_measures),
         compared_at=checked.compared_at,
         base_result=base_result,
+        # Without a validation set, half of the test set chooses the best round, and the other half gives the metrics.
         divides_test_set=run_input.keep == "best" and index.validation is None,
     )
 
@@ -202,6 +221,8 @@ def _list_averaged_metrics(checked: CheckedRun, *, is_simulated: bool) -> tuple[
     if checked.origins is not None and checked.origins.metrics != "public":
         # A private run without a public test set measures only the first metric, as a noisy mean over clients.
         return spec.metrics[:1]
+    # A simulation measures on one common test set, unless the trainer reads each client's files itself and no public
+    # test set exists.
     return spec.evaluated if spec.reads_own_data and not has_public_test(checked.index) else ()
 
 

@@ -1,4 +1,8 @@
-"""The tasks that a deployment can train: those with a training program."""
+"""List and check the tasks that a deployment can train: those with a training program in ModelsBucket.
+
+"Trained" in the names here means only that. Such a task need not have a run or a version yet. It is recognised by its
+*pointer*, the object `programs/TASK/current.json`, which names its current program.
+"""
 
 from collections.abc import Iterator
 from typing import Protocol
@@ -9,7 +13,7 @@ from edgetrain.storage.base import StoredObject
 
 
 class Programs(Protocol):
-    """ModelsBucket as it is used here."""
+    """The two methods of ModelsBucket's `ObjectStore` that this module needs. `find` returns None for a missing key."""
 
     def find(self, key: str) -> StoredObject | None: ...
     def keys(self, prefix: str) -> Iterator[str]: ...

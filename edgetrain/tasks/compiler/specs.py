@@ -1,4 +1,8 @@
-"""Derive a model's `task.json` from its task, without TensorFlow."""
+"""Derive a model's `task.json` from its task, without TensorFlow.
+
+A `Task` is the user's Python definition. Its `task.json` (`TaskSpec`) is stored with the training program, and
+describes the model to functions, devices and sites, which do not have that definition.
+"""
 
 import sys
 from typing import Any, Final
@@ -11,7 +15,7 @@ from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.kinds import loss_named
 from edgetrain.tasks.thresholds import thresholds_of
 
-#: Every build of a task starts from the same weights.
+#: The seed with which the modules that build a model draw its weights, so that every build of a task has the same ones.
 INITIAL_SEED: Final = 7
 
 
@@ -37,9 +41,13 @@ def task_spec(
         y=task.y,
         weights=weight_specs,
         labels=task.labels,
+        # `loss_named` returns a known loss's standard name, "own" for a function or an object, and None for an unknown
+        # name.
         loss=loss_named(loss or task.loss) or task.loss,
         metrics=task.metrics,
         client=task.client,
+        # Two further settings are stored among these entries: the range of valid inputs, and whether a detector
+        # averages overlapping boxes instead of searching for peaks.
         preprocessing={
             **task.preprocessing,
             **_range_of(task),
@@ -49,6 +57,7 @@ def task_spec(
         heads=task.output_heads,
         run_defaults=task.run_defaults,
         training_defaults=task.training_defaults,
+        # The program takes a weight for each example if the task has sample weights or class weights.
         weighted=task.weighted is True or class_weight is not None,
         class_weight=class_weight,
         thresholds=thresholds_of(task),
@@ -58,7 +67,11 @@ def task_spec(
 
 
 def _range_of(task: Task) -> dict[str, list[float]]:
-    """Return the entry for a task's `x_range`. A detector's images are always within it, and JSON has no infinity."""
+    """Return the entry of `preprocessing` with the smallest and the largest input that the task accepts, if it has any.
+
+    A detector needs none, because its images are always within the range. An infinite bound becomes the largest finite
+    float, because JSON has no infinity.
+    """
     if task.x_range is None or task.kind == "detection":
         return {}
     return {X_RANGE: [min(max(float(bound), -sys.float_info.max), sys.float_info.max) for bound in task.x_range]}

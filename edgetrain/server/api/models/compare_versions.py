@@ -3,6 +3,9 @@
 Measuring a version takes a run without rounds, which lasts longer than a request. So the caller drives the comparison:
 each answer names the next run to start, and the caller asks again once it has succeeded. This function therefore needs
 no permission to start runs.
+
+The *place* of a comparison is where both versions are measured: on devices, at sites, or in the cloud. An *obstacle* is
+a sentence that says why they cannot be compared. `fresh` makes a successful response that must not be cached.
 """
 
 from edgetrain import keys
@@ -32,14 +35,17 @@ def compare_versions(
 ) -> Response:
     """Return the evaluation that has to run next. After the last one, store and return the comparison.
 
+    `catalogue` reads the published versions, and `find_site` looks up a site's row by its name.
+
     Raises:
         RequestRefused: the caller is not an administrator, or a version is missing.
     """
     check_admin(request)
-    parameters(request)
+    parameters(request)  # refuses any query parameter, because this route has none
     task = request.path["task"]
     wanted = read_body(request, ComparisonRequest)
     new = catalogue.manifest(task, wanted.version)
+    # `beside` is the version to compare with, usually the live one.
     old = catalogue.manifest(task, wanted.beside)
     by_published_metrics = catalogue.compare(new, old)
     # Both were measured on the same examples, or an earlier comparison has been stored. Nothing needs to run.
@@ -51,13 +57,15 @@ def compare_versions(
     results = measure_pair(stores, pair, lambda evaluation: _find_result(stores, evaluation))
     if isinstance(results, str):
         return fresh(ComparisonStep(comparison=by_published_metrics, obstacle=results))
+    # An `Evaluation` is a run without rounds that has no result yet, and that the caller has to start.
     if isinstance(results, Evaluation):
         return fresh(
             ComparisonStep(
                 comparison=by_published_metrics, place=pair.place, run=results.input | {"run_id": results.run_id}
             )
         )
-    # Nothing goes live here. The results are stored if they say enough; otherwise the decision says why they do not.
+    # Nothing goes live here, so the two arguments that only a promotion needs are None. `judge_pair` stores the results
+    # if they suffice for a comparison. Otherwise its decision explains why they do not.
     decision = judge_pair(stores, pair, results, track_record=None, is_change_accepted=None)
     # The same call as above now finds the results, if `judge_pair` has stored them.
     measured = catalogue.compare(new, old)
@@ -71,11 +79,15 @@ def _make_pair(stores: EvidenceStores, new: Manifest, old: Manifest, find_site: 
     if run is None:
         return f"version {new.version} has no federated run whose clients could measure it"
     index = find_index(stores.data, new.task) or DataIndex.without_data(new.task)
-    # Devices that were not asked for metrics have trained on their test examples, too.
+    # Devices that were not asked for metrics have trained on their test examples, too, and so cannot measure the
+    # version. `device_metrics` is therefore set to what the run really did.
     asked = run.input.model_copy(update={"device_metrics": run.devices_report})
+    # The second result of `read_program` is the `task.json` of the task's current program.
     place = places.choose_place(asked, index, read_program(stores.models, index)[1], find_site)
     if place is None:
         return places.explain_missing_place(run.input)
+    # This input is built only for the check below: exact metrics on the clients' data are not covered by a private
+    # version's epsilon.
     evaluation = parse_input(places.make_evaluation_input(run.input, place, old.version))
     if is_private(old) and (why := places.explain_unmeasurable(old, evaluation, index, find_site)):
         return why
@@ -85,7 +97,7 @@ def _make_pair(stores: EvidenceStores, new: Manifest, old: Manifest, find_site: 
 def _find_result(stores: EvidenceStores, evaluation: Evaluation) -> ReportedRound | str | None:
     """Return an evaluation's result, None if it has none yet, or a text that says why it cannot be used.
 
-    The run is checked first, because anybody who may start runs could have given its id to another one.
+    The run is checked first, because anybody who may start runs could have used its id for a different run.
     """
     run = find_record(stores.runs, keys.run_record(evaluation.run_id), RunRecord)
     if run is None:

@@ -1,4 +1,14 @@
-"""Routes for federated runs: plan, start, follow and stop them."""
+"""Declare the routes for federated runs: plan, start, follow and stop them.
+
+This module has only data, from which the stacks and the OpenAPI document are made. The positional arguments of an
+`ApiRoute` are its method and path, its group and its title in that document, its successful replies, the codes of its
+errors, and optionally a longer description and its scopes. `STORED` has the code for unavailable storage. `records`
+says which fields of a call go into the record of changes.
+
+A route's `Function` lists the IAM grants of its Lambda function: patterns of keys in each bucket, partitions of the
+state table, and actions on the state machine's `executions`. Its `variables` are the names in its environment, which
+give it the buckets, the table and the state machine (`MACHINE`).
+"""
 
 from typing import Any, Final
 
@@ -24,26 +34,30 @@ from edgetrain.server.api.routes.base import (
 from edgetrain.server.api.runs import messages as run_messages
 from edgetrain.server.api.runs import plan_messages
 
-#: A person's token has the scope `detect`:
-#: the functions check whether the person is an administrator (edgetrain/server/api/callers.py).
+#: The scopes of which a token needs one. Every person's token has `detect`, so the functions themselves check whether
+#: a person is an administrator (edgetrain/server/api/callers.py). `runs` and `admin` are the scopes of scripts.
 WATCHERS: Final = ("detect", "runs", "admin")
 
-#: The records of a round.
+#: The key patterns of a round's JSON records: its selected clients, its seal, its end, and the metrics of its model as
+#: the cloud has measured them and as clients have reported them.
 RECORDS: Final = (patterns.COHORT, patterns.SEALED, patterns.CLOSED, patterns.EVALUATED, patterns.REPORTED)
 READS_RUN: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS,))
 LISTS_RUNS: Final = Rows(
     actions=("GetItem", "BatchGetItem", "Query"), partitions=(row_keys.DYNAMO_RUNS, row_keys.DYNAMO_RUN_INDEX)
 )
-#: Until the index has the runs of earlier versions, a run's number is computed from all rows.
+#: The grants to read a run's number within its task from the index of runs. Until that index includes the runs that
+#: earlier releases have stored, the number is computed from the rows of all runs, which needs the `Query`.
 READS_NUMBERS: Final = (
     Rows(actions=("GetItem", "BatchGetItem"), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
     Rows(actions=("Query",), partitions=(row_keys.DYNAMO_RUNS,)),
 )
 
-# It reads what StartRun and ReservePrivacy check, the devices, and the records of recent rounds. It reads no example.
-# It writes only schedules, which need the same checks, and the results of comparisons.
-# It can neither start a run nor allow a roll-out.
-# It knows whether there is a mask keeper, but may not ask it: the records have the seeds of masks.
+# This function serves the plans below. Routes of other modules that check a run's input share it: those for schedules,
+# and the comparison of two versions. It reads what the states StartRun and ReservePrivacy check, the devices, and the
+# records of recent rounds, but no example. It writes only schedules and the results of comparisons, and can neither
+# start a run nor allow a roll-out.
+# The mask keeper is the function that helps to unmask a sum under secure aggregation. "MASK_KEEPER" shows whether the
+# deployment has one. This function may not invoke it, because it can read the seeds of the masks in a round's records.
 PLAN_RUN: Final = Function(
     name="PlanRun",
     access=Access(
@@ -90,7 +104,7 @@ PLAN_RUN: Final = Function(
     extras=("runtime", "accounting"),
     reads_quota=True,
     executions=("DescribeExecution",),
-    # It measures a client's training, which has as much.
+    # A plan may time a client's training here, so this function gets the default memory of TrainClient: one vCPU.
     memory_mb=limits.LAMBDA_VCPU_MB,
     rate=limits.PLAN_RATE,
     burst=limits.PLAN_BURST,
@@ -180,6 +194,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         function=Function(
             access=Access(
                 runs=Objects(reads=(patterns.RUN, *RECORDS, patterns.QUALITY, patterns.REPORTS)),
+                # `tells_missing=False` leaves out `s3:ListBucket`, so S3 answers 403 instead of 404 for a missing key.
                 models=Objects(reads=(patterns.PROGRAM_SPECS, patterns.MANIFESTS), tells_missing=False),
                 state_table=(READS_RUN,),
             ),
@@ -193,7 +208,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("A link to the report", run_messages.ReportLink)},
         ("not_an_admin", "run_not_found", "too_slow", *STORED),
         scopes=WATCHERS,
-        # It reads what the state WriteReport reads, and cannot write the report of a run's end.
+        # The function reads what the state WriteReport reads. It may write only interim reports, which have other keys
+        # than the report that this state writes at a run's end.
         function=Function(
             access=Access(
                 data=Objects(reads=(patterns.DATA_INDEX,)),
