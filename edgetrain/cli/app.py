@@ -57,8 +57,9 @@ from edgetrain.cli.commands import (
 )
 from edgetrain.cli.groups import CONTEXT, Commands, print_help_without_command
 
-#: Panel -> a command's name -> its function or group, and its line in the help.
-#: `edgetrain NAME` is edgetrain/cli/commands/NAME.py.
+#: The title of a panel in the help -> a command's name -> its function or group, and its line in the help.
+#: `edgetrain NAME` is edgetrain/cli/commands/NAME.py. That of `edgetrain app` is imported as `app_folder`, because
+#: `app` is the program itself.
 CONTENTS: dict[str, dict[str, tuple[Any, str]]] = {
     "Start here": {
         "simulate": (simulate.simulate, "Try a federated run on this machine, without a cloud."),
@@ -113,9 +114,12 @@ CONTENTS: dict[str, dict[str, tuple[Any, str]]] = {
     },
 }
 
+# These two subcommands of `edgetrain data` have separate modules, and are added to their group here.
 data.group.command("hold-out")(hold_out.hold_out)
 data.group.command("erase")(erase.erase)
 
+# `Commands` is a `typer.Typer` that adds the common options, such as `--json`, to the commands. `Application` turns
+# every error into one sentence and an exit code, so Typer's own tracebacks are off. `CONTEXT` adds `-h` for `--help`.
 app = Commands(
     cls=Application,
     context_settings=CONTEXT,
@@ -150,7 +154,7 @@ def main(
     """Train one model across many devices or data owners.
     Commands other than `deploy` use the embedded cloud, or that of --cloud.
     """
-    # The docstring is one paragraph, because the help has no line to spare on its two screens.
+    # The docstring above is printed by `--help`, which has to fit on two screens. So it has no blank line.
     print_help_without_command(context)
 
 
@@ -160,7 +164,8 @@ for _commands in CONTENTS.values():
             app.add_typer(_command, name=_name, short_help=_line)
         elif " " not in _name:  # a name such as `tasks new` is only listed here, and its group registers it
             app.command(_name, short_help=_line, context_settings=CONTEXT)(_command)
-# `edgetrain demo-see` is a hidden second name of `edgetrain demo see`.
+# Some demonstrations have a hidden second name, such as `edgetrain demo-see` for `edgetrain demo see`.
 for _name, _command in demo.WITH_HYPHEN.items():
     app.command(f"demo-{_name}", hidden=True, context_settings=CONTEXT)(_command)
+# `Application` prints this table as its help. Typer creates the instance, so the table is set on the class.
 Application.contents = CONTENTS

@@ -1,4 +1,8 @@
-"""Signals that interrupt commands, so that they can clean up."""
+"""Context managers that change how a command reacts to signals, so that it can clean up.
+
+By default Python raises `KeyboardInterrupt` only for Ctrl-C. SIGTERM and SIGHUP end the process at once, without
+running any `finally` block. Python allows only the main thread to set handlers, so these must be entered there.
+"""
 
 import signal
 from collections.abc import Callable, Iterator
@@ -19,7 +23,10 @@ def signals_interrupt() -> Iterator[None]:
 
 @contextmanager
 def signals_call(stop: Callable[[], None]) -> Iterator[None]:
-    """Call `stop` for Ctrl-C and `kill`, in place of an interrupt."""
+    """Call `stop` for Ctrl-C and `kill`, and raise nothing, so that a loop can finish its current work.
+
+    SIGHUP keeps the handler that it has.
+    """
     with _handled(lambda _number, _frame: stop(), (signal.SIGINT, signal.SIGTERM)):
         yield
 
@@ -35,6 +42,7 @@ def uninterrupted() -> Iterator[None]:
 def _handled(
     handler: "Callable[[int, FrameType | None], Any] | int", numbers: tuple[signal.Signals, ...]
 ) -> Iterator[None]:
+    """Set a handler, a function or `signal.SIG_IGN`, for these signals, and restore the old ones afterwards."""
     before = {number: signal.signal(number, handler) for number in numbers}
     try:
         yield

@@ -1,7 +1,8 @@
 """`Deployment`: Edgetrain in a cloud, for programs and for the commands.
 
 The class only puts the API together. Its methods come from one base class for each topic (`methods.py` in the topic's
-folder), and its attributes, such as `models`, from the topics' `public.py`. All of them share one `Session`.
+folder), and its attributes, such as `models`, from the topics' `public.py`. All of them share one `Session`,
+which has the connection to the cloud and the reporter. The base classes find it in `_session`.
 """
 
 from collections.abc import Callable
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
 
 
+# Messages are written for the command line. This decorator wraps all public methods, including the inherited ones, so
+# that their messages name Python calls in place of commands.
 @word_for_python()
 class Deployment(PredictionMethods, RunMethods, DataMethods, CloudMethods):
     """Edgetrain in a cloud, embedded or on AWS. `edgetrain.connect` and `edgetrain.up` return it.

@@ -1,4 +1,8 @@
-"""Look up keys and their policies, and check whether a service may use them."""
+"""Look up the embedded cloud's KMS keys and their policies, and check whether a service may use them.
+
+The keys are moto's records. A `Need` is a permission that a request requires: an action, a resource, and the request's
+condition keys, whose names are in lower case.
+"""
 
 import base64
 from functools import lru_cache
@@ -16,6 +20,7 @@ KEY_ID_BYTES: Final = 36
 
 def backend() -> Any:
     """Return moto's KMS back end of the only account and region."""
+    # Importing this name loads moto's KMS, which is slow, so that happens on first use.
     from localcloud.moto_internals import kms_backends
 
     return kms_backends[ACCOUNT][REGION]
@@ -49,7 +54,7 @@ def key_policy(name: str) -> Policy | None:
 
 
 def use_of(key: Any, action: str, service: str, **encryption_context: str) -> Need:
-    """Return the permission for a service, such as `s3`, to use a key on a caller's behalf.
+    """Return the permission that is needed if a service, such as `s3`, uses a key on a caller's behalf.
 
     The names in `encryption_context` have `_` in place of `:`, as in `aws_s3_arn`.
     """
@@ -58,15 +63,20 @@ def use_of(key: Any, action: str, service: str, **encryption_context: str) -> Ne
 
 
 def opens(need: Need, who: Principal, context: Values | None = None) -> bool:
-    """Return whether a key's policy is sufficient for a service that acts for itself."""
+    """Return whether the policy of the key in `need` allows that use to `who`, a service that acts for itself.
+
+    A service has no IAM policies, hence the empty `Permissions`. `context` has further condition keys of the request.
+    """
     question = Question(need.action, need.resource, {**need.context, **(context or {})}, key_policy(need.resource))
     return decide(question, who, Permissions()).allowed
 
 
 def _through(service: str) -> dict[str, str]:
+    """Return the condition keys of a request that reaches KMS through this service."""
     return {"kms:viaservice": f"{service}.{REGION}.amazonaws.com", "kms:calleraccount": ACCOUNT}
 
 
 @lru_cache(maxsize=64)
 def _read(document: str) -> Policy:
+    """Parse a key's policy. A condition key that the embedded cloud does not know counts as absent."""
     return Policy.parse(document, "KeyPolicy", strictly=False)

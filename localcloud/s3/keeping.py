@@ -2,6 +2,10 @@
 
 A bucket is saved as the requests that created and configured it, which are repeated at the next start. Each key is one
 row with the list of its versions, which refer to their bodies by SHA-256.
+
+moto holds buckets and objects only in memory. The *store* is the embedded cloud's database on disk, and `settle`
+returns once its queued changes are written. The bodies are files (*blobs*) with reference counts: `hold` adds a
+reference, closing its result removes it, and a file without references is deleted.
 """
 
 import json
@@ -29,8 +33,10 @@ from localcloud.s3.addressing import Address
 from localcloud.s3.blobs import Blob, BlobStore, DiskBuffer
 from localcloud.wsgi import Environ, Reply, Request
 
+#: The kind of the store's rows with a bucket's requests. `OBJECT` is that of the rows with a key's versions.
 BUCKET: Final = "bucket"
-#: Attributes of moto's record that are saved unchanged.
+#: Attributes of moto's record of a version that are saved unchanged. Restoring requires each of them in the row, so
+#: adding a name would make existing data folders unreadable.
 PLAIN: Final = (
     *("website_redirect_location", "checksum_algorithm", "checksum_value", "checksum_type", "checksum_parts"),
     *("encryption", "kms_key_id", "bucket_key_enabled", "lock_mode", "lock_legal_status", "lock_until"),
@@ -45,7 +51,7 @@ class ObjectKeeper:
         self._store = store
         self._blobs = blobs
         self._requests = KeptRequests(store, BUCKET, "s3")
-        #: Bodies that the row of a key refers to. They are kept until its next row is on disk.
+        #: (bucket, key) -> references to the bodies that its row names. They are held until its next row is on disk.
         self._named: dict[tuple[str, str], list[DiskBuffer]] = {}
 
     def keep_key(self, bucket: str, key: str) -> None:
@@ -95,6 +101,7 @@ class ObjectKeeper:
         """
         self._requests.make_again(answer)
         count = 0
+        # A row's `owner` is the bucket, and its `name` the key.
         for row in self._store.rows(OBJECT):
             bucket = objects.backend().buckets.get(row.owner)
             if bucket is None:
@@ -109,6 +116,7 @@ class ObjectKeeper:
         return count
 
     def _restored(self, bucket: Any, key: str, row: Mapping[str, Any]) -> Any:
+        """Return moto's record of one version or delete marker, from the dictionary that `_version_row` has made."""
         # Only a delete marker has no body.
         if "sha256" not in row:
             return _marker(key, row)
@@ -130,12 +138,14 @@ class ObjectKeeper:
         version.set_acl(_acl(row["acl"]))
         if row["expiry"]:
             version.set_expiry(datetime.fromisoformat(row["expiry"]))
+        # moto keeps tags outside the version's record, so the constructor above has not stored them.
         if row["tags"]:
             objects.set_tags(version, row["tags"])
         return version
 
 
 def _version_row(version: Any) -> dict[str, Any]:
+    """Return one entry of the JSON list in a key's row. `parts` has the sizes of a multipart upload's parts."""
     about = {"version": version.version_id, "modified": version.last_modified.isoformat()}
     if isinstance(version, FakeDeleteMarker):
         return about
@@ -160,6 +170,7 @@ def _marker(key: str, row: Mapping[str, Any]) -> Any:
 
 def _grants(acl: Any) -> list[Any] | None:
     """Return the grants of an access control list, or None if it is private."""
+    # moto's lists have no comparison by value, so their texts are compared.
     if acl is None or repr(acl) == repr(get_canned_acl("private")):
         return None
     return [
@@ -169,6 +180,7 @@ def _grants(acl: Any) -> list[Any] | None:
 
 
 def _acl(grants: list[Any] | None) -> Any:
+    """Return moto's access control list for a result of `_grants`."""
     if grants is None:
         return get_canned_acl("private")
     return FakeAcl([FakeGrant([FakeGrantee(*grantee) for grantee in grantees], rights) for grantees, rights in grants])

@@ -1,4 +1,9 @@
-"""The conditions of a JSONPath filter, `[?(...)]`."""
+"""Evaluate the conditions of a JSONPath filter, `[?(...)]`, in Step Functions' paths.
+
+`path_syntax.py` parses a filter such as `[?(@.size > 1 && @.name)]` into a tree of these classes. The filter keeps each
+*element* for which the tree `holds`. The leaves are *operands*, whose method `of` returns their value for an element.
+`root` is the whole document to which the path is applied.
+"""
 
 import re
 from dataclasses import dataclass
@@ -18,7 +23,7 @@ class Condition(Protocol):
 
 @dataclass(frozen=True)
 class Literal:
-    """A value in the path's text, or a compiled pattern."""
+    """A constant in the filter's text: a JSON value, or the compiled regular expression after `=~`."""
 
     value: Any
 
@@ -28,7 +33,10 @@ class Literal:
 
 @dataclass(frozen=True)
 class Relative:
-    """A value relative to the element (`@`) or to the state's data (`$`)."""
+    """A path that starts at the element (`@`), or with `of_root` at the state's data (`$`).
+
+    Each of its `steps` is an object's key or an array's index. A negative index counts from the end.
+    """
 
     of_root: bool
     steps: tuple[str | int, ...]
@@ -83,7 +91,10 @@ class Or:
 
 @dataclass(frozen=True)
 class Comparison:
-    """A comparison of two operands. Values of different types are neither equal nor ordered."""
+    """A comparison of two operands. Values of different types are neither equal nor ordered.
+
+    `=~` has to match the whole text, and `nin` means "not in". An absent value equals nothing, so `!=` holds for it.
+    """
 
     left: Operand
     operator: str
@@ -129,4 +140,5 @@ def _equal(left: Any, right: Any) -> bool:
 
 
 def _ordered(left: Any, right: Any) -> bool:
+    """Return whether the two values can be ordered: both are numbers, or both are texts."""
     return (is_number(left) and is_number(right)) or (isinstance(left, str) and isinstance(right, str))

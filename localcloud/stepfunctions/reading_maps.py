@@ -1,4 +1,9 @@
-"""Read a Map state, inline or distributed."""
+"""Parse and validate a Map state, inline or distributed, in the JSON definition of a Step Functions state machine.
+
+`Fields` wraps one JSON object of the definition. Its methods, including `wrong`, record problems and do not raise, so
+parsing continues and reports all of them. `done` records a problem for each field that was not read. A method that ends
+in `_or_path` also accepts the field's variant with the suffix `Path`.
+"""
 
 import re
 import uuid
@@ -18,7 +23,11 @@ _LABELS: Final = uuid.UUID("6f0d2c0e-53c3-4a57-8df0-9f0f2f1ff9f1")
 
 
 def read_map(fields: Fields, working: dict[str, Any], read_flow: Callable[[Fields], Flow]) -> Map:
-    """Read a Map. `working` has the fields common to states with a result, and `read_flow` reads the processor."""
+    """Return the Map that `fields` defines.
+
+    `working` has the constructor's arguments that all states with a result share, such as `name`, already parsed.
+    `read_flow` parses the *processor*, the nested states that run for each item.
+    """
     # `Iterator` and `Parameters` are the older names of `ItemProcessor` and `ItemSelector`.
     fields.at_most_one("ItemProcessor", "Iterator")
     fields.at_most_one("ItemSelector", "Parameters")
@@ -29,6 +38,7 @@ def read_map(fields: Fields, working: dict[str, Any], read_flow: Callable[[Field
     common: dict[str, Any] = {
         **working,
         "processor": read_flow(processor),
+        # `WHOLE` is the path `$`. A `max_concurrency` of 0 means that there is no limit.
         "items_path": fields.given_path("ItemsPath") or WHOLE,
         "item_selector": fields.template("ItemSelector") or fields.template("Parameters"),
         "max_concurrency": fields.whole_or_path("MaxConcurrency") or 0,
@@ -47,6 +57,7 @@ def read_map(fields: Fields, working: dict[str, Any], read_flow: Callable[[Field
 
 
 def _is_distributed(processor: Fields) -> bool:
+    """Validate the `ProcessorConfig`, and return whether each item runs as a separate execution."""
     if "ProcessorConfig" not in processor:
         return False
     config = processor.inner("ProcessorConfig")
@@ -63,13 +74,14 @@ def _is_distributed(processor: Fields) -> bool:
 
 
 def _percentage(fields: Fields) -> float | Path | None:
+    """Return the percentage of items that may fail, the JSONPath to it, or None if neither is given."""
     fields.at_most_one("ToleratedFailurePercentage", "ToleratedFailurePercentagePath")
     value = fields.number("ToleratedFailurePercentage", least=0, most=100)
     return value if value is not None else fields.given_path("ToleratedFailurePercentagePath")
 
 
 def _label(fields: Fields, state: str) -> str:
-    """Return the label, or derive one from the state's name."""
+    """Return the label, which is part of the ARNs of the items' executions, or derive one from the state's name."""
     label = fields.text("Label")
     if label is None:
         return str(uuid.uuid5(_LABELS, state))

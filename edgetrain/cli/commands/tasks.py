@@ -1,6 +1,12 @@
 """`edgetrain tasks`: list, show, create, update and build tasks.
 
 Only `build` uses a deployment. The other commands work on a task's Python file, or on a built-in task.
+
+The commands' docstrings are their help. The group turns the parameter `as_json` into `--json`, and `deployment` and
+`cloud` into the options that choose a cloud (`edgetrain.cli.groups`). The two decorators `with_...` expand `options`
+into many options for data. Every start of the program imports this module, so slow imports are inside the functions.
+
+A *trainer* is a task's own training code. A *learner* computes a model, such as trees, from sums over the examples.
 """
 
 import shlex
@@ -34,7 +40,7 @@ ENGINES: Final = {
     "trees": "boosted trees from sums, in simulations, functions, devices and sites",
     None: "unknown until the program is built: edgetrain tasks build",
 }
-#: The options that an import no longer needs after an update.
+#: The data options whose values `tasks update` writes into the task's file, so that an import no longer needs them.
 WRITTEN_TO_TASK: Final = (
     "ignore_column",
     "keep_column",
@@ -84,12 +90,14 @@ def show(
     from edgetrain.tasks.compiler.building import chosen_model, described
     from edgetrain.tasks.registry import get_task_lazily
 
+    # `get_task_lazily` does not execute a file that is unchanged since its last use. `described` returns the task with
+    # the settings that its model was compiled with, and its `task.json`. `describe`, below, makes the printed document.
     chosen = get_task_lazily(task, console.note)
     chosen = chosen.with_model(chosen_model(chosen, model))
     chosen, spec = described(chosen, model, console.note)
     document = describe(chosen)
-    # A built-in task is not compiled just to be shown, so its description is missing unless the program is cached. The
-    # same holds without Keras.
+    # A built-in task is not compiled just to be shown, so `spec` is None unless the program is cached. The same holds
+    # without Keras. A *standalone* model is a forest, and `constants` is the number of frozen parameters.
     if spec is None:
         document = document.model_copy(update={"engine": None})
     elif spec.trainer is not None:
@@ -126,7 +134,8 @@ def show(
         rows.append(("update size", f"{document.sent:,} parameters ({numbers.size(4 * document.sent)})"))
     if document.frozen:
         rows.append(("not sent", f"{document.frozen:,} parameters of frozen layers"))
-    tunable = chosen.client.tunable or {}  # spelled as `--set` takes them
+    # `tunable` has a trainer's own settings. Their names keep their underscores, because `--set` takes them that way.
+    tunable = chosen.client.tunable or {}
     settings = [
         (setting.name if setting.name in tunable else setting.name.replace("_", " "), setting.value, setting.origin)
         for setting in document.settings
@@ -217,6 +226,7 @@ def new(
     if is_generated:
         from edgetrain.sdk.tasks.creating import new_task
 
+        # `given` returns the names of the options that the user has set.
         data_options = {option: getattr(options, option) for option in options.given()}
         kind = "images" if images else kind
         file = new_task(
@@ -224,11 +234,12 @@ def new(
         )
     else:
         file = write_task(name, out, full=full)
-        note_hidden_module(file, console.note)
+        note_hidden_module(file, console.note)  # warns if the file has the name of a module that Python could import
     if as_json:
         console.emit(NewTaskDocument(task=name, file=str(file)))
         return
-    if is_stream(file):  # which may be standard output, and is no task's file
+    # `--out` may name a stream such as standard output, which must get only the source. No file exists to advise on.
+    if is_stream(file):
         return
     console.result(str(file))
     task = shlex.quote(str(file))
@@ -263,6 +274,7 @@ def _check_new_options(
                 "--images is given with --full or with options for tables: expected only --classes and --model"
             )
         return
+    # Without a sample or `--input`, the options decide which kind of input a CSV file would be, such as tables or logs.
     if choose_kind("csv", options.given()).name == "tables" and model not in (None, "trees", "network"):
         raise UsageError("--model chooses a network for images: expected --images, too; or --model trees for tables")
     if full and (options.given() or model is not None):
@@ -293,6 +305,7 @@ def update(
         console.result(line)
     if not document.written:
         return
+    # If the options name no data, no complete command for the import can be suggested.
     if options.files is None and find_format(options) is None:
         step = f"import the data again, or train on sites or devices with --task {shlex.quote(document.file)}."
     else:
@@ -350,7 +363,9 @@ def build(
     try:
         document = deployment.build(task, out, model=model, classes=classes, max_objects=max_objects, fresh=fresh)
     except (CloudNotRunning, NotDeployed):
-        # Without an embedded cloud, the program is still built, and only the upload is left out.
+        # Without an embedded cloud, the program is still built, and only the upload is left out: the first argument
+        # below is None in place of the deployment. `--fresh` needs nothing more, because `deployment.build` has cleared
+        # the task's cache before it failed.
         if cloud is CloudName.AWS:
             raise
         document = build_task(
@@ -381,7 +396,8 @@ def describe(task: "Task") -> "TaskDocument":
     from edgetrain.tasks.calls import models_of
     from edgetrain.tasks.kinds import loss_named
 
-    # Only a task whose file defines just a model has `shapes`, with the numbers of its sent and frozen parameters.
+    # Only a task whose file defines just a model has `shapes`, with the numbers of its sent and frozen parameters. For
+    # other tasks both fields are None. A trainer that `reads_own_data` declares no shape of its examples.
     shapes = getattr(task, "shapes", None)
     return TaskDocument(
         name=task.name,

@@ -10,8 +10,9 @@ The trapezoidal rule can only overestimate it: by Poisson's summation formula it
 positive deltas. The integral is cut off where M has become negligible.
 Adding an example and removing one have different losses, and the larger delta counts.
 
-This is what an accountant of privacy loss distributions computes. Functions and devices lack dp-accounting and SciPy,
-so its result serves as the reference in `tests/unit/federated/test_example_accounting.py`.
+The library dp-accounting computes the same epsilon from privacy loss distributions, but functions and devices have
+neither it nor SciPy. `tests/unit/federated/test_example_accounting.py` compares this module's results with that
+library's.
 """
 
 import cmath
@@ -30,24 +31,28 @@ ALIASING: Final = 8
 #: The result keeps `MARGIN` of delta in reserve for that.
 NEGLIGIBLE = 1e-5
 MARGIN = 1e-3
-#: Few steps at a small rate have a loss that is nearly discrete, and an integral that needs more points than this.
+#: The most points on a line of integration. A few steps at a small rate have a nearly discrete loss, whose integral
+#: needs more. They keep the looser bound.
 MAX_POINTS: Final = 64
-#: The result is sought down to this share of the known bound, by so many bisections.
+#: The result is sought between `MIN_SHARE` times the known bound and that bound, in `BISECTIONS` steps.
 MIN_SHARE = 0.6
 BISECTIONS = 24
 
 
 def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float) -> float:
-    """Return an epsilon of at most `bound`, which is the Renyi accountant's at its best `order`.
+    """Return an epsilon of at most `bound` for which these steps have at most this `delta`.
 
-    The line of integration has the real part `order` - 1. If the integral does not converge within `MAX_POINTS`,
-    `bound` is returned unchanged.
+    `bound` is the epsilon of the Renyi accountant, which is valid but looser, and `order` is the order at which it was
+    found. The line of integration has the real part `order` - 1, the *tilt*. If the integral does not converge within
+    `MAX_POINTS`, `bound` is returned unchanged.
     """
     tilt = order - 1
     # The rule's error is about exp(-2 pi tilt / spacing). This spacing makes it delta exp(-ALIASING).
     spacing = 2 * pi * tilt / (ALIASING - log(delta))
     low = MIN_SHARE * bound
     high = bound
+    # The integrand has the factor exp(-tilt epsilon), which is largest at `low`. The limit is set for that epsilon, so
+    # the same points serve the whole search.
     lines = [
         _sample_line(steps, tilt, spacing, log(NEGLIGIBLE * delta) + tilt * low, is_removal)
         for is_removal in (True, False)
@@ -77,7 +82,8 @@ def _sample_line(
 ) -> list[tuple[complex, complex]]:
     """Return pairs of z and log M(z) for z = tilt + i k spacing, until the rest of the integral is below the limit.
 
-    The list is empty if that takes more than `MAX_POINTS`.
+    `log_limit` is the logarithm of that limit, for the integrand without its factor exp(-z epsilon). The list is empty
+    if reaching it takes more than `MAX_POINTS`.
     """
     line = []
     for k in range(MAX_POINTS):

@@ -3,6 +3,9 @@
 A *learner*, such as boosted trees or a solved linear layer, needs no gradient steps. In each round a client only adds
 up integers over its examples (`sum_examples`), and the server computes the next model from the total of all clients. A
 model that is not a network at all gets a `StandaloneProgram`, so that it can be evaluated like any other.
+
+Such a model, a forest, is *standalone*. A network with a solved last layer is not: its frozen layers turn each example
+into *features*, over which the learner sums. `spec` is a task's `task.json`, and a `Model` has its tensors by name.
 """
 
 import threading
@@ -30,19 +33,27 @@ def load_learner(spec: TaskSpec) -> Learner:
     """Return a task's learner, for work on examples. For the errors see `create_learner`."""
     learner = create_learner(spec)
     if isinstance(learner, TreesLearner):
+        # The trees' loops over examples then run in the engine in C. The package `federated` cannot import that itself.
         learner.kernels = NativeKernels
     return learner
 
 
 def rank_columns(spec: TaskSpec, model: Model) -> dict[str, float]:
-    """Return the columns' shares of a forest's gain, the largest first; nothing for another model."""
+    """Return each column's share of the loss that a forest's splits have removed, the largest first.
+
+    The result is empty for any other model.
+    """
     if not spec.is_standalone or not isinstance(learner := create_learner(spec), TreesLearner):
         return {}
     return dict(sorted(learner.sum_gains(model).items(), key=lambda entry: -entry[1]))
 
 
 class StandaloneProgram(TrainingProgram):
-    """The program of a model that is no network. Its learner infers, so it loads no file, and has no engine."""
+    """The program of a model that is not a network. Its learner computes the predictions.
+
+    It has no file and no engine, so it does not call the constructor of `TrainingProgram`. It sets only the attributes
+    that the inherited checks of examples and labels need, and overrides the methods that would use an engine.
+    """
 
     def __init__(self, spec: TaskSpec) -> None:
         learner = load_learner(spec)
@@ -68,7 +79,7 @@ class StandaloneProgram(TrainingProgram):
         yield
 
     def features_of(self, x: Array) -> Seen:
-        """Return the examples themselves."""
+        """Return a function from row numbers to those rows of `x`. Without frozen layers, these are the features."""
         return x.__getitem__
 
     def infer(self, weights: Mapping[str, Float32], x: Array) -> Float32:
@@ -96,7 +107,10 @@ class CachingLearner:
         self._lock = threading.Lock()
 
     def take_cache(self, data_id: str, first_row: int) -> dict[str, Array]:
-        """Remove and return a batch's cache, which is empty at first."""
+        """Remove and return a batch's cache, which is empty at first.
+
+        The learner changes it in place, so no other thread may have it until `keep_cache` puts it back.
+        """
         with self._lock:
             cache = self._caches.pop((data_id, first_row), {})
             self._bytes -= sum(array.nbytes for array in cache.values())
@@ -148,6 +162,8 @@ def sum_examples(
     labels, weights = program.weigh_labels(x, y)
     seen = program.features_of(x)
     # The rows of a batch: its examples, and also its features, must fit the limit at 4 bytes for each number.
+    # `spec.features` describes the frozen layers' output, and is None without any. `spec.seen` is that, or else
+    # `spec.x`.
     size = max(1, limits.LEARNER_BATCH_BYTES // (4 * max(spec.x.size, spec.seen.size)))
     total = np.zeros(0, np.int64)
     losses = []

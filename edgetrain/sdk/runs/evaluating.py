@@ -2,6 +2,10 @@
 
 Files of this machine are measured here. The imported test set, sites and devices are measured by a run with `rounds=0`,
 which trains nothing.
+
+A `Manifest` describes a published version. *Thresholds* decide a classifier's answer, one for each class. A *trainer*
+is a task's own training code, which may export a version as `model.onnx`. `session.federation` has the deployment's
+buckets and state table.
 """
 
 import tempfile
@@ -67,7 +71,9 @@ def evaluate_versions(
         )
     name = session.resolve_task_name(task)
     manifests = [find_model(session.federation, name, number) for number in numbers]
-    if thresholds is not None:  # so that a number alone means the same class in both versions
+    # A threshold without a class is for the rare class. It gets that class's name here, from the first version, so that
+    # it means the same in both.
+    if thresholds is not None:
         spec = require_own_spec(session.federation.models, manifests[0])
         thresholds = name_chosen_thresholds(spec, thresholds, find_rare_class(manifests[0]))
         where = {**where, "thresholds": thresholds}
@@ -83,7 +89,7 @@ def evaluate_versions(
 def require_own_spec(models: ObjectStore, manifest: Manifest) -> TaskSpec:
     """Return the `task.json` of a version that is to get other thresholds.
 
-    Raises `UsageError` for a pretrained detector.
+    Raises `UsageError` for a pretrained detector, which has no such file.
     """
     if (spec := read_own_spec(models, manifest)) is None:
         raise UsageError(
@@ -108,13 +114,20 @@ def _evaluate_here(
     related: Sequence[TaskSpec],
     thresholds: ThresholdsLike | None,
 ) -> Evaluation:
-    """Download a version, and measure it on this machine. The check of a trainer's `model.onnx` is stored with it."""
+    """Download a version, and measure it on this machine.
+
+    If a trainer's `model.onnx` is checked on the same examples, that result is stored with the version. `task` is the
+    name or file as the user gave it, and `related` is the result of `_read_specs`.
+    """
+    # Only measuring on this machine needs these modules, so a measurement by a run does not import them.
     from edgetrain.sdk.models.evaluating import evaluate_folder
     from edgetrain.sdk.models.exports import open_exporter
     from edgetrain.sdk.models.onnx_records import store_onnx_check
     from edgetrain.sdk.models.trained_examples import TrainingData
     from edgetrain.tasks.files.loading import is_file
 
+    # With `trained`, the evaluation notices examples on which the version was trained. `file` is the trainer's file if
+    # the user has named it. The `exporter` provides a trainer's `model.onnx`; without one, it is sought in the folder.
     trained = TrainingData(session.federation.data, session.federation.models)
     file = from_home(task) if is_file(format_task_argument(task)) else None
     exporter = open_exporter(session, manifest, format_task_argument(task)) if manifest.has_trainer else None
@@ -149,6 +162,8 @@ def measure_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any
         run_input["sites"] = [site.strip() for site in sites.split(",")]
     if "devices" in run_input:
         run_input["cohort"] = {"device": run_input.pop("devices")}
+    # None means that there is no strategy file to upload, and `fits_clients=False` that the number of imported clients
+    # is not adjusted. `use_task_devices` asks the task's devices if the input names no clients and nothing is imported.
     wanted = WantedRun(manifest.task, run_input, None, parse_input(run_input), fits_clients=False)
     run_input = use_task_devices(session, wanted).input
     check_reachable(session, run_input, require_enrolled=True)

@@ -1,4 +1,10 @@
-"""JSON documents of the commands for sites."""
+"""The documents that the commands for sites print with `--json`.
+
+A *site* is a data owner that trains in its own AWS account or on its own server. The *operator* runs the deployment and
+the commands `sites ...`, and the site's owner runs `site ...`. The owner's *policy* says which programs may run on the
+data, and what may *leave* the site, which means to be sent to the operator. The site's *audit log* records all of that.
+A *trainer* is a task's own Python training code, which a site runs in place of a compiled program.
+"""
 
 from typing import Literal
 
@@ -19,10 +25,13 @@ class CheckedTask(Document):
 
     task: str
     program: str | None = Field(default=None, description="The hash of the program that the data were read for.")
+    # Where the policy says that the task's files are: an S3 URL or a folder. It is empty if the policy names no place.
     data: str
     examples: int | None = Field(description="Number of training examples; null if they were not read.")
+    # The number of test examples, or None if they were not read.
     test_examples: int | None
     people: int | None = optional("With `person_column`: the people whose examples are for training.")
+    # The same for the test set. `optional` leaves a field out of the JSON if it is None.
     test_people: int | None = optional()
     columns: SiteColumns | None = Field(description="What it would say about its tables; null if it would refuse.")
     leaves: tuple[str, ...] = Field(description="Sentences about what the policy lets leave.")
@@ -48,6 +57,7 @@ class Approval(Document):
     """A program that may run."""
 
     task: str
+    # The program's hash.
     program: str
     by: Literal["policy", "approve"] = Field(description="What allows it: the policy's `programs`, or `site approve`.")
 
@@ -64,6 +74,7 @@ class LogEntry(Document):
 
     record: AuditRecord
     notes: tuple[str, ...]
+    # Set if the site has compared the run's model with one that it trained on its own data only.
     comparison: SiteComparison | None
 
 
@@ -71,6 +82,7 @@ class SiteLogDocument(Document):
     """`site log --json`."""
 
     site: str
+    # Whether the owner has paused the site, which then refuses all work.
     is_paused: bool
     example_epsilon: float | None = Field(
         description=(
@@ -84,6 +96,7 @@ class SiteLogDocument(Document):
     epsilon: float | None = Field(
         description="What the updates within `max_epsilon` reveal about the site; null if there was none."
     )
+    # The policy's delta of differential privacy, for which both epsilons are computed.
     delta: float
     entries: tuple[LogEntry, ...] = Field(description="Oldest first.")
 
@@ -96,6 +109,7 @@ class SiteLogDocument(Document):
 class DemoSite(Document):
     """A site of the demonstration, with its accuracy on its own test set."""
 
+    # The site's made-up AWS account. In the demonstration, each example is a patient.
     account: str
     examples: int
     test_examples: int
@@ -107,6 +121,7 @@ class DemoSite(Document):
 class SitesDemoDocument(Document):
     """`edgetrain demo sites --json`."""
 
+    # The status of the demonstration's run.
     status: str
     rounds: int
     sites: dict[str, DemoSite]
@@ -115,7 +130,7 @@ class SitesDemoDocument(Document):
     denied: dict[str, str] = Field(description="What the operator has tried, and the error that it got.")
 
 
-#: Name of the schema's file -> the document.
+#: The name of a JSON schema's file -> its document. `edgetrain.sdk.schemas` includes these among all schemas.
 SITE_DOCUMENTS: dict[str, type[Contract]] = {
     "invitation": Invitation,
     "sites": SitesDocument,

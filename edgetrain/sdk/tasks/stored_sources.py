@@ -1,7 +1,11 @@
 """Read the sources in a task's stored archives, and remove the stray files in them.
 
 A task's sources are uploaded as an archive, for central training. A *stray file* is one in that archive that the task's
-code does not name. Releases 0.3 to 0.7 uploaded a file if a class, a cell or a column had its name.
+code does not name. Releases 0.3 to 0.7 also uploaded a file from the task's folder if its path merely appeared in the
+task as a class, as the value of a table's cell, or as a column. Such a file may have data that should not be stored.
+
+In an archive, the sources are below `SOURCES`, and the member `ENTRY` has the name of the task's main file. `models` is
+ModelsBucket, and a *version* here is an S3 version of an archive.
 """
 
 import tarfile
@@ -30,7 +34,10 @@ class StrayFile:
 
 
 class _StoredArchive:
-    """The `members` of a task's archive. `sources` and `strays` are by their paths in the task's folder.
+    """A task's archive, downloaded and unpacked.
+
+    `members` has the contents of all its files by name. `sources` has those of the task's own files, by their paths in
+    the task's folder, and `strays` lists the paths of the stray ones among them.
 
     Raises:
         DataInvalid: the object is not an archive.
@@ -48,7 +55,7 @@ class _StoredArchive:
 def is_built_from(models: ObjectStore, program: ProgramPointer, sha256: str | None, file: Path | None) -> bool:
     """Return whether a program was built from the sources with this checksum, or does not record its sources.
 
-    `file` is the task's.
+    `file` is the task's Python file, or None if it has none.
 
     The checksums of earlier releases covered stray files, which may have changed since.
     So if the checksums differ, the stored sources are compared.
@@ -65,6 +72,7 @@ def is_built_from(models: ObjectStore, program: ProgramPointer, sha256: str | No
     archive = _StoredArchive(models, key)
     if archive.sources.keys() - archive.strays != files.keys():
         return False
+    # A `body` is either bytes or a path to read them from.
     return all(archive.sources[path] == content_of(body) for path, body in files.items())
 
 

@@ -1,4 +1,10 @@
-"""Choose one of a task's schedules, and pause, resume or otherwise change it."""
+"""Choose one of a task's schedules, and pause, resume or otherwise change it.
+
+A *schedule* is a row in the state table that starts work without an operator, and each such start is an *attempt*. A
+task has at most one schedule of each name: "retrain" trains it again, "evaluate" only measures it, and "deployed" is
+the retraining that the CDK setting `-c retrain` has set up. A removed schedule keeps its row, with `is_removed`. A
+`ScheduleEntry` is a schedule's summary for users.
+"""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -25,7 +31,10 @@ def choose_schedule(store: ScheduleStore, task: str, *, is_evaluation: bool) -> 
 def change_schedule(
     store: ScheduleStore, task: str, name: ScheduleName, choose_fields: Callable[[TaskSchedule], dict[str, Any]]
 ) -> TaskSchedule:
-    """Change fields of a schedule. Raises `UsageError` if the task does not have it."""
+    """Change a schedule, and return its new row. Raises `UsageError` if the task does not have it.
+
+    `choose_fields` gets the stored row, and returns the new values by field name.
+    """
 
     def change(row: TaskSchedule | None) -> TaskSchedule:
         if row is None or row.is_removed:
@@ -44,6 +53,7 @@ def pause_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: dat
 
     One that is paused already keeps its reason. Raises as `change_schedule` does.
     """
+    # `asked_at` is an additional due time, as from `--now`. The pause cancels it.
     fields = {"is_paused": True, "is_paused_by_operator": True, "paused_at": format_time(now), "asked_at": None}
     return store.summarise(change_schedule(store, task, name, lambda row: {} if row.is_paused else fields), now)
 
@@ -52,6 +62,8 @@ def resume_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: da
     """End a schedule's pause, whatever its reason. Its budgets and times stay. Raises as `change_schedule` does."""
     # The empty change reads the schedule, and raises if there is none. None in place of a time ends the pause.
     resumed = store.set_paused(change_schedule(store, task, name, lambda _: {}), None)
+    # The first call stores the time at which the task's devices should be awake for the next attempt. The second
+    # updates the task's entry in the list of what needs an operator's attention.
     store.keep_appointment(resumed, now)
     update_attention(store, MonitoringStore(store.rows), resumed)
     return store.summarise(resumed, now)

@@ -1,7 +1,11 @@
 """Check a run without rounds, which measures the version `base_version`.
 
 It publishes nothing, except with `publish`: a version with the same weights and other thresholds. In an input,
-`devices` counts sites too, so a run without `devices` measures in the cloud.
+`devices` counts sites too, so a run without `devices` measures in the cloud. `functions` is the number of imported
+clients that Lambda functions would train, which the user sets as `cohort.lambda`.
+
+*Thresholds* decide a classifier's answer, one for each class. A *trainer* is a task's own training code. `given` is the
+run's input, `index` describes the task's imported data, and `spec` is its `task.json`.
 """
 
 from dataclasses import dataclass
@@ -18,6 +22,7 @@ FIELDS: Final = frozenset(
     {"task", "rounds", "run_id", "base_version", "sites", "cohort", "clients_per_round", "secure_aggregation"}
     | {"min_clients", "device_goal", "device_wait_seconds", "over_select", "same_devices_as", "thresholds", "publish"}
 )
+#: The alternative with which two of the messages below end.
 ON_FILES: Final = "or measure it on files of this machine, as by `edgetrain evaluate --data`"
 
 
@@ -28,7 +33,7 @@ class EvaluationPlan:
     Attributes:
         program: The program that runs the version's weights.
         spec: The description of that program, with the version's decision thresholds.
-        measured_as: None if the version's weights fit the task's current program.
+        measured_as: How the version is run if its weights do not fit the task's current program, and otherwise None.
         thresholds: The version's thresholds, if they have to replace those of the program.
     """
 
@@ -48,6 +53,7 @@ def check_evaluation_input(given: RunInput) -> None:
     measuring_fields = given.model_dump(include=given.model_fields_set & FIELDS)
     usual = RunInput.model_validate(measuring_fields)
     unused = [name for name in RunInput.model_fields if getattr(given, name) != getattr(usual, name)]
+    # These two are among `FIELDS`, but have an effect only if devices or sites measure.
     if not given.devices:
         if given.secure_aggregation:
             unused.append("secure_aggregation")
@@ -90,6 +96,7 @@ def check_same_devices(given: RunInput, other: RunRecord | None, devices: tuple[
         raise InvalidRunInput(
             f"{named}, with {len(devices):,} devices: expected at most {limits.MAX_COMPARING_DEVICES}"
         )
+    # `most_updates` is the number of answers with which a round closes at the latest.
     if given.most_updates != other.input.most_updates:
         raise InvalidRunInput(
             f"{named}, which asked {other.input.most_updates} devices: expected the same number, "

@@ -6,6 +6,10 @@ with noise, and do not train.
 
 A task with the learner `Linear` is normally solved from exact sums, which no epsilon covers. In such a run its layer is
 trained in steps instead, like any network.
+
+`spec` is a task's `task.json`. Its `client` has the usual training settings. It `is_solved` with the learner `Linear`,
+and `is_standalone` with boosted trees. A task for tables has `TABLE_COLUMNS` in its `preprocessing`. A run's
+`example_privacy` is the field of its input that asks for DP-SGD.
 """
 
 from math import sqrt
@@ -22,7 +26,7 @@ from edgetrain.server.validation.run_options import FLAGS
 #: A run has at least this many rounds for each that scales,
 #: so that scaling takes a small share of a short run's budget, too.
 ROUNDS_PER_SCALING_ROUND: Final = 5
-#: The factor on the server's steps if a run continues a trained model.
+#: The factor on the server's learning rate if a run continues from a base version.
 CONTINUED: Final = 0.5
 
 
@@ -33,6 +37,7 @@ def find_dp_sgd(spec: TaskSpec) -> DpSgd | None:
         return of_task
     if TABLE_COLUMNS in spec.preprocessing:
         return DpSgd()
+    # Without a table, the layer gets the features of a frozen network. `has_numbers` means that its labels are numbers.
     return DpSgd.for_features(has_numbers=spec.kind == "regression")
 
 
@@ -42,7 +47,8 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
     The learner `Linear` is replaced by training with a `dp_sgd`. Any other task stays as it is.
 
     Raises:
-        InvalidRunInput: nothing says how large the numbers are that `Linear` would solve for, or they are forecasts.
+        InvalidRunInput: the scale of the labels or of a table's columns is unknown, which gradient steps need and
+            solving does not; or the task is a forecast, whose overlapping windows DP-SGD cannot protect.
     """
     if spec.learner is None or (dp_sgd := find_dp_sgd(spec)) is None or spec.is_standalone:
         return spec
@@ -58,6 +64,7 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
             "add `label_scale = LabelScale(mean=..., deviation=...)` with rough, public values to its file, "
             "and end its model with Rescaling(label_scale.deviation, label_scale.mean)"
         )
+    # `features` is None if no frozen layer, such as a `Normalization`, comes before the trained one.
     if TABLE_COLUMNS in spec.preprocessing and spec.features is None:
         raise InvalidRunInput(
             f"{start}, because its layer gets the columns in their own units: give each Number a rough, public mean "
@@ -103,6 +110,7 @@ def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple
             f"Because of {FLAGS.get(conflict, conflict)}, the run uses the task's `client` settings, "
             "and not its `dp_sgd`, which usually learns much more at the same epsilon.",
         )
+    # `cohorts` lists the clients of each round, and so fixes the number of rounds too.
     has_explicit_rounds = "rounds" in wanted.model_fields_set or wanted.cohorts is not None
     rounds = wanted.rounds if has_explicit_rounds else dp_sgd.rounds
     scaling_rounds = min(dp_sgd.scaling_rounds, rounds // ROUNDS_PER_SCALING_ROUND)
@@ -110,7 +118,8 @@ def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple
         scaling_rounds = max(scaling_rounds, 1)
         if wanted.example_privacy is not None and wanted.example_privacy.scaling_rounds == 0:
             raise InvalidRunInput("example_privacy.scaling_rounds is 0: expected at least 1 for a task with `Linear`")
-    # The noise in a model grows with the rate and with the root of the number of steps.
+    # The noise in a model grows with the rate and with the root of the number of steps. The task's rate is meant for
+    # `dp_sgd.rounds`, so it is scaled to give the same noise in this run's rounds.
     rate = dp_sgd.server_learning_rate * sqrt(dp_sgd.rounds / rounds)
     if wanted.base_version is not None:
         rate *= CONTINUED
@@ -120,7 +129,11 @@ def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple
 
 
 def _find_conflict(wanted: RunInput) -> str | None:
-    """Return the name of a setting for which the small steps or the auxiliary tensor of `dp_sgd` would not do."""
+    """Return the name of a setting in the run's input that rules out `dp_sgd`, or None.
+
+    `dp_sgd` brings its own strategy, makes very small updates, and sends the measured scales in a further tensor with
+    the weights. These settings do not work with that.
+    """
     if "name" in wanted.strategy.model_fields_set:
         return "strategy.name"
     return next((name for name in ("local_layers", "max_update_norm") if getattr(wanted, name)), None)
@@ -139,6 +152,7 @@ def plan_scaling(run_input: RunInput, spec: TaskSpec) -> Scaling | None:
     # Imported here, so that other runs start without NumPy.
     from edgetrain.federated.scaling.layout import find_layout
 
+    # The layout's `size` is 0 if the model has no numbers that could be centred and scaled.
     dp_sgd = find_dp_sgd(spec)
     if dp_sgd is None or not dp_sgd.scaling_rounds or not (size := find_layout(spec).size):
         raise InvalidRunInput(

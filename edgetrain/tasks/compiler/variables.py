@@ -3,6 +3,9 @@
 These are the trainable variables, and the *statistics*: variables that a layer updates by itself during training, such
 as the moving mean of a batch normalisation. All other variables are constants in the program.
 
+A model that begins with frozen layers may be split, and the program then trains only the rest, its *head*
+(`frozen_prefix.py`). Variables are compared by `id`, because `==` compares their values.
+
 Importing this module imports TensorFlow.
 """
 
@@ -22,7 +25,8 @@ from edgetrain.tasks.compiler.differentiating.tracing import Traced
 from edgetrain.tasks.compiler.lowering import layers_in_order
 
 Variable = Any
-#: Attribute of a part of a model: the names of its variables in the whole model, by identity.
+#: The attribute that `frozen_prefix.py` sets on a head. It maps each variable's `id` to its name in the whole model, in
+#: that model's order, so that splitting a model changes neither.
 NAMES: Final = "program_names"
 #: Model -> the variables that were candidates for statistics when it was examined, and those that are.
 _KNOWN: Final = WeakKeyDictionary[Any, tuple[list[Variable], list[Variable]]]()
@@ -75,7 +79,10 @@ def constrained_of(model: Any) -> tuple[str, ...]:
 
 
 def _in_order(model: Any) -> Iterator[tuple[str, str, Variable]]:
-    """Yield each variable once, with its short name and its path below the layer."""
+    """Yield (short name, long name, variable) once for each trainable variable and statistic.
+
+    The short name is `layer/variable`. The long one also names the inner layers between the two.
+    """
     wanted = {id(variable) for variable in [*model.trainable_variables, *_changing(model)]}
     # The model comes last, for variables that belong to none of its layers.
     for layer in [*_layers(model), model]:
@@ -96,6 +103,7 @@ def _layers(model: Any) -> list[Any]:
 
 def _changing(model: Any) -> list[Variable]:
     """Return the model's statistics. Finding them needs a trace, so the result is cached for each model."""
+    # A program's weights are floats. This also rules out integer state, such as the seed of a dropout layer.
     candidates = [variable for variable in model.non_trainable_variables if variable.dtype.startswith("float")]
     known = _KNOWN.get(model)
     # The candidates change if layers are frozen or unfrozen, and the model is then traced again.
@@ -111,6 +119,8 @@ def _changed_by_a_call(model: Any, candidates: list[Variable]) -> list[Variable]
 
     def call(x: Any) -> list[Any]:
         before = [variable.value for variable in model.non_trainable_variables]
+        # `for_programs` makes the layers behave as in a compiled program. `stateless_call` assigns nothing, and returns
+        # the variables' values after the call: the same object for each that is unchanged.
         with for_programs(model):
             answer, after = model.stateless_call(model.trainable_variables, before, x, training=True)
         new = {
@@ -122,6 +132,6 @@ def _changed_by_a_call(model: Any, candidates: list[Variable]) -> list[Variable]
         return [answer]
 
     (example,) = model.inputs
-    # The graph is not needed: tracing runs `call`, which fills `changed`.
+    # The graph is not needed: tracing runs `call`, here for a batch of two, which fills `changed`.
     Traced.of(call, [TensorSpec(name="x", shape=(2, *example.shape[1:]), dtype=example.dtype)])
     return changed

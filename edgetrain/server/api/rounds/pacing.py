@@ -3,6 +3,10 @@
 A shared counter would need a write for each poll. Instead, a hash of their ids selects a *sample* of the clients, and
 each of those has an expiring row in the state table (ADR 19). `Census` estimates the fleet's size from these rows. Each
 warm function keeps a copy of them, so most requests neither read nor write the sample.
+
+A pause reaches a client in the header `Retry-After`. The clients of a *group*, such as those that ask for one task's
+work, share one rate. A device is *idle* while its task has nothing for it, and may then sleep for longer. An
+*appointment* is a time at which a schedule needs a task's devices to be awake. `now` is in seconds since 1970.
 """
 
 import math
@@ -16,8 +20,8 @@ from edgetrain.federated.fleet.sleep import compute_idle_pause, shorten_for_appo
 from edgetrain.server.api.http import Request, read_number
 from edgetrain.server.state.fleet.pollers import Pollers
 
-#: The copy is read again after this time.
-#: A large sample is kept longer, so that a function reads this many rows a second on average.
+#: A function reads the sample again after `FRESH_SECONDS`. It keeps a large sample longer, so that it reads at most
+#: `ROWS_A_SECOND` on average.
 FRESH_SECONDS = 5
 ROWS_A_SECOND = 20
 #: It is also read again after the function has added this fraction of its rows, and at least this number:
@@ -37,10 +41,14 @@ class Pace:
     """The pace as one process sees it. Each method raises `TransientError` if a retry may succeed."""
 
     def __init__(self, pollers: Pollers, idle_seconds: int | None = None) -> None:
-        """`idle_seconds` is the pause of idle devices, if the deployment fixes it."""
+        """`pollers` reads and writes the sample's rows.
+
+        `idle_seconds` is the pause of idle devices, if the deployment fixes it. Otherwise it follows the fleet's size.
+        """
         self._pollers = pollers
         self._census = Census()
         self._fresh_until = -math.inf
+        # The number of rows that this process may still add before it reads the sample again.
         self._writes_left = 0.0
         self._idle_seconds = idle_seconds
         self._appointments = list[Appointment]()
@@ -51,7 +59,10 @@ class Pace:
         return self._current(now).count_clients()
 
     def choose_idle_pause(self, task: str, usual: float, now: float) -> float:
-        """Return the seconds that an idle device of this task may sleep: at least its `usual` interval."""
+        """Return the seconds that an idle device of this task may sleep: at least its `usual` interval.
+
+        A longer pause is shortened so that the device is awake for the task's next appointment.
+        """
         pause = self._idle_seconds or compute_idle_pause(self.count_clients(now))
         if pause <= usual:
             return usual
@@ -84,7 +95,8 @@ class Pace:
     def count_unpaced(self, caller: str, now: float) -> None:
         """Count a request whose caller follows no `Retry-After`."""
         # It is unknown when such a caller returns, so single requests are sampled instead of clients. `draw_of` hashes
-        # its arguments to a number from 0 to 1.
+        # its arguments to a number from 0 to 1. `UNPACED` is the group of these requests, of which the fraction
+        # `UNPACED_SAMPLING` is stored.
         request = f"{caller}@{now}"
         if draw_of(UNPACED, request) < UNPACED_SAMPLING:
             self._store(self._current(now).unpaced_row(request, now))
@@ -99,6 +111,7 @@ class Pace:
         return self._census
 
     def _store(self, row: Poller | None) -> None:
+        """Add a row to the table and to this process's copy. None means that nothing has to be written."""
         if row is not None:
             self._pollers.add(row)
             self._census.add(row)

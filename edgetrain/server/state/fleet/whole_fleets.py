@@ -1,6 +1,10 @@
 """Suspend, restore or revoke all devices that have enrolled with a fleet's codes, one page at a time.
 
-Each change may be repeated, also after it has broken off.
+A *fleet* is a named group of devices, and its *codes* are the secrets with which new devices enrol in it. A suspension
+can be lifted, but a revocation cannot. Restoring does not make a cancelled code valid again.
+
+Each call changes one page. `after` is None for the first page, and otherwise the `next` of the previous one. A page may
+be empty although more follow. `now` is in seconds since 1970. Each change may be repeated, also after an interruption.
 """
 
 from collections.abc import Callable, Sequence
@@ -18,7 +22,7 @@ from edgetrain.storage.rows import WRITES_AT_ONCE
 
 @dataclass(frozen=True)
 class ChangedPage:
-    """The ids of a page's devices that were not revoked before, and the `after` of the next page, if any."""
+    """The ids of the `devices` that a call has handled, and the `after` of the `next` page, or None at the end."""
 
     devices: tuple[str, ...]
     next: str | None
@@ -35,6 +39,7 @@ def revoke_page(devices: DeviceStore, fleet: str, now: float, after: str | None)
 
     def revoke(row: DeviceRow) -> None:
         revoke_key(devices, row, now)
+        # This deletes the device from the index of each task's devices. `revoke_key` does the same already.
         devices.task_devices.remove(row.device)
 
     _close(devices, fleet, now, after)
@@ -51,25 +56,27 @@ def restore_page(
 
     def restore(row: DeviceRow) -> None:
         restore_client(tickets, tasks, row.device)
-        devices.suspend(row.device, None)
+        devices.suspend(row.device, None)  # None in place of a time lifts the operator's suspension
 
     return _change_page(devices, fleet, after, restore)
 
 
 def _close(devices: DeviceStore, fleet: str, now: float, after: str | None) -> None:
-    """Cancel the code before the first page is read.
+    """Cancel the fleet's codes before the first page is read.
 
-    A device that enrols meanwhile is in a page, or finds it cancelled.
+    A device that enrols meanwhile is then either in one of the pages, or is refused.
     """
     if after is None:
+        # The same store has the invitation codes of sites, which may have the same name.
         devices.codes.cancel(fleet, now, is_site=False)
 
 
 def _change_page(
     devices: DeviceStore, fleet: str, after: str | None, change: Callable[[DeviceRow], object]
 ) -> ChangedPage:
+    """Apply `change`, in parallel, to each device of a page that is not revoked."""
     rows, last = devices.names.page_of_fleet(fleet, limit=limits.FLEET_CHANGED_DEVICES, after=after)
     enrolled = [row for row in rows if row.revoked_at is None]
     with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
-        list(pool.map(change, enrolled))
+        list(pool.map(change, enrolled))  # reading the results raises the error of a change that has failed
     return ChangedPage(tuple(row.device for row in enrolled), last)
