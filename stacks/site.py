@@ -1,4 +1,9 @@
-"""The stack of a data owner. With a site's policy, the application has only this one."""
+"""The stack of a *site*: a data owner that trains on data which stay in its own AWS account.
+
+The same CDK application serves both the operator and the sites. If it is given a site's *policy*, the file with the
+owner's rules, it has only this stack. The *target* is "aws", or "host" for the embedded cloud. A policy without an
+`account` is for a site on a plain server, and its `api` is the URL of the operator's API.
+"""
 
 import json
 import os
@@ -18,7 +23,7 @@ from edgetrain.deployment.constructs.targets import TARGET_KEY
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import SiteInvalid
 
-#: The setting's value for the operator's application, in a folder that also has a policy.
+#: `-c site=none` selects the operator's application, even in a folder that has a policy.
 NO_SITE: Final = "none"
 #: The variable that the CDK's command line sets to the account of its credentials.
 ACCOUNT_VARIABLE: Final = "CDK_DEFAULT_ACCOUNT"
@@ -66,6 +71,7 @@ def read_site_policy(node: Node, target: Target) -> SitePolicy | None:
             return policy
         if account != policy.account:
             return None
+    # Without credentials, as for a mere `cdk synth`, there is no account to compare.
     if account not in (None, "", policy.account):
         raise SiteInvalid(
             f"the policy is for account {policy.account}, and your credentials for {account}: use those of that account"
@@ -87,5 +93,6 @@ class SiteStack(Stack):
         )
         # `Site` is a public construct, which reads its target from the context.
         self.node.set_context(TARGET_KEY, target.name)
+        # `as_deployed` is the policy as JSON, without defaults and without the local path of the invitation.
         settings = json.loads(policy.as_deployed())
         self.site = Site(self, "Site", policy=settings, architecture=to_lambda_architecture(target))

@@ -1,6 +1,11 @@
-"""Find the `propose.py` with which each kind of input generates a task, and say what it gets and returns.
+"""Load the module that generates a task for a kind of input, and define its argument and its result.
 
-Each kind has a folder here. `opening.py` finds the `source.py` in it, which reads the kind's examples.
+A *kind of input* is, for example, tables, logs or audio. Each has a folder with its name in this package. Its
+`propose.py` writes the Python source of a task that suits the user's data. Its `source.py`, which `opening.py` loads,
+reads the examples.
+
+A task's *origin* says whether its classes and columns come from the clients' data, or are public. Private runs refuse a
+task that has them from the clients' data without noise.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -22,15 +27,15 @@ class TaskRequest:
 
     Attributes:
         file: The file that the task will have.
-        folder: Its data; None if it is made from options alone.
-        options: The data options.
+        folder: The folder with the data, or None if the task is made only from options.
+        options: The options that say how to read the data, such as `--label-column`.
         classes: The names of `--classes`. With them, nothing in the task may come from imported data, so that private
             runs can use it.
         sample: If `folder` is only a sample of the owners' data: the sample's origin, which the task gets.
         model: The value of `--model`.
         seed: The seed of the import.
-        frames: The DataFrames that `folder` stands for, if any.
-        say: Gets a line before a download.
+        frames: The DataFrames that `folder` stands for, if the user has passed the data in memory.
+        say: Shows a message to the user, such as that a download begins.
     """
 
     file: Path
@@ -45,7 +50,10 @@ class TaskRequest:
 
     @property
     def origin(self) -> TaskOrigin:
-        """The origin of a task for files with classes: its sample's, or else public if the user names the classes."""
+        """The origin that the generated task declares.
+
+        It is the sample's origin, if there is a sample. Otherwise it is public only if the user has named the classes.
+        """
         return self.sample or TaskOrigin(kind="public" if self.classes else "clients")
 
 
@@ -58,7 +66,7 @@ class Proposal:
         reasons: Sentences that tell the user why it has its settings.
         refine: Set if some settings depend on the examples as the task encodes them. It gets the task of `source`, and
             returns the final proposal.
-        basis: What the task was made from, unless that is the data.
+        basis: Words for the user that say what the task was made from. None means the data.
     """
 
     source: str

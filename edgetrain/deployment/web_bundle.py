@@ -1,4 +1,4 @@
-"""Builds the web app, and rebuilds it when its sources have changed."""
+"""Build the web app in a project's `web/` with npm, into `web/dist`, and rebuild it when its sources have changed."""
 
 import hashlib
 from collections.abc import Callable, Iterator
@@ -12,7 +12,7 @@ from edgetrain.notes import mark_routine
 
 WEB: Final = "web"
 DIST: Final = "dist"
-#: File in the built web app with the SHA-256 of the sources; builds by other means do not have it.
+#: The file in the built web app that has the SHA-256 of its sources. A build by hand lacks it, and so is repeated.
 STAMP: Final = ".sources"
 #: Folders of `web/` that are not sources.
 OTHERS: Final = frozenset({"node_modules", DIST, "tests", "coverage"})
@@ -48,8 +48,10 @@ def _is_built(web: Path, wanted: str) -> bool:
 
 
 def _build(web: Path, progress: Progress) -> None:
+    """Install the packages if necessary, and build. `mark_routine` lets a command with many steps hide a message."""
     if not _is_installed(web):
         progress(mark_routine("installing the web app's packages (only after changes)"))
+        # The bundler is among the regular dependencies. The others are only for tests, types and linting.
         run_npm(web, "ci", "--omit=dev")
     progress(mark_routine("building the web app (only after changes)"))
     run_npm(web, "run", "build")
@@ -67,6 +69,7 @@ def source_hash(web: Path) -> str:
 
 
 def _sources(web: Path) -> Iterator[Path]:
+    """Yield the source files in a fixed order. `OTHERS` and hidden names are left out only at the top level."""
     tops = sorted(path for path in web.iterdir() if path.name not in OTHERS and not path.name.startswith("."))
     for top in tops:
         if top.is_dir():
@@ -77,5 +80,6 @@ def _sources(web: Path) -> Iterator[Path]:
 
 def _is_installed(web: Path) -> bool:
     """Return whether npm has installed the packages since the lock file last changed."""
+    # npm writes this file at the end of an installation.
     installed = web / INSTALLED
     return installed.is_file() and installed.stat().st_mtime >= (web / LOCK).stat().st_mtime

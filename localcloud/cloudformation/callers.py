@@ -1,4 +1,8 @@
-"""The identity that creates a stack's resources: the caller, or the role of the stack."""
+"""Choose the identity that creates a stack's resources: the caller, or the role of the stack.
+
+The embedded cloud's CloudFormation creates resources by calling the other services. Inside the context managers
+returned here, IAM checks those calls against that identity's permissions.
+"""
 
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
@@ -28,6 +32,8 @@ def as_caller(request: Request) -> AbstractContextManager[None]:
 def as_role(params: Mapping[str, Any], stacks: Stacks, take_role: TakeRole | None) -> AbstractContextManager[None]:
     """Act as the role in the request, or else the last role of the stack. Without one, keep the current identity.
 
+    `params` are the parameters of the CloudFormation request. Without `take_role`, roles are ignored.
+
     Raises:
         StackError: the role does not exist or does not trust CloudFormation.
     """
@@ -41,6 +47,10 @@ def as_role(params: Mapping[str, Any], stacks: Stacks, take_role: TakeRole | Non
 
 
 def _role_of_stack(params: Mapping[str, Any], stacks: Stacks) -> str | None:
+    """Return the ARN of the role of the change set that the request names, or else of its stack, if it has one.
+
+    `wanted` has the template and the settings that were requested for either.
+    """
     if name := params.get("ChangeSetName"):
         change_set = stacks.find_change_set(name, params.get("StackName"))
         return None if change_set is None else change_set.wanted.role_arn

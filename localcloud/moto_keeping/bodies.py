@@ -1,4 +1,12 @@
-"""Store large bodies in moto's records, such as the code of functions, together with objects' bodies."""
+"""Store the large byte strings of moto's records, such as the code of functions, as files outside the records' rows.
+
+The embedded cloud saves moto's records as rows of its database. A large value, a *body*, goes into the `BlobStore` that
+also has the bodies of S3's objects, and the row has only its *name*, its SHA-256. That store deletes a file once
+nothing refers to it. Each `DiskBuffer` is one reference, and closing it releases that.
+
+While a row is saved or loaded, `keep` and `read` collect the names of its bodies in the set `named`. The caller then
+passes that set to `name_in`.
+"""
 
 import hashlib
 from collections.abc import Set
@@ -15,6 +23,7 @@ class Bodies:
 
     def __init__(self, blobs: BlobStore) -> None:
         self._blobs = blobs
+        # A body's name -> the reference that keeps its file.
         self._buffers: dict[str, DiskBuffer] = {}
         #: By `id`: bodies with known names. The reference prevents the `id` from being reused.
         self._known: dict[int, tuple[bytes | mmap, str]] = {}
@@ -27,6 +36,7 @@ class Bodies:
         _, sha256 = self._known.get(id(body)) or (body, hashlib.sha256(body).hexdigest())
         if sha256 not in self._buffers:
             # An equal body may already be stored, for example as the S3 object from which a function's code came.
+            # Otherwise `receive` writes a new file. "Lastingly" means that the file is synced, and survives a crash.
             stored = self._blobs.hold_lastingly(sha256)
             self._buffers[sha256] = stored or self._blobs.own_lastingly(self._blobs.receive([bytes(body)]))
         self._known[id(body)] = (body, sha256)
@@ -38,6 +48,7 @@ class Bodies:
 
         Raises `StoreUnreadable`.
         """
+        # Each name in `_buffers` also has a body in `_known`, which records with the same body share.
         if sha256 in self._buffers:
             named.add(sha256)
             return next(body for body, name in self._known.values() if name == sha256)

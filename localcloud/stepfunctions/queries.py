@@ -1,7 +1,10 @@
-"""Paged queries on the journal.
+"""Read executions, their histories and map runs for the Step Functions API of the embedded cloud.
+
+They are in the *journal*, an SQLite database. An execution's `key` is its number there. A *map run* is one run of a
+distributed Map state, and each of its executions handles one item or a batch of items.
 
 Each query fetches one row more than its limit, to learn whether there is a next page. A page's token has the sort key
-of its last row (`paging`).
+of its last row. `read_token` returns that key as a list of the given length, which is empty for the first page.
 """
 
 from dataclasses import dataclass
@@ -16,7 +19,11 @@ from localcloud.stepfunctions.tables import ExecutionRow, MapRunRow
 
 @dataclass(frozen=True)
 class Event:
-    """An event of a history. `details` is JSON text with the members that the API adds to the common fields."""
+    """An event of an execution's history.
+
+    `previous` is the `id` of the event that led to it, `at` is in seconds since 1970, and `kind` is its type in the
+    API. `details` is JSON text with the members that the API adds to these common fields.
+    """
 
     id: int
     previous: int
@@ -34,7 +41,8 @@ _MOMENT = "coalesce(stopped, started)"
 
 
 class Queries:
-    """Read-only queries, for the loop's thread.
+    """Read-only queries. Only the thread of the engine's event loop may call them, because it owns the journal.
+
     A page has at most `limit` rows, and a token for the next page or None.
     """
 
@@ -53,7 +61,7 @@ class Queries:
         return row
 
     def known_and_running(self) -> tuple[int, int]:
-        """Return the number of executions, without items of map runs, and how many of them are running."""
+        """Return the number of executions, except those inside map runs, and how many of them are running."""
         query = "select count(*), coalesce(sum(status = 'RUNNING'), 0) from executions where map_run_arn is null"
         known, running = self._journal.select(query)[0]
         return int(known), int(running)
@@ -188,6 +196,7 @@ _COUNTS: Final = {
 
 
 def _counted(counted: dict[str, int], total: int) -> dict[str, int]:
+    """Convert counts by the journal's status into the fields that DescribeMapRun returns."""
     shown = {name: counted.get(status, 0) for name, status in _COUNTS.items()}
     # An item that has not started has no row, so the pending ones are the rest of the total.
     return {**shown, "total": total, "pending": max(total - sum(shown.values()), 0)}

@@ -2,6 +2,11 @@
 
 People edit the policy by hand, so validation errors are reworded to name the setting and what was expected.
 `first_policy` writes a commented policy from an invitation, for `site new`.
+
+A *site* is a data owner that trains in its own AWS account or on its own server. Its *policy* says what may run on the
+data and what may be sent (docs/site_policy.md). Settings are at three levels: the site's, a task's in `[tasks.NAME]`,
+and those for reading its files in `[tasks.NAME.read]`. A task's `shares` list what is sent in addition to updates. A
+*trainer* is a task's own Python code, and a *learner* computes a model, such as trees, from exact sums.
 """
 
 import json
@@ -33,6 +38,8 @@ from edgetrain.inputs.tables.cells import THOUSANDS
 POLICY_FILE: Final = "site.toml"
 COMMENT_WIDTH: Final = 118
 ASK_AGAIN: Final = "ask the operator for a new one (`edgetrain sites invite`)"
+#: Lines for a generated policy: `OWN_ORDER` if a trainer makes its own batches, `OWN_READING` if it reads the files
+#: itself, and `PERSONS` if it does not.
 OWN_ORDER: Final = (
     (
         "# The code makes its own batches, so this site can neither keep their order secret nor count the steps. "
@@ -47,7 +54,7 @@ OWN_READING: Final = (
 PERSONS: Final = '# person_column = "patient_id"  # if a person has several rows: the rules then count people'
 #: The number of parts in a setting's path -> the settings there. `tasks.NAME.shares` has three.
 LEVELS: Final[dict[int, type[Contract]]] = {1: SitePolicy, 3: TaskPolicy, 4: SiteData}
-#: Patterns of settings, in words.
+#: The regular expression of a setting -> its description in an error message.
 FORMS: Final = {
     ID_PATTERN: "1 to 64 of A-Z a-z 0-9 - _",
     "^[0-9]{12}$": "12 digits",
@@ -64,6 +71,7 @@ def read_policy(file: Path) -> SitePolicy:
         SiteInvalid: the file is missing, is not TOML, or has an invalid setting.
     """
     try:
+        # All line endings become "\n", so that an error's line number selects the right line below.
         text = decode(read_bounded_file(file, MAX_TOML_BYTES), str(file)).replace("\r\n", "\n").replace("\r", "\n")
         settings = parse_toml(text)
     except OSError as error:
@@ -74,6 +82,7 @@ def read_policy(file: Path) -> SitePolicy:
         raise SiteInvalid(str(error)) from error
     except TomlInvalid as error:
         number = re.search(r"at line (\d+)", str(error))
+        # `ascii` escapes what looks right but is not, such as a curly quote or a no-break space.
         line = "" if number is None else " in " + ascii(text.split("\n")[int(number[1]) - 1][:100])
         raise SiteInvalid(
             f'{file} is not TOML: {error}{line}: expected lines such as name = "north", '
@@ -93,6 +102,7 @@ def policy_of(settings: Any, where: str) -> SitePolicy:
             raise SiteInvalid(
                 f"{where}: tasks.{name}.read.format is {rules.read.format!r}: expected one of {', '.join(formats)}"
             )
+    # `peers` has the public X25519 keys of the other sites, with which this one masks its updates.
     for name, key in policy.peers.items():
         if (flaw := flaw_of(key)) is not None:
             raise SiteInvalid(f"{where}: peers.{name} {flaw}: expected what `site key` prints at that site")
@@ -176,6 +186,7 @@ def first_policy(
         # A task's own code may read the files itself, and may make its own batches.
         reads = trainer is not None and trainer.reads
         has_own_order = trainer is not None and trainer.has_own_order
+        # A learner needs exact sums, which a privacy budget would not cover.
         sums = ["sums"] if epsilon is None and task.spec is not None and task.spec.learner is not None else []
         lines += [
             f"\n[tasks.{name}]",
@@ -191,6 +202,7 @@ def first_policy(
                 "and noisy_metrics, which the budget covers."
             ),
             *(_comment(SUMS) if sums else ()),
+            # "statistics" are those of a table's columns, which the site does not read if the trainer reads the files.
             *_set(shares=[share for share in shares if not reads or share != "statistics"] + sums),
             *_set(min_group=defaults.min_group),
             f"\n[tasks.{name}.read]",
@@ -201,6 +213,7 @@ def first_policy(
 
 
 def _declare_size(size: int | None) -> list[str]:
+    """Return the lines for `declared_examples`. Without a size, the setting is only an example in a comment."""
     comment = (
         "# About how many training examples there are. It leaves in place of their exact number, which no noise covers."
     )
@@ -208,11 +221,15 @@ def _declare_size(size: int | None) -> list[str]:
 
 
 def _comment(words: str) -> list[str]:
+    """Return a sentence, which lacks its full stop, as wrapped lines of a TOML comment."""
     return [f"# {line}" for line in textwrap.wrap(f"{words}.", COMMENT_WIDTH, break_on_hyphens=False)]
 
 
 def _trainer(task: InvitedTask, *, in_account: bool) -> list[str]:
-    """Return comments about a task's own trainer. The owner allows it by hand, after reading it."""
+    """Return comments about a task's own trainer. The owner allows it by hand, after reading it.
+
+    `in_account` is whether the site is in an AWS account, and not on a server.
+    """
     trainer = None if task.spec is None else task.spec.trainer
     if trainer is None:
         return []
@@ -222,7 +239,8 @@ def _trainer(task: InvitedTask, *, in_account: bool) -> list[str]:
             "# This task is Python code, which gets the data. "
             f"Read {trainer.file}, and check that `edgetrain tasks hash` prints this hash."
         ),
-        # The text comes from the operator. JSON's escapes keep a line break in it from ending the comment.
+        # `tunable` has the trainer's settings that a run may change. Their text comes from the operator. JSON's escapes
+        # keep a line break in it from ending the comment.
         *([f"# {json.dumps(describe_tunable(trainer.tunable))[1:-1]}."] if trainer.tunable else []),
         *(job if in_account else []),
         f'# trainers = ["{trainer.code}"]',
@@ -259,6 +277,7 @@ def _check_numbers(kind: type[Contract], settings: Any, prefix: str) -> None:
 
 
 def _validated(kind: type[Document], settings: Any, where: str) -> Document:
+    """Return the settings as a `kind`, or raise `SiteInvalid` about one fault. `where` begins the message."""
     try:
         return kind.model_validate(settings)
     except ValidationError as error:
@@ -283,7 +302,7 @@ def _validated(kind: type[Document], settings: Any, where: str) -> Document:
 
 
 def _meant(name: str, level: int) -> str:
-    """Return the remedy for an unknown setting."""
+    """Return the remedy for an unknown setting: its right place, or a similar name. `level` is a key of `LEVELS`."""
     places = ("above the first [tasks.NAME]", "below [tasks.NAME]", "below [tasks.NAME.read]")
     for other, place in zip(LEVELS.values(), places, strict=True):
         if name in other.model_fields:

@@ -5,6 +5,9 @@ or taken from them as they are. A version's *lineage* is the part of its manifes
 
 The rule is that a printed epsilon covers all that its audience can see. So each part is public,
 or has noise and is charged, or is left out. A run for which none of these is possible is refused before it begins.
+
+To be *charged* is to count against the privacy budget of the task's data. One charge is a `share`, and `Uses` is a
+collection of them. `index` describes a data set, and its `source` records how it was imported.
 """
 
 from collections.abc import Iterable, Mapping
@@ -43,19 +46,20 @@ PUBLISHED: Final = frozenset(
     {keys.WEIGHTS_FILE, keys.PROGRAM_FILE, keys.SPEC_FILE, keys.MODEL_FILE, keys.DETECTOR_FILE, keys.LICENSE_FILE}
     | {keys.TRAINER_FILE, keys.SELF_TEST_FILE}
     | {"architecture", "run_id", "round", "program_id", "execution_arn", "code_version", "base_version", "sites"}
-    | {CLIENT_MEANS, TRAINER_MIN_SCORE}  # which is the default in a private run
-    | {THRESHOLDS, TASK_THRESHOLDS}  # the task's, or an operator's
-    | {SOLVED_LAYER}  # the task's
+    | {CLIENT_MEANS, TRAINER_MIN_SCORE}  # in a private run, a detector's threshold is the default, and is not measured
+    | {THRESHOLDS, TASK_THRESHOLDS}  # a classifier's thresholds come from the task or from an operator
+    | {SOLVED_LAYER}  # this follows from the task's definition
 )
 #: Files, and entries of a lineage, that are measured on the test set,
 #: and that a private run has only if that is public.
 PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, PROBABILITIES, HEAD_RESULTS, keys.REFERENCE_FILE})
 #: Entries of a lineage that come from the clients' data, and that a private run leaves out.
 CLIENT_DATA_ENTRIES: Final = frozenset({"dataset_id"})
-#: Kinds of data from which earlier versions took a task's classes or columns, without recording whether they did.
+#: Kinds of data from which earlier releases could take a task's classes or columns, without recording whether they did.
 MAY_DEFINE_A_TASK: Final = frozenset({"csv", "pictures", "arrays"})
 #: The entry of a data set's source which says that the user named its classes.
 PUBLIC_CLASSES: Final = "public_classes"
+#: The remedy that two of the messages below name.
 PUBLIC_TEST: Final = "a public test set (`edgetrain data import --public-test FILE`, or test= in Python)"
 
 
@@ -68,6 +72,7 @@ def has_public_test(index: DataIndex) -> bool:
 def has_clients_classes(index: DataIndex) -> bool:
     """Return whether the classes were found in the clients' data, and not in public data or the user's list."""
     source = index.source
+    # An import of a public data set records its name as "dataset".
     return bool(index.labels) and not (
         PUBLIC_CLASSES in source or "dataset" in source or source.get("kind") == "generated"
     )
@@ -93,6 +98,7 @@ def determine_origins(
     task = determine_task_origin(index, program)
     earlier, unprotected = _inherit_uses(base)
     return RunOrigins(
+        # A task has a `share` only if its column statistics were computed with noise.
         task="public" if task.share is None else "noise",
         metrics=_determine_metrics_origin(run_input, index, spec),
         earlier=earlier if task.share is None else earlier.including(task.share),
@@ -186,6 +192,8 @@ def _determine_metrics_origin(
         InvalidRunInput: `max_error` does not apply, or normalisation statistics or a target would reveal the clients'
             test sets.
     """
+    # Noise can hide only a bounded value. An error, such as a mean squared error, has no bound, so the user gives one
+    # as `max_error`.
     max_error = None if run_input.privacy is None else run_input.privacy.max_error
     is_public = has_public_test(index)
     needs_bound = not is_public and bool(spec.metrics) and metric_of(spec.metrics[0]).is_error
@@ -197,11 +205,14 @@ def _determine_metrics_origin(
     if is_public:
         return "public"
     whose = f"the test set of task {index.task!r} belongs to the clients"
+    # `statistics` names the moving means and variances of layers such as BatchNormalization, which would be computed on
+    # the test set.
     if spec.statistics:
         raise InvalidRunInput(
             f"{whose}, and a private run would publish its means and variances in {spec.statistics[0]}: expected "
             f"{PUBLIC_TEST}, or a model with LayerNormalization or GroupNormalization in place of BatchNormalization"
         )
+    # A `target` ends the run when its metric reaches a value, which needs a measurement after each round.
     if run_input.target is not None:
         raise InvalidRunInput(
             f"target: {whose}, so a private run measures at most its last model: expected none, or {PUBLIC_TEST}"
@@ -218,11 +229,13 @@ def is_from_0_to_1(metric: str) -> bool:
 
 def _inherit_uses(base: Manifest | None) -> tuple[Uses, str | None]:
     """Return the privacy charges that a run inherits from its `base` version, and why it has no epsilon, or None."""
+    # An imported pretrained model has never seen the clients' data.
     if base is None or base.lineage.get("architecture") == "pretrained":
         return Uses(), None
     privacy = read_version_privacy(base)
     if privacy is not None:
         return privacy.uses, privacy.origins.unprotected
+    # An epsilon without the entry `privacy` is from a run that an earlier release began.
     if "epsilon" in base.lineage:
         return Uses(), f"it descends from version {base.version}, whose epsilon does not cover all that it published"
     return Uses(), f"it descends from version {base.version}, which was trained without privacy"

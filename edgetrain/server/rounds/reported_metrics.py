@@ -6,6 +6,10 @@ test sets together.
 
 Clients also count their *omissions*, the examples that they could not use. Test examples of classes that the task lacks
 are counted as wrong, so that leaving them out does not improve the metrics.
+
+The last evaluation also gives details: *findings*, which say what a detector finds at its threshold, or for other
+models an *assessment*, with results such as those by class. A run that `is_evaluation` has no rounds, and only measures
+a published version.
 """
 
 from collections.abc import Mapping
@@ -63,11 +67,14 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     """
     number = _get_measured_round(request)
     reports = get_awaited_participants(run).read_reports(stores, request)
+    # `set_thresholds` returns the task's spec with the run's decision thresholds, if it has any.
     spec = set_thresholds(read_spec(stores, run.task, run.program_id), run.thresholds)
-    # This also selects the tallies' layout (`constant_box`): only devices send the counts for a detector's baseline.
+    # This also selects the tallies' layout. With `constant_box`, a detector's tally has further counts for a trivial
+    # baseline. Only devices send them, because sites keep the layout of earlier releases.
     from_devices = not run.input.sites
     summed = _sum_valid_tallies(stores, spec, reports, from_devices=from_devices)
     total = summed.total
+    # Client -> why its tally is not in the sum. These are whole tallies, unlike the omissions.
     left_out = {**reports.left_out, **summed.left_out}
     clients = _list_client_evaluations(reports)
     make_record = partial(
@@ -78,6 +85,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         left_out=left_out,
         missing_devices=reports.missing,
         clients=clients,
+        # The spreads say how results vary among the sites: of the shared model, and of their personal ones.
         spread=spread_of(clients),
         personal_spread=personal_spread_of(clients),
     )
@@ -96,6 +104,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         deviation = noisy.deviation
     else:
         metrics = {}
+    # Only a detector has these: the score from which it reports a detection, and that below which one is doubtful.
     min_score, doubt_score = thresholds_in(spec, total, constant_box=from_devices) or (None, None)
 
     # Only the last evaluation, of the model that is published, also gets findings or an assessment.
@@ -106,6 +115,8 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
             # A published version is judged at its own threshold, not at the best one for these tallies.
             min_score = read_version_threshold(stores.models, run)
             doubt_score = None
+        # This is the threshold that the version gets: `min_score`, or else the base version's, or else the default.
+        # "test" names the data on which it was chosen, which only the unused second result repeats.
         published, _ = resolve_threshold(stores.models, run, min_score, "test")
         findings = findings_at(spec, total, published, constant_box=from_devices)
     elif is_final and metrics and not is_noisy:
@@ -121,6 +132,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         uncorrected = tuple(name for name in metrics if name != "loss" and name not in factors)
         omissions = omissions.model_copy(update={"uncorrected": uncorrected})
     elif omissions is not None:
+        # Only a classifier's omitted examples count as wrong, whatever number the clients have sent.
         omissions = omissions.model_copy(update={"wrong": 0})
     if assessment is not None:
         tested_by = "devices" if from_devices else "sites"
@@ -142,13 +154,18 @@ def _read_omissions(
 ) -> Omissions | None:
     """Return the examples that the clients have left out, with the counts of small groups hidden.
 
+    `number` is the round whose model was measured.
+
     Returns None if they are unknown, or if the run is private: its epsilon does not cover these counts.
     """
     if summed.omissions is None or run.is_protected:
         return None
     omissions = decode_omissions(summed.omissions, summed.telling, _name_unit(spec))
+    # `owners` is the number of sites or devices whose data the model has met. More of them may have trained in the
+    # round (`is_remote`) than have sent a tally.
     owners = max(len(summed.clients), len(run.input.sites))
-    if run.input.is_evaluation:  # it trains on nothing, so it has no cap
+    # `beyond_cap` counts training examples above a round's limit, and an evaluation does not train.
+    if run.input.is_evaluation:
         omissions = omissions.model_copy(update={"beyond_cap": 0})
     elif (closed := find_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)) is not None:
         owners = max(owners, sum(is_remote(update.kind) for update in closed.updates))
@@ -159,7 +176,7 @@ def _read_omissions(
 
 
 def _name_unit(spec: TaskSpec) -> OmissionUnit:
-    """Return what the readers of a task's input count."""
+    """Return the unit in which a task's omissions are counted, which depends on its kind of input."""
     return "objects" if spec.kind == "detection" else find_kind(spec).counted
 
 

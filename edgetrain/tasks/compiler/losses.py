@@ -1,5 +1,9 @@
 """Keras's losses for tasks: from labels and logits to the loss of each example.
 
+A task gives its loss as a name, as a function, or as a Keras object. The last two are its *own* losses (`OWN`). A final
+softmax or sigmoid, the *ending*, is removed from a task's model, so that it returns logits. *Steps* are the positions
+of a sequence that has a label at each.
+
 Importing this module imports TensorFlow.
 """
 
@@ -37,8 +41,9 @@ def softmax_cross_entropy(labels: Tensor, logits: Tensor) -> Tensor:
 def centres(objects: Tensor, answer: Tensor, name: str = "centres") -> Tensor:
     """Return the loss for objects [batch, most, 6] and a detector's output [batch, height, width, classes + 4].
 
-    `name` is a module in `edgetrain.tasks.compiler.lowering`.
-    The batch's size must be known when the function is traced.
+    Each image has `most` places for objects, each with a class, four coordinates, and a flag for a crowd. Despite its
+    own name, this computes any of the detectors' losses: `name` is a key of `DETECTOR_LOSSES`. The batch's size must be
+    known when the function is traced.
     """
 
     @tf.custom_gradient  # type: ignore[untyped-decorator]
@@ -52,6 +57,7 @@ def centres(objects: Tensor, answer: Tensor, name: str = "centres") -> Tensor:
     return loss(tf.transpose(answer, [1, 2, 0, 3]))
 
 
+#: The named losses that Edgetrain defines itself. Any other name is looked up in `keras.losses`.
 KERAS_LOSSES: Final[Mapping[str, LossFunction]] = {
     "softmax_cross_entropy": softmax_cross_entropy,
     **{name: partial(centres, name=name) for name in DETECTOR_LOSSES},
@@ -80,7 +86,7 @@ class KerasLoss:
         return self.each(labels, logits, ())
 
     def each(self, labels: Tensor, logits: Tensor, steps: tuple[int, ...]) -> Tensor:
-        """Return the losses [batch, *steps].
+        """Return the losses [batch, *steps]. `steps` has the sizes of the axes to keep, and further axes are averaged.
 
         Raises:
             TaskInvalid: the task's own function does not return a loss for each example, or for each step.
@@ -102,6 +108,7 @@ class KerasLoss:
             return KERAS_LOSSES[name](labels, logits)
         function = getattr(keras.losses, name)
         truth = tf.reshape(self._flags(labels, logits), tf.shape(logits))
+        # `OF_LOGITS` has the three hinge losses, which take raw scores.
         if name in OF_LOGITS:
             # The plain hinge losses take labels of -1 and 1, and the categorical one takes 0 and 1.
             return function(2 * truth - 1 if name != "categorical_hinge" else truth, logits)
@@ -115,10 +122,13 @@ class KerasLoss:
 
     def _own(self, labels: Tensor, logits: Tensor) -> Tensor:
         """Compute a loss that the task gives as a function or an object."""
-        # Keras's own activation is used, because Keras's losses find the logits behind it.
+        # Keras's own activation is used, because it attaches the logits to its result, from which Keras's losses
+        # compute more stably. For an `ending` of None, it is the identity.
         answers = keras.activations.get(self.ending)(logits)
         if not isinstance(self.given, keras.losses.Loss):
             return self.given(tf.cast(labels, tf.int32) if self.kind == "classification" else labels, answers)
+        # A sparse loss takes class numbers. `call` returns the loss of each example, whereas calling the object would
+        # reduce them to one number.
         is_sparse = "sparse" in type(self.given).__name__.lower()
         return self.given.call(labels if is_sparse else self._flags(labels, logits), answers)
 
@@ -137,7 +147,7 @@ class KerasLoss:
 def loss_for(task: Task, model: Any, ending: str | None) -> KerasLoss:
     """Return the loss of one of the task's models, whose final activation `ending` was removed.
 
-    For two classes with a single logit it is the binary cross-entropy, unless the task sets another loss.
+    For two classes with a single logit, the binary cross-entropy replaces the default loss, `CLASSES`.
     """
     loss = _get_function(task, "loss")
     if loss_named(loss) == CLASSES and is_single_logit(task.kind, len(task.labels), model.output_shape[-1]):
@@ -148,6 +158,7 @@ def loss_for(task: Task, model: Any, ending: str | None) -> KerasLoss:
 def metrics_for(task: Task, ending: str | None) -> dict[str, KerasLoss]:
     """Return the metrics that a task defines as functions. They are computed like losses, with the same arguments."""
     known = {*METRICS, *(name for head in task.output_heads for name in head.metrics)}
+    # `SHORT_METRICS` maps abbreviations to full names. A name that is not a known metric names a function of the task.
     own = [name for name in task.metrics if SHORT_METRICS.get(name, name) not in known]
     return {name: KerasLoss(_get_function(task, name), task.kind, ending) for name in own}
 
@@ -167,5 +178,5 @@ def _get_function(task: Task, name: str) -> Any:
 
 
 def keras_loss_of(model: Any, spec: TaskSpec) -> KerasLoss:
-    """Return the loss that `loss_for` gave a model, or else the one that `spec` names."""
+    """Return the `KerasLoss` that `edgetrain.tasks.calls` has stored in a model's `loss`, or else the one in `spec`."""
     return model.loss if isinstance(model.loss, KerasLoss) else KerasLoss(spec.loss, spec.kind)

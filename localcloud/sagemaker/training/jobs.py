@@ -1,4 +1,9 @@
-"""Manage all training jobs: create, stop, list, and save them across restarts."""
+"""Manage the embedded cloud's SageMaker training jobs: create, stop, list, and save them across restarts.
+
+A `Record` is an immutable snapshot of a job's request and status. A `Job` holds the current record, and saves each
+change through `_keep`. A `Life` runs one job to its end, in a separate thread, with the cloud's services in
+`Surroundings`. The `Store` is the cloud's database on disk. The module `records` connects the jobs to moto.
+"""
 
 import logging
 import threading
@@ -57,7 +62,7 @@ class TrainingJobs:
         return job.record
 
     def find(self, name: str) -> Record | None:
-        """Return the record of a job, or None."""
+        """Return the record of a job, with the latest metrics that it has reported, or None."""
         job = self._jobs.get(name)
         return None if job is None else job.record.measured(job.metrics.latest())
 
@@ -84,7 +89,11 @@ class TrainingJobs:
         return len(self._jobs)
 
     def resume(self) -> None:
-        """Resume the jobs that were running when the cloud ended. Their roles exist again."""
+        """Resume the jobs that were running when the cloud ended.
+
+        This is separate from `restore`, because the stacks' resources, such as the jobs' roles, have to be restored
+        first.
+        """
         interrupted = self._interrupted
         self._interrupted = []
         for job in interrupted:
@@ -93,7 +102,10 @@ class TrainingJobs:
             self._start_thread(job)
 
     def close(self) -> None:
-        """Interrupt all jobs. None of their processes remains."""
+        """Interrupt all jobs when the cloud shuts down, and wait until their processes have ended.
+
+        The jobs themselves do not end, so the next start resumes them.
+        """
         with self._lock:
             self._is_closed = True
             threads = list(self._threads)
@@ -114,12 +126,15 @@ class TrainingJobs:
         self._store.settle()
 
     def _keep(self, record: Record) -> None:
+        """Save a running job's changed record. Unlike `_put`, this only logs a failure."""
         try:
             self._put(record)
         except StoreFailed as error:  # the next change writes it; the job continues
             logger.warning("training job %s: %s", record.name, error)
 
     def _start_thread(self, job: Job) -> None:
+        """Run a job in a new thread, unless the cloud is shutting down. An unexpected error there fails the job."""
+
         def play() -> None:
             try:
                 Life(job, self._around).play()

@@ -6,6 +6,15 @@ that have gained before. All draws follow from the run's seed and the round, so 
 
 A feature's *candidates* are the thresholds that `quantiles.py` has found for it. The *flat* candidates are those of all
 features in one array.
+
+A forest has one *score*, or output, for each class or label. A leaf's *potential* is the loss that a split might remove
+for each score, and its promise is their sum. A *histogram* belongs to one leaf and one feature, and its *cuts* are the
+thresholds between its bins. A *gap* is a missing value. The last `depth` trees are *growing*: each gets one more level
+in each round.
+
+The forest's arrays have an entry for each node. A node's children are `left` and `left` + 1, and a leaf's `left` is the
+leaf itself. `MAX_FLOAT` stands for "no threshold". `compute_log`, `draw_uniform` and `sum_in_order` replace NumPy's
+functions, because the plan must have the same bits on every processor.
 """
 
 from collections.abc import Sequence
@@ -27,10 +36,12 @@ from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
 
 #: The most leaves that a tree splits in a round.
 MAX_SPLITS: Final = 32
+#: If room is short, the limit on a numeric histogram's bins is lowered to this before histograms are dropped.
 MIN_BINS: Final = 6
 #: The weight of earlier gains, relative to chance, in the choice of features and of thresholds.
 FEATURE_FOCUS = 1.0
 THRESHOLD_FOCUS = 0.5
+#: The number of the forest's last splits whose gains attract new thresholds.
 RECENT_SPLITS: Final = 1000
 
 
@@ -45,7 +56,10 @@ def count_leaves(depth: int) -> tuple[int, int]:
 
 @dataclass(frozen=True)
 class Planner:
-    """Plans the round `step`, with the `candidates` for each feature's thresholds."""
+    """Plans one round. `step` has its number and the run's seed.
+
+    `candidates` is [features, most candidates]. Each row rises, and is padded with `MAX_FLOAT`.
+    """
 
     settings: Trees
     features: Sequence[Feature]
@@ -53,7 +67,11 @@ class Planner:
     step: Step
 
     def plan(self, growth: Growth, room: int, new_trees: int) -> tuple[Forest, Plan]:
-        """Return the forest with new roots, and a plan of at most `room` sums."""
+        """Return the forest with `new_trees` further roots, and a plan of at most `room` sums.
+
+        `growth` has the forest after the last splits, its `potential` [nodes, scores], and in `overall` [scores] the
+        potential of a new root.
+        """
         forest, _ = growth.forest.add_leaves(len(growth.forest.roots) + np.arange(new_trees))
         leaves = list_leaves(forest, self.settings.depth)
         outputs = len(forest.bias)
@@ -65,6 +83,7 @@ class Planner:
         # Each leaf's rank by promise within its own tree.
         ranks = np.argsort(np.lexsort((-promise, trees))) - trees.searchsorted(trees)
         chosen = np.flatnonzero((ranks < MAX_SPLITS) & (promise > 0))
+        # Each growing leaf takes `count_terms` sums for its totals, and each bin takes `count_channels`.
         max_bins = (room - len(leaves) * count_terms(outputs)) // count_channels(outputs)
         owner, feature, bins, edges = self._choose_histograms(forest, leaves[chosen], promise[chosen], max_bins)
         histograms = np.bincount(chosen[owner], minlength=len(leaves))
@@ -75,9 +94,12 @@ class Planner:
         self, forest: Forest, leaves: Array, promise: Array, max_bins: int
     ) -> tuple[Array, Array, Array, Float32]:
         """Return each histogram's position in `leaves`, its feature and its number of bins, and all bins' edges."""
+        # `categories` is 0 for a numeric feature. `mark` is the input that flags its gaps, or -1 if it has none.
         categories = np.array([one.categories for one in self.features])
         has_gaps = np.array([one.mark >= 0 for one in self.features])
         low, high = self._find_ranges(forest, leaves)
+        # `is_useful` [leaves, features] says whether a feature could still split a leaf. `weights` [features] are the
+        # chances of being drawn: 1, and more in proportion to the root of the feature's gains so far.
         is_useful = (high > low) | has_gaps | (categories > 0)
         gains = np.sqrt(np.bincount(forest.feature, forest.gain, len(categories)))
         weights = 1 + FEATURE_FOCUS * len(gains) * gains / (gains.cumsum()[-1] or 1)
@@ -94,12 +116,17 @@ class Planner:
         # most of all in leaves that promise little.
         for size in range(MAX_BINS, MIN_BINS - 1, -1):
             cuts = np.minimum(available, size - 1 - has_gaps)
-            # A number has one more bin than cuts, and another for gaps. A category has one for each code.
+            # A numeric feature has one more bin than cuts, and another for gaps. A categorical one has a bin for each
+            # category, one for unknown values, and one for gaps.
             bins = np.where(categories > 0, categories + 2, cuts + 1 + has_gaps)
             if bins.sum() <= max_bins:
                 break
+        # Histograms are kept in this order until the room is full. A leaf thus keeps a number of them in proportion to
+        # the root of its promise.
         order = np.argsort((rank + 1) / np.sqrt(promise[owner]), kind="stable")
         kept = np.sort(order[bins[order].cumsum() <= max_bins])
+        # `edges` has one entry for each bin. A histogram's first bins end at its cuts, and the others have no
+        # threshold.
         edges = np.full(bins[kept].sum(), MAX_FLOAT, np.float32)
         histogram, within = enumerate_repeats(bins[kept])
         edges[within < cuts[kept][histogram]] = self._draw_thresholds(forest, low[kept], high[kept], cuts[kept])
@@ -108,7 +135,8 @@ class Planner:
     def _find_ranges(self, forest: Forest, leaves: Array) -> tuple[Array, Array]:
         """Return the range of flat candidates at which each leaf can still be split, as its low and its high ends.
 
-        Both are [leaves, features]. The thresholds of a leaf's ancestors have ruled out the others.
+        Both are [leaves, features], and the high ends are exclusive. The thresholds of a leaf's ancestors have ruled
+        out the other candidates.
         """
         begins = np.arange(0, self.candidates.size, self.candidates.shape[1])
         low, high = (np.tile(one, (len(leaves), 1)) for one in (begins, begins + self._candidate_counts))
@@ -124,6 +152,8 @@ class Planner:
         level, rows = (paths[1:] >= 0).nonzero()
         ancestors = paths[level + 1, rows]
         is_left = forest.left[ancestors] == paths[level, rows]
+        # Many leaves share an ancestor, so each ancestor's threshold is located only once. `cells` are positions in the
+        # flattened `low` and `high`.
         distinct = np.bincount(ancestors).nonzero()[0]
         by_node = np.zeros(len(forest.left), np.int64)
         by_node[distinct] = self._locate(forest, distinct)
@@ -152,7 +182,7 @@ class Planner:
         return np.asarray(np.arange(len(self.candidates))[:, None] + 1j * self.candidates).ravel()
 
     def _draw_thresholds(self, forest: Forest, low: Array, high: Array, cuts: Array) -> Float32:
-        """Return `cuts` rising candidates of each range.
+        """Return `cuts` rising candidates of each range, all in one array. The three arrays are [histograms].
 
         They are evenly spaced from a random start, but denser around recent splits.
         """
@@ -170,14 +200,16 @@ class Planner:
         owner, within = enumerate_repeats(cuts)
         fraction = (within + draw_uniform(self.step, "thresholds", len(cuts))[owner]) / cuts[owner]
         places = below.searchsorted(below[low[owner]] + fraction * (below[high] - below[low])[owner]) - 1
-        # A candidate that was drawn twice gives way to its neighbour.
+        # A histogram's places must be distinct and within its range. They are if `places - within` never falls, which
+        # the running maximum ensures. The offsets `apart` keep that maximum from carrying over to the next histogram.
         apart = owner * self.candidates.size
         starts = np.maximum.accumulate(np.clip(places - within, low[owner], (high - cuts)[owner]) + apart) - apart
         return np.asarray(self.candidates.take(starts + within))
 
     def _draw_order(self, purpose: str, weights: Array) -> Array:
         """Return each row's positions as drawn without replacement, with chances in proportion to the weights."""
-        # Efraimidis and Spirakis (2006): sorting by weight / log(uniform) is such a draw.
+        # Efraimidis and Spirakis (2006): sorting by weight / log(uniform) is such a draw. The logarithm is negative,
+        # and 1e-9 keeps it so if it is rounded to 0. Positions with a weight of 0 therefore come last.
         return np.argsort(
             weights / (compute_log(draw_uniform(self.step, purpose, *weights.shape)) - 1e-9), axis=1, kind="stable"
         )

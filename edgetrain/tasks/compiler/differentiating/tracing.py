@@ -12,9 +12,16 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 from edgetrain.tasks.tensorflow_internals import traced_graph
 
 
+# Instances are compared by identity, because `==` on tensors compares their elements.
 @dataclass(frozen=True, eq=False)
 class Traced:
-    """A function's operators; `constants` are the values that it used from outside."""
+    """The graph of a traced function.
+
+    Attributes:
+        arguments: The graph's placeholders for the function's arguments.
+        outputs: The graph's tensors for its results.
+        constants: The eager tensors that the function has captured from outside, by the names of their placeholders.
+    """
 
     arguments: Sequence[Tensor]
     outputs: Sequence[Tensor]
@@ -31,11 +38,15 @@ class Traced:
 
     @property
     def operations(self) -> list[Operation]:
-        """Return the operators that the outputs need, in order."""
+        """Return the operators that the outputs need, each after those that compute its inputs."""
         return operations_for(self.outputs)
 
     def repeated(self, arguments: Sequence[Tensor], replacements: Mapping[str, Replacement]) -> list[Tensor]:
-        """Compute the outputs from other arguments in the current graph, with some operators replaced."""
+        """Copy the operators into the graph that is being built, apply them to `arguments`, and return the outputs.
+
+        `replacements` maps a type of operator to a function that builds something else in its place. Captured values
+        become constants, with the values that they have now.
+        """
         tensors = {
             placeholder.op.name: argument for placeholder, argument in zip(self.arguments, arguments, strict=True)
         }
@@ -51,6 +62,8 @@ def specs_of(arguments: Sequence[TensorSpec]) -> list[Any]:
 @contextmanager
 def functions_inside() -> Iterator[None]:
     """Inline the functions that are called while tracing, instead of creating operators that call them."""
+    # With this setting, a nested `tf.function` runs as plain Python. During a trace, its operators thus go directly
+    # into the outer graph.
     before = tf.config.functions_run_eagerly()
     tf.config.run_functions_eagerly(True)
     try:

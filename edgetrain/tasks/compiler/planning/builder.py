@@ -3,6 +3,9 @@
 A plan is a list of steps. Results are numbered: 0 is the input, and n is the result of the n-th step. The engine treats
 every result as an image [height, width, channels], so a vector or a series gets leading axes of length 1. Keras's code
 sees a `KerasTensor` for each result, and `Builder` keeps track of which is which.
+
+`walk.py` goes through the model's layers. If the engine cannot run one, `NoPlan` is raised, and `walk.py` puts the
+layer's name before the message. "It" in those messages is that layer.
 """
 
 from collections.abc import Sequence
@@ -18,6 +21,7 @@ from edgetrain.models.runtime.native.shapes import KINDS, RANK_OF_IMAGE, Dimensi
 
 #: A `KerasTensor`. Its first axis is None, for the batch, unless it is the same for all examples.
 Tensor = Any
+#: The regularizers that the engine has. A subclass may compute something else, and so does not count.
 PENALTIES: Final = (regularizers.L1, regularizers.L2, regularizers.L1L2)
 
 
@@ -30,6 +34,9 @@ class NoPlan(Exception):
 
 def expect(layer: Any, **usual: Any) -> None:
     """Refuse a layer's settings that the engine does not have.
+
+    Each keyword names an attribute of the layer, which may be private, and the only value that the engine supports. A
+    missing attribute passes.
 
     Raises:
         NoPlan: one differs from its `usual` value.
@@ -62,9 +69,12 @@ class Builder:
         """Begin a plan for examples of this shape, and a program with these variables."""
         self.steps = list[PlanStep]()
         self.images = [image_of(shape)]
+        # A variable's `id` -> its position among the program's weights, by which a step refers to it.
         self._places = {id(variable): place for place, variable in enumerate(variables)}
-        #: The tensors by identity, with the numbers of their results. Keeping them keeps their identities apart.
+        #: A tensor's `id` -> the tensor, and the number of its result. The reference keeps Python from reusing the
+        #: `id`.
         self._numbers = dict[int, tuple[Tensor, int]]()
+        # The `id` of each variable that a step uses already.
         self._used = set[int]()
         self.input = self._tensor(0, (None, *shape))
 
@@ -73,7 +83,8 @@ class Builder:
     ) -> Tensor:
         """Add a step, and return its result, which has as many axes as the first source.
 
-        Variables that are None are left out.
+        `variables` are the step's weights. Those that are None, such as a missing bias, are left out. `settings` are
+        further fields of its `PlanStep`.
         """
         rank = len(shape_of(sources[0]))
         if rank > RANK_OF_IMAGE:
@@ -88,7 +99,11 @@ class Builder:
         return number if self.images[number] == image else self._step("reshape", [number], shape=tuple(image))
 
     def reshaped(self, tensor: Tensor, shape: Sequence[int], *, as_batch: bool = True) -> Tensor:
-        """Return a tensor with another shape for each example, in which one extent may be -1. It adds no step."""
+        """Return a tensor with another shape for each example, in which one extent may be -1.
+
+        This adds no step: `number` adds one if a later step needs it. With `as_batch=False` the tensor has no batch
+        axis, for a value that is the same for all examples.
+        """
         number = self._numbers[id(tensor)][1]
         # NumPy resolves the -1 and checks the size, on an array that takes no memory.
         whole = np.broadcast_to(0, self.images[number].size).reshape(shape).shape
@@ -117,11 +132,12 @@ class Builder:
         return not number
 
     def is_mask(self, tensor: Tensor) -> bool:
-        """Return whether a tensor is known to have only the numbers 0 and 1."""
+        """Return whether a tensor is known to have only the numbers 0 and 1, as after the activation "nonzero"."""
         number = self._numbers[id(tensor)][1]
         return bool(number) and self.steps[number - 1].activation == "nonzero"
 
     def _tensor(self, number: int, shape: tuple[int | None, ...]) -> Tensor:
+        """Return a new symbolic tensor that stands for the result `number`."""
         tensor = KerasTensor(shape)
         self._numbers[id(tensor)] = tensor, number
         return tensor
@@ -131,6 +147,8 @@ class Builder:
     ) -> int:
         """Append a step that reads the results with these numbers, and return the number of its own result."""
         weights = [variable for variable in variables if variable is not None]
+        # Frozen variables are not among the program's weights. Frozen layers at a model's start run before the plan, so
+        # this concerns only later ones.
         if any(id(variable) not in self._places for variable in weights):
             raise NoPlan("it is frozen, and comes after a layer that learns or is random")
         # The engine updates a weight as soon as it has computed its gradient, so a second use would be wrong (ADR 23).
@@ -154,6 +172,7 @@ class Builder:
 
 
 def _penalty(regularizer: Any) -> tuple[float, float]:
+    """Return a regularizer's factors (L1, L2), which are both 0 for None."""
     if regularizer is not None and type(regularizer) not in PENALTIES:
         raise NoPlan(f"its regularizer is {type(regularizer).__name__}: expected L1, L2 or L1L2")
     return float(getattr(regularizer, "l1", 0)), float(getattr(regularizer, "l2", 0))
