@@ -1,4 +1,8 @@
-"""Start and stop an embedded cloud for a command, and give a command the Python API of the chosen cloud."""
+"""Start and stop an embedded cloud for a command, and give a command the Python API of the chosen cloud.
+
+The modules for the cloud's process and for the Python API are imported inside the functions, so that commands which do
+not need them start faster.
+"""
 
 import threading
 from collections.abc import Callable, Collection, Mapping
@@ -34,6 +38,8 @@ def deploy_application(
 
     `only` names the stacks to deploy with their dependencies; by default all are. `context` has settings, as
     `cdk deploy -c` takes them. Returns the status of each stack.
+
+    `endpoint` is the URL of the running embedded cloud.
     """
     return deploy_embedded(endpoint, progress, only, context=context)
 
@@ -50,6 +56,8 @@ def _import_all() -> None:
 
 def start_cloud(folder: Path, port: int | None = None, lambda_concurrency: int | None = None) -> "RunningCloud":
     """Start an embedded cloud on this data directory, by default on port 4566.
+
+    With `port` 0, it takes any free one. `lambda_concurrency` limits the functions that run at once.
 
     Raises:
         CloudAlreadyRunning: a cloud uses this directory; it keeps running.

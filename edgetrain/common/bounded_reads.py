@@ -36,9 +36,9 @@ def read_bounded_file(path: Path, max_bytes: int) -> bytes:
 
 
 def read_file_or_pipe(path: Path) -> bytes:
-    """Return the content of a regular file of any size, or at most `MAX_PIPE_BYTES` of anything else.
+    """Return the whole content of a regular file of any size, or of a pipe or a device.
 
-    Raises `OSError`.
+    Raises `OSError` if it cannot be read, or if a pipe or a device has more than `MAX_PIPE_BYTES`.
     """
     if path.is_file():
         return path.read_bytes()

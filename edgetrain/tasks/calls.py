@@ -2,6 +2,9 @@
 
 These methods are usually a user's code. So an exception in one becomes a `TaskInvalid` that names the line in the
 user's file.
+
+A *trainer* is a task that brings its own training code in place of a Keras model. Some trainers also read a client's
+folder themselves (`reads_own_data`), and some also load and count their own partitions (`counts_own_data`).
 """
 
 import sys
@@ -51,13 +54,13 @@ def models_of(task: Task) -> Mapping[str, Callable[[], Any]]:
 
 
 def refuse_trainer(task: Task) -> None:
-    """Raise `UsageError` if the task has no Keras model."""
+    """Raise `UsageError` if the task is a trainer, and so has no Keras model."""
     if task.is_trainer:
         raise UsageError(without_keras(task.name))
 
 
 def refuse_own_data(task: Task) -> None:
-    """Raise `UsageError` if the task takes no examples that Edgetrain has read."""
+    """Raise `UsageError` if the task reads its own data, and so cannot take examples from Edgetrain."""
     if task.reads_own_data:
         remedy = "; or simulate its partitions with only --clients N" if task.counts_own_data else ""
         raise UsageError(without_arrays(task.name, "it takes no imported data, tables or arrays") + remedy)
@@ -96,6 +99,7 @@ def built_model(task: Task, name: str) -> BuiltModel:
         model = build()
     if not _is_model(model):
         raise _wrong(task, f"the builder of model {name!r}", type(model).__name__, "a Keras model")
+    # The shapes are without the batch axis. Only a single input whose shape is fully known is compared here.
     shapes = [tuple(tensor.shape[1:]) for tensor in getattr(model, "inputs", None) or ()]
     if len(shapes) == 1 and None not in shapes[0] and shapes[0] != task.x.shape:
         raise TaskInvalid(
@@ -109,8 +113,11 @@ def built_model(task: Task, name: str) -> BuiltModel:
 
     with _naming_the_line(task, f"model {name!r}"):
         whole = adapt_to_examples(model, task.x, task.kind)
+        # `ending` is "softmax" or "sigmoid" if the model ends in one that has to be removed for logits, and otherwise
+        # None.
         ending = find_activation_to_remove(whole, task.kind)
-        # A `ShortTask` is derived from a file's `model`, and got the settings of `compile` when it was derived.
+        # The task takes over the settings that the builder has passed to Keras's `compile`. A `ShortTask`, which is
+        # derived from a file that defines only a `model`, has got them already.
         if model.compiled and not isinstance(task, ShortTask):
             task = with_compiled(task, model, ending)
         adapted = remove_final_activation(whole, task.kind)
@@ -131,6 +138,7 @@ def load_examples(task: Task) -> Examples:
         loaded = task.load()
         if not isinstance(loaded, Examples):
             raise _wrong(task, "load", type(loaded).__name__, "Examples(x, y, test_x, test_y)")
+        # A detector's examples are returned as they are, without the conversions and checks below.
         if task.kind == "detection":
             return loaded
         x = np.asarray(loaded.x)
@@ -149,6 +157,7 @@ def reason_of(error: BaseException) -> str:
     """Return an error's class and message, on one line."""
     if isinstance(error, ValidationError) and error.title in SETTINGS:
         return f"{error.title}: {sentence_of(error, SETTINGS[error.title])}"
+    # A `SyntaxError`'s full text has its file and line, which the callers name themselves.
     text = error.msg if isinstance(error, SyntaxError) else str(error)
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
@@ -183,4 +192,5 @@ def _is_model(value: Any) -> bool:
 
 
 def _wrong(task: Task, method: str, returned: str, expected: str) -> TaskInvalid:
+    """Return the error for a task's `method` that has returned something other than what is `expected`."""
     return TaskInvalid(f"{_file_of(task)}: {method}{of_class(type(task))} returns {returned}: expected {expected}")

@@ -1,4 +1,7 @@
-"""Read a distribution's configuration from a template. Unsupported settings are rejected, never ignored."""
+"""Read a CloudFront distribution's configuration from a template, for the embedded cloud.
+
+A setting that is not listed in this module is rejected, so that a template cannot silently behave differently here.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -14,7 +17,9 @@ GET_HEAD: Final = ("GET", "HEAD")
 KEPT_ERRORS: Final = (404, 414, 500, 501, 502, 503, 504)
 ERROR_SECONDS: Final = 10.0
 
-#: Supported settings, and settings without effect here (TLS, regions, protocols, price class).
+#: The accepted settings of a distribution, a cache behaviour and an origin. Those that this module does not read are
+#: accepted without effect on serving: for example TLS, protocols, the price class, `CachedMethods`, and an origin's
+#: attempts and timeouts.
 DISTRIBUTION: Final = frozenset(
     {
         *("Aliases", "CacheBehaviors", "Comment", "CustomErrorResponses", "DefaultCacheBehavior", "DefaultRootObject"),
@@ -37,7 +42,11 @@ ORIGIN: Final = frozenset(
 
 @dataclass(frozen=True, kw_only=True)
 class Origin:
-    """The source of the responses: a bucket, or an HTTP API."""
+    """The source of the responses: a bucket, or an HTTP API.
+
+    Exactly one of `bucket` (its name) and `api` (its id) is set. `host` is the origin's domain name. `path` is put
+    before the path of each request; it may be empty, and has no slash at its end.
+    """
 
     bucket: str | None
     api: str | None
@@ -47,7 +56,11 @@ class Origin:
 
 @dataclass(frozen=True, kw_only=True)
 class Behaviour:
-    """Settings for requests whose path matches `pattern`. `headers_policy` is an id, or empty."""
+    """Settings for requests whose path matches `pattern`.
+
+    `methods` are the allowed HTTP methods, and `compresses` says whether responses may be compressed. `headers_policy`
+    is the id of a response headers policy, or empty.
+    """
 
     pattern: str
     origin: Origin
@@ -65,7 +78,8 @@ class Behaviour:
 class Distribution:
     """A distribution. `behaviours` are in order of precedence, the default one last.
 
-    `root` is the object that answers the path `/`, or empty. `error_seconds` has the time in the cache by status.
+    `root` is the object that answers the path `/`, or empty. `error_seconds` says, for each HTTP status,
+    how long such an error is cached. `domain` is the distribution's own host name, and `aliases` are further ones.
     """
 
     id: str
@@ -83,6 +97,8 @@ class Distribution:
 
 def read_distribution(identity: str, domain: str, config: Mapping[str, Any]) -> Distribution:
     """Read the `DistributionConfig` of a template, after its expressions are resolved.
+
+    `identity` is the distribution's id, and `domain` its host name.
 
     Raises:
         ValueError: a setting is not supported by the embedded cloud.
@@ -147,6 +163,7 @@ def _behaviour(declared: Mapping[str, Any], origins: Mapping[str, Origin]) -> Be
 
 
 def _error_seconds(declared: Iterable[Mapping[str, Any]]) -> dict[int, float]:
+    """Return the seconds for which each error status is cached. Raise `ValueError` for a custom error page."""
     seconds_by_status = dict.fromkeys(KEPT_ERRORS, ERROR_SECONDS)
     for response in declared:
         if response.get("ResponsePagePath") or response.get("ResponseCode"):

@@ -1,4 +1,7 @@
-"""Types of the executor's interface: its parameters, the services that it needs, and its results."""
+"""Types of the executor's interface: its parameters, the services that it needs, and its results.
+
+The *executor* is the part of the embedded cloud that runs Lambda functions, as local processes.
+"""
 
 import base64
 import hashlib
@@ -22,7 +25,7 @@ class LayerContent:
 
 @dataclass(frozen=True)
 class EventRetries:
-    """How often a failed asynchronous invocation is repeated, and how long one may wait."""
+    """How often a failed asynchronous invocation is retried after its first attempt, and how old its event may get."""
 
     attempts: int
     max_age_seconds: float
@@ -65,6 +68,8 @@ class FunctionConfiguration:
     @property
     def version(self) -> str:
         """Return the published version in `arn`, or `$LATEST`."""
+        # The ARN is `arn:aws:lambda:REGION:ACCOUNT:function:NAME:QUALIFIER`. A qualifier that is not a number, such as
+        # an alias, counts as `$LATEST`.
         parts = self.arn.split(":")
         return parts[7] if len(parts) > 7 and parts[7].isdigit() else LATEST
 
@@ -122,6 +127,7 @@ class Result:
 class InvocationError(Exception):
     """An error of Lambda's API: the function was not, or could not be, run."""
 
+    # `code` is AWS's name for the error, such as ResourceNotFoundException, and `status` is the HTTP status.
     def __init__(self, code: str, status: int, message: str) -> None:
         super().__init__(message)
         self.code = code

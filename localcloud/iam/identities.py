@@ -1,4 +1,7 @@
-"""Read roles and users with their policies from moto's IAM, once after each change."""
+"""Read roles and users with their policies from moto's IAM, once after each change.
+
+moto is the library that stores the embedded cloud's IAM resources. Its records have no public types, hence `Any`.
+"""
 
 import logging
 from collections.abc import Mapping
@@ -26,7 +29,10 @@ NOTHING: Final = Policy.parse(
 
 @dataclass(frozen=True)
 class Role:
-    """A role with its current policies."""
+    """A role with its current policies.
+
+    `trust` says who may assume it. `permissions` has its policies merged into one, and its permissions boundary.
+    """
 
     arn: str
     name: str
@@ -70,7 +76,7 @@ class Identities:
         return roles[arn]
 
     def user_of_key(self, access_key: str) -> User | None:
-        """Return the user with an access key, or None if it is the administrator's."""
+        """Return the user with an access key, or None if no user has it. It then counts as the administrator's."""
         users = self._users
         if access_key not in users:
             record = _backend().get_user_from_access_key_id(access_key)
@@ -78,7 +84,7 @@ class Identities:
         return users[access_key]
 
     def user_of_arn(self, arn: str) -> User | None:
-        """Return the user with an ARN, or None."""
+        """Return the user with an ARN, or None. This lookup is not cached."""
         record = next((user for user in _backend().users.values() if user.arn == arn), None)
         return None if record is None else self._read_user(record)
 
@@ -91,6 +97,7 @@ class Identities:
             trust=_parsed(role.assume_role_policy_document, "Trust"),
             permissions=Permissions(merged(self._attached(role)), None if boundary is None else self.managed(boundary)),
             tags=_tags(role.tags),
+            # An hour is IAM's default.
             max_session_seconds=int(role.max_session_duration or 3600),
         )
 
@@ -114,12 +121,14 @@ class Identities:
         version = next(version for version in record.versions if version.is_default)
         key = (arn, version.document)
         if key not in self._managed:
-            # AWS's own policies have condition keys that no request has here. They count as absent instead of an error.
+            # AWS's managed policies have condition keys that no request has here. In any managed policy, such a key
+            # therefore counts as absent, and is not an error.
             self._managed[key] = _parsed(version.document, record.name, strictly=False)
         return self._managed[key]
 
 
 def _backend() -> Any:
+    # This name imports moto's IAM, which can take a second, so it is imported only when it is needed.
     from localcloud.moto_internals import iam_backends
 
     return iam_backends[ACCOUNT][PARTITION]
@@ -135,6 +144,7 @@ def _parsed(document: str, name: str, *, strictly: bool = True) -> Policy:
 
 
 def _text(document: Any) -> str:
+    """Return an inline policy's JSON, which moto stores either as text or within a mapping."""
     return str(document.get("policy_document")) if isinstance(document, Mapping) else str(document)
 
 

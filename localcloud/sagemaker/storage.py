@@ -1,4 +1,8 @@
-"""Access S3 with the permissions of a role, as SageMaker does."""
+"""Access S3 with the permissions of a role, as SageMaker does.
+
+The embedded cloud's SageMaker uses this for the inputs and outputs of its jobs. A `Need` is one IAM action on one
+resource, which the `Authoriser` checks. Reads bypass S3's API, so their permissions are checked here.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -66,6 +70,7 @@ class RoleStorage:
         self._client = client
         self._authoriser = authoriser
         try:
+            # The result is not needed: this only checks that SageMaker may assume the role.
             self._role()
         except NotAuthorised as error:
             raise RoleRefused(
@@ -125,6 +130,7 @@ class RoleStorage:
             raise StorageRefused(f"AccessDenied: {error}") from error
 
     def _store_parts(self, first: bytes, file: Any, named: dict[str, str], encrypted: dict[str, str]) -> None:
+        """Upload `first` and the rest of `file` in parts. `named` and `encrypted` are parameters of S3's calls."""
         s3 = self._client("s3")
         piece = first
         parts: list[dict[str, Any]] = []
@@ -140,6 +146,7 @@ class RoleStorage:
         """Return an object's content in pieces. Its file is open when this returns."""
         self._require(Need("s3:GetObject", bucket_arn(bucket, key)))
         try:
+            # These are the KMS permissions for decrypting the object.
             for need in self._s3.key_needs(bucket, key):
                 self._require(need)
             return self._s3.pieces(bucket, key)
@@ -149,6 +156,7 @@ class RoleStorage:
             raise _refused(error) from error
 
     def _require(self, need: Need) -> None:
+        """Raise `StorageRefused` unless the role has this permission now."""
         try:
             self._authoriser.require(self._role(), need)
         except NotAuthorised as error:

@@ -1,4 +1,10 @@
-"""Run an execution from its first event to its last."""
+"""Run an execution from its first event to its last.
+
+A `Run` is an execution of a state machine in progress, not a federated run. A *flow* is a sequence of states, here the
+whole machine. Its `Lane` writes its events into the execution's history, and `lane.last` is the event that the final
+one follows. The *journal* stores executions in SQLite, so that they continue after a restart of the *engine*, the
+embedded cloud's Step Functions.
+"""
 
 import asyncio
 import logging
@@ -23,7 +29,7 @@ _LOG = logging.getLogger(__name__)
 async def execute(run: Run, flow: Flow, lane: Lane) -> None:
     """Run `flow` as the execution `run`, whose first lane is `lane`.
 
-    A failure becomes the execution's outcome, and is not raised.
+    A failure becomes the execution's outcome, and is not raised. Only a cancellation is passed on.
     """
     try:
         if run.input.oversized:
@@ -37,8 +43,8 @@ async def execute(run: Run, flow: Flow, lane: Lane) -> None:
         cause = f"The execution reached the maximum number of history events ({HISTORY_EVENTS})."
         run.end("FAILED", error=RUNTIME, cause=cause, after=lane.last)
     except asyncio.CancelledError:
-        # If the execution was stopped or has timed out, its end is already recorded, and this has no effect. When the
-        # engine halts, it is not saved either, because the journal is frozen.
+        # If the execution was stopped or has timed out, its end is already recorded, and this has no effect. If the
+        # engine is shutting down, the journal accepts no more writes, so the execution stays RUNNING there.
         run.end("ABORTED")
         raise
     except Exception as error:

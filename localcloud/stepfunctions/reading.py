@@ -3,6 +3,9 @@
 The modules `reading_...` wrap each JSON object of a definition in `Fields`. Its methods do not raise: they record a
 problem and return a placeholder, so that one error lists all problems. `Fields` also remembers which fields were read,
 and `done` reports the others as unsupported.
+
+A *definition* is a state machine in the Amazon States Language. A *path* is a JSONPath within it, whereas a `place` is
+the location of a field in the definition, for messages.
 """
 
 from collections.abc import Callable, Iterable
@@ -42,7 +45,7 @@ class Fields:
     """An object of the definition. `done` reports the fields that were not read."""
 
     def __init__(self, value: Any, place: str, problems: Problems, *, commented: bool = True) -> None:
-        """`commented`: a field `Comment` is ignored."""
+        """With `commented`, a field `Comment` is allowed and ignored. Without it, that name has no special meaning."""
         self.place = place
         self.problems = problems
         if not isinstance(value, dict):
@@ -61,7 +64,7 @@ class Fields:
         return self._value.keys()
 
     def wrong(self, name: str, sentence: str, code: str = "SCHEMA_VALIDATION_FAILED") -> None:
-        """Record a problem with a field."""
+        """Record a problem with a field, or with the whole object if `name` is empty."""
         self.problems.add(code, sentence, f"{self.place}/{name}" if name else self.place)
 
     def raw(self, name: str, default: Any = None) -> Any:
@@ -89,6 +92,7 @@ class Fields:
     # --- typed fields
 
     def text(self, name: str, default: str | None = None) -> str | None:
+        """Return a string, or `default` if the field is missing or invalid."""
         value = self.raw(name, default)
         if value is not default and not isinstance(value, str):
             self.wrong(name, "Expected a string")
@@ -103,6 +107,7 @@ class Fields:
         value = self.raw(name, _MISSING)
         if value is _MISSING:
             return None
+        # `isinstance` would also accept True and False.
         if type(value) is not int or not least <= value <= most:
             self.wrong(name, f"Expected an integer from {least} to {most}")
             return None
@@ -132,7 +137,7 @@ class Fields:
         return self._compiled(name, self.raw(name), compile_path, "a valid JSONPath")
 
     def whole_or_path(self, name: str, *, least: int = 0, most: int = limits.STATE_SECONDS) -> int | Path | None:
-        """Return an integer, or the path to it (`NamePath`), or None if both are missing."""
+        """Return an integer, or the path in its twin field, such as `SecondsPath` for `Seconds`, or else None."""
         self.at_most_one(name, f"{name}Path")
         value = self.whole(name, least=least, most=most)
         return value if value is not None else self.given_path(f"{name}Path")
@@ -140,6 +145,7 @@ class Fields:
     def reference_path(self, name: str) -> Path | None:
         """Return a path at which a result can be stored, or None if the field is null."""
         path = self.path(name)
+        # A reference path names exactly one node. A path into the context object (`$$`) cannot be written to.
         if path is not None and (not path.is_reference or path.of_context):
             self.wrong(name, "Value is not a Reference Path")
         return path
@@ -165,6 +171,7 @@ class Fields:
             return None
 
     def _compiled(self, name: str, value: Any, compiled: Callable[[str], Read], wanted: str) -> Read | None:
+        """Compile a field's text, or record a problem and return None. `wanted` describes a valid value."""
         try:
             if isinstance(value, str):
                 return compiled(value)
@@ -182,5 +189,5 @@ class Fields:
         return [Fields(element, f"{self.place}/{name}[{index}]", self.problems) for index, element in enumerate(value)]
 
     def inner(self, name: str, *, commented: bool = True) -> "Fields":
-        """Return a nested object."""
+        """Return a nested object, which is empty if the field is missing."""
         return Fields(self.raw(name, {}), f"{self.place}/{name}", self.problems, commented=commented)

@@ -1,4 +1,9 @@
-"""RedriveExecution: continue an unsuccessful execution from its failed steps."""
+"""RedriveExecution: continue an unsuccessful execution from its failed steps.
+
+The *journal* stores executions in SQLite, and an `ExecutionRow` is one execution there. A `Run` is an execution in
+progress, not a federated run. A *flow* is a sequence of states: the whole machine, a branch or an iteration. Its
+*place* is its saved position. `events` is the number of events in an execution's history.
+"""
 
 from dataclasses import replace
 from typing import Final
@@ -26,7 +31,8 @@ def why_not(row: ExecutionRow, events: int, now: float) -> str | None:
 def redriven(around: Surroundings, row: ExecutionRow) -> Run:
     """Return a run for an execution that had ended.
 
-    The redrive event is written, and its flows are ready to continue.
+    The journal gets the status RUNNING and the redrive's event. The caller has to check first that the execution can be
+    redriven, and to start the returned run. `around` has the journal and the clock that all executions share.
     """
     at = around.clock()
     run = run_of_row(around, row)
@@ -35,7 +41,8 @@ def redriven(around: Surroundings, row: ExecutionRow) -> Run:
     )
     around.journal.redrive_execution(row.key, at)
     event = run.history.add("ExecutionRedriven", run.last, at, {"redriveCount": run.row.redrives})
-    # The positions were kept when the execution failed. Each unfinished flow now continues after the new event.
+    # The positions were kept when the execution failed. Each unfinished flow now continues after the new event, and its
+    # state's attempts begin anew. `stand` sets and saves the positions.
     run.history.stand([place.redriven(event) for place in run.places])
     return run
 
@@ -46,6 +53,7 @@ def check_redrivable(row: ExecutionRow, events: int, now: float) -> None:
     Raises:
         Refused: ExecutionNotRedrivable.
     """
+    # Such an execution is a child of a Distributed Map state.
     if row.map_run_arn is not None:
         raise Refused(
             "ExecutionNotRedrivable", f"'{row.arn}' belongs to a map run: redrive the execution that started it"

@@ -1,4 +1,8 @@
-"""Read the container's settings from its environment and its command line."""
+"""Read the container's settings from its environment and its command line.
+
+The container serves predictions behind a SageMaker endpoint. The *registry* is the published versions in ModelsBucket.
+The *model folder* is where SageMaker unpacks a model's files.
+"""
 
 import argparse
 import os
@@ -41,7 +45,7 @@ class Settings:
     state_table: str | None = None
     host: str = DEFAULT_HOST
     port: int = DEFAULT_PORT
-    # The number of processors among which a single task's interpreters are divided.
+    # The usable processors. If only one task is served, its model's pool of interpreters uses them all.
     workers: int = 1
     loaded_mb: int = DEFAULT_LOADED_MB
 

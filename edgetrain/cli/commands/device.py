@@ -2,6 +2,8 @@
 
 `run`, which answers with the newest model, is in `device_run.py`. The logic of all three commands is in
 `edgetrain.clients.device`.
+
+Every start of the command line imports this module, so the commands import most of that logic only when they run.
 """
 
 import shlex
@@ -53,6 +55,7 @@ def enrol(
     from edgetrain.clients.device.enrolling import join
     from edgetrain.clients.device.http import UrllibHttp
 
+    # `join` creates the device's key, and registers it by the code.
     identity = join(choose_folder(folder), api, code, UrllibHttp(), Disk())
     console.result(f"This machine is enrolled as device {identity.name} ({identity.device}).")
     place = "" if folder is None else f" --folder {shlex.quote(str(folder))}"
@@ -110,6 +113,8 @@ def train(
 
     if once and every is not None:
         raise UsageError("--once asks for work only once: leave out --every")
+    # The terms are what the device's owner allows a run to do with the examples. They come from the single options or
+    # from the policy's file, which may also name the folder in place of `--data`.
     permissions = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent)
     data, terms = choose_terms(task, data, permissions, "--data")
     with (
@@ -125,6 +130,7 @@ def train(
             every=every,
             terms=terms,
             http=UrllibHttp(),
+            # `tell` receives the outcome of each round, and `say` all other messages.
             tell=lambda done: console.result(describe_contribution(done)),
             say=console.note,
         ) as participant,

@@ -1,4 +1,8 @@
-"""`edgetrain models import-pretrained`: register a saved simulation or a pretrained detector as a version."""
+"""`edgetrain models import-pretrained`: register a saved simulation or a pretrained detector as a version.
+
+`edgetrain.cli.groups` supplies the parameters `deployment` (the Python API for the chosen cloud) and `as_json`
+(`--json`).
+"""
 
 from enum import StrEnum
 from pathlib import Path
@@ -63,6 +67,7 @@ def import_pretrained(
             "--promote is for pretrained detectors: leave it out. "
             "`edgetrain models promote` then compares the version with the live one"
         )
+    # The first argument is either the folder of a saved simulation, or the name of a detector.
     document = deployment.models.import_pretrained(folder or (model or Model.SSD).value, task=task)
     if not as_json:
         note_verdict(document.verdict)
@@ -71,6 +76,7 @@ def import_pretrained(
             f"{document.task} version {document.version} ({origin}) "
             + ("is registered" if document.imported else "was already registered")
         )
+    # Without the option, only DETR is promoted. The small detector is version 1, which is served before any promotion.
     if promote is None:
         promote = model is Model.DETR
     if promote:

@@ -1,4 +1,8 @@
-"""`edgetrain models rollout` and `rollback`: choose the version that devices run."""
+"""`edgetrain models rollout` and `rollback`: choose the version that devices run.
+
+`edgetrain.cli.groups` supplies the parameters `deployment` (the Python API for the chosen cloud) and `as_json`
+(`--json`). *Counts* are the histograms of a model's answers that devices may share, by which stages are judged.
+"""
 
 from typing import TYPE_CHECKING, Annotated
 
@@ -93,13 +97,16 @@ def rollback(task: TaskArgument, *, deployment: "Deployment", as_json: bool) -> 
 
 def print_progress(document: "RolloutDocument") -> None:
     """Print why a roll-out has halted, or how far its stages are, if either applies."""
+    # Every start of the command line imports this module, so the import waits until it is needed.
     from edgetrain.federated.fleet.stage_plans import describe_progress
 
     if (progress := describe_progress(document)) is not None:
+        # A halt's reason may quote a device, so control characters are replaced and the text is kept on one line.
         console.result_with_advice(" ".join(printable(progress).split()))
 
 
 def _show(document: "RolloutDocument", *, as_json: bool) -> None:
+    """Print a roll-out as JSON, as the progress of its stages, or as the share of devices that get its version."""
     if as_json:
         console.emit(document)
         return

@@ -6,6 +6,15 @@ the log that was charged last, and has a copy of the device's totals. A new log 
 charge.
 
 Earlier versions recorded updates in `privacy.json`. That file is still read, and counts towards the totals.
+
+The *policy* has the owner's limits. The *audit log* records all work, and its last record has the totals (`Spent`).
+Their `cost` is the sum of (sensitivity / noise deviation)² over all updates, which converts into the epsilon of
+`max_epsilon`. Their `example_steps` are the steps of DP-SGD, for `max_example_epsilon`. Their `sums` have, for each run
+whose noise a mask keeper adds, the last round that was charged. Several devices may share a log, so each has a *part*:
+its cost and its number of updates.
+
+`Spent.including` and `including_steps` add only what the totals lack of a device's part, so both may be repeated.
+`assigning_steps` gives a device the steps that belong to no device yet.
 """
 
 import hashlib
@@ -47,6 +56,7 @@ REMEDY: Final = "restore it, or remove {} and lower the limit by the epsilon tha
 Stored = TypeVar("Stored", bound=Contract)
 
 
+# `keeper_sum` names the masked sum to which a mask keeper has added the noise, and is None for any other update.
 class _Release(Contract):
     """An update in `privacy.json`. `keeper_sum` is NONCE/RUN/ROUND."""
 
@@ -85,7 +95,11 @@ def has_spent(folder: Path) -> bool:
 
 
 class DeviceLedger(Ledger):
-    """The ledger of a device with a privacy budget. All tasks of the device share it, whichever logs they write."""
+    """The ledger of a device with a privacy budget. All tasks of the device share it, whichever logs they write.
+
+    `folder` is the device's own, and `terms` are what its owner allows. The base class calls `_charge` to compute the
+    totals after some work, and `_append` to store its record.
+    """
 
     def __init__(self, folder: Path, terms: Terms) -> None:
         super().__init__(DurableFolder(terms.home or folder))
@@ -98,13 +112,13 @@ class DeviceLedger(Ledger):
         self._name = secrets.token_hex(8)
 
     def spent(self) -> Spent:
-        """Return the totals, with what the log lacks so far."""
+        """Return this log's totals, plus what the device has spent elsewhere and the log has not taken over yet."""
         return self._add_earlier_spending(self._place(), self.log.spent())
 
     def adopt_log(self) -> None:
         """Count the log's steps of DP-SGD as this device's at once, also if it gets no work.
 
-        Earlier versions charged them only there.
+        Earlier versions charged them only in the log, so without a copy in `ledger.json`, a new log would lose them.
         """
         if self.log.spent().example_steps:
             with self._lock():
@@ -119,6 +133,7 @@ class DeviceLedger(Ledger):
             return stored
 
     def _lock(self) -> AbstractContextManager[None]:
+        """Return the lock that keeps the device's other processes from charging at the same time."""
         (lock := self._folder / LOCK_FILE).touch()
         return locked(lock)
 
@@ -132,6 +147,8 @@ class DeviceLedger(Ledger):
     def _save_place(self) -> None:
         """Write `ledger.json`, with this log as the last one and a copy of the device's totals."""
         spent = self.log.spent()
+        # `_carry_over` has called `_place`, so this is the stored name if there is one. `totals` has only this device's
+        # part.
         name = self._name
         totals = Spent().including(name, spent.parts[name], spent.sums.items())
         place = _Place(
@@ -257,7 +274,7 @@ class DeviceLedger(Ledger):
 
 @contextmanager
 def usable(home: Path) -> Iterator[None]:
-    """Turn the errors of the ledger in this folder into `DeviceLedgerUnusable`."""
+    """Turn the errors of the ledger in the folder `home` into `DeviceLedgerUnusable`."""
     try:
         yield
     except OSError as error:

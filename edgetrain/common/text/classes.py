@@ -1,4 +1,8 @@
-"""Find the class of a label, in any common spelling."""
+"""Find the class of a label, in any common spelling.
+
+A name's *plain* form ignores letter case and extra spaces. `ANSWERS` maps the usual words for yes and no to True and
+False.
+"""
 
 import math
 import re
@@ -42,6 +46,7 @@ class Classes:
         self._is_yes_first = answers == [True, False]
         #: The classes that mean yes and no, if there are no other classes.
         self._answers = {answers[0]: 0, answers[1]: 1} if self._is_yes_first or answers == [False, True] else {}
+        # Whether text can only be a class's name, in the two cases of the docstring.
         self._only_names = bool(names) and (None not in values or self._is_yes_first)
 
     @property
@@ -52,7 +57,7 @@ class Classes:
     def number_of(self, label: object) -> int | None:
         """Return a label's class: text by its name, or else by its number (`1` or `1.0`).
 
-        None: there is no such class.
+        The result is None if there is no such class.
         """
         if isinstance(label, bool):
             return self._answers.get(label)
@@ -65,6 +70,7 @@ class Classes:
         if number is not None:
             return number
         value = _value(label)
+        # A number that is a class's name, such as `3.0` for `3`, means that class and not the one with the number 3.
         if value in self._values or self._only_names:
             return None if value is None else self._values.get(value)
         return self._counted(value)
@@ -133,7 +139,10 @@ def advise_on_fraction(label: object) -> str:
 
 
 def note_other_classes(counts: Mapping[str, int], remarks: Remarks, what: str = "examples") -> None:
-    """Add the remark about the skipped examples of each class."""
+    """Add the remark about the skipped examples of each class.
+
+    `counts` has the number of examples of each class that the task lacks, and `what` is the noun for them.
+    """
     remark = Note(f"Skipped {what} {OTHER_CLASSES}", "other_classes")
     for name, count in counts.items():
         remarks.add(remark, f"{name}: {count:,}" if len(counts) > 1 else name, count)

@@ -2,6 +2,9 @@
 
 A user gives `ExamplePrivacySettings`, usually with an epsilon. The run derives the noise from them, and clients get
 `ExamplePrivacy`. `ExampleUses` lists all steps that a model depends on, because their privacy losses add up.
+
+A *use* is one run's steps of DP-SGD, or one release of a task's noisy statistics. `optional` declares a field that
+defaults to None, and is then left out of the JSON.
 """
 
 from typing import Final, Self
@@ -15,8 +18,10 @@ from edgetrain.contracts.privacy.uses import DEFAULT_DELTA
 MIN_EXAMPLE_NOISE: Final = 0.3
 MAX_EXAMPLE_NOISE: Final = 1000.0
 MAX_EXAMPLE_EPSILON: Final = 50
-#: The smallest budget that a new site gets. Below it, even the largest noise does not suffice for a usual run.
+#: The smallest budget (`max_example_epsilon`) that a new site gets. Below it, even the largest noise does not suffice
+#: for a usual run.
 MIN_BUDGET: Final = 0.1
+#: The default probability that an example is in a step's batch.
 SAMPLING_RATE: Final = 0.1
 #: The smallest clip norm and sampling rate.
 MIN_NORM_OR_RATE: Final = 1e-6
@@ -57,6 +62,7 @@ class ExamplePrivacySettings(Contract):
         le=MAX_EXAMPLE_NOISE,
         description="Standard deviation of each step's noise, as a multiple of the clip norm.",
     )
+    # The delta of the (epsilon, delta) guarantee.
     delta: float = Field(default=DEFAULT_DELTA, gt=0, le=0.01)
     clip_norm: float = Field(
         default=1.0, ge=MIN_NORM_OR_RATE, le=MAX_CLIP_NORM, description="Maximum norm of one example's gradient."
@@ -95,6 +101,7 @@ class ExampleUses(Contract):
     """
 
     uses: tuple[ExampleUse, ...] = ()
+    # For example, the model may depend on earlier training without this protection.
     unprotected: str | None = optional()
 
     def including(self, use: ExampleUse) -> Self:

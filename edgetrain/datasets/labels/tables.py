@@ -2,6 +2,10 @@
 
 Such a table is like `file,label` with a row `1.jpg,cat`. Its columns may have any names, so the one that names the most
 files is taken for the files. A further column may name each file's client or split.
+
+A `place` is the position of a column. A file's *ending* is its extension, such as `.jpg`, whereas an *end* of a path is
+its last parts, such as `cats/1.jpg`. A *word* is a cell that is neither empty nor a number. A *split* is the training,
+validation or test set. Names are compared by `plain`, which ignores letter case and extra spaces.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -21,8 +25,9 @@ from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
 
+#: The usual names of a column with labels.
 LABEL_COLUMNS: Final = (*USUAL, "category")
-#: The tables nearest to the top that are searched for the names of the files.
+#: At most this many tables are searched for the names of the files, those in the highest folders first.
 MAX_TABLES: Final = 20
 CLIENT_COLUMN: Final = "client"
 #: The names by which a header is recognised, and the column of the files among several that fit.
@@ -50,7 +55,7 @@ class FileFinder:
 
 @dataclass(frozen=True)
 class FileTable:
-    """A table whose column at `place` names files. `files` has that of each row, if it is there."""
+    """A table whose column at `place` names files. `files` has each row's file, or None if none is found."""
 
     path: Path
     table: Table
@@ -67,7 +72,8 @@ class FileTable:
     def names_by_chance(self) -> bool:
         """Whether its cells may match the files' names only by chance, as a number may match a plot called `1.png`.
 
-        That is assumed if the values repeat, or are numbers of which most name no file.
+        That is assumed if the different files that it names are at most half as many as the rows that name a file. If
+        the column has only numbers, they are compared with all rows.
         """
         found = [file for file in self.files if file is not None]
         is_numbered = not self.table.numbers(self.place).words.any()
@@ -78,7 +84,11 @@ class FileTable:
         return [*map(read_cell_text, self.table.columns[place].tolist())]
 
     def list_label_columns(self, classes: Collection[str]) -> list[str]:
-        """Return the columns that may have the labels: those with words among the `classes`, or with a usual name."""
+        """Return the columns that may have the labels: those with words among the `classes`, or with a usual name.
+
+        If some columns fit both conditions, only those are returned. Classes that are numbers prove nothing, because
+        any column may have the same numbers.
+        """
         others = {name: at for at, name in enumerate(self.table.names) if name and at != self.place}
         words = {plain(name) for name in classes if not is_number(name)}
         known = [name for name, at in others.items() if not words.isdisjoint(map(plain, {*self.read_texts(at)}))]
@@ -101,10 +111,13 @@ def read_file_table(path: Path, finder: FileFinder, options: LabelOptions) -> Fi
         DataFileInvalid: it cannot be read, or names none.
     """
     names = (*LABEL_COLUMNS, *FILE_COLUMNS, *filter(None, (options.label_column, options.client_column)))
+    # The header is found by these `names`. `totals="keep"` keeps a last row that looks like a total, since here each
+    # row stands for a file.
     table = read_table(path, Reading(names=names, totals="keep"))
     # If a column's name is that of a file, the first row is data, and not a header.
     if table.has_header and any(finder.find(name, "") and "." in name for name in table.names):
         table = read_table(path, Reading(header=False, totals="keep"))
+    # For each column, the file that each of its cells names, or None.
     found = [[finder.find(read_cell_text(cell), path.parent.name) for cell in one.tolist()] for one in table.columns]
 
     # Of columns that name equally many files, prefer one with words, and then one with a usual name.
@@ -145,6 +158,7 @@ def label_by_tables(
     # they divide the files into the same classes.
     largest = max(tables, key=lambda one: (bool(one.list_label_columns(classes)), len(one.table)))
     others = [name for at, name in enumerate(largest.table.names) if name and at != largest.place]
+    # If no column seems to have labels, the table's other columns are the candidates, and there must be exactly one.
     columns = [options.label_column] if options.label_column else largest.list_label_columns(classes) or others
     if len(columns) == 1 or largest.list_label_columns(classes):
         first, *rest = (_read_column(folder, tables, column, options.client_column) for column in columns)
@@ -159,8 +173,10 @@ def label_by_tables(
 
 def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_column: str | None) -> Labelling:
     """Return the labels in one column. Several tables may be named after their splits."""
+    # Tables without the column are left out. If all lack it, all are kept, so that `Table.place` raises its error.
     tables = [file_table for file_table in tables if file_table.table.find(column) is not None] or tables
     labels: dict[Path, FileLabel] = {}
+    # For each table, the cells of its file column for which no file was found.
     absent: dict[Path, list[str]] = {}
     for file_table in tables:
         table = file_table.table
@@ -192,6 +208,8 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_
             labels[file] = FileLabel(texts[row], clients[row], earlier.split or splits[row])
     names = [(path.relative_to(folder) if path.is_relative_to(folder) else path).as_posix() for path in absent]
     where = listed(names)
+    # The three texts are the value of `--labels-from` that chooses this labelling, and the phrases that follow "The
+    # classes are" and "Skipped images" in messages.
     return Labelling(names[0], f"in the column {column} of {where}", f"that have no class in {where}", labels, absent)
 
 

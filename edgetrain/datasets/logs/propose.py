@@ -4,6 +4,13 @@
 are cut. `task_files.py` then writes the file. The values come from one of three places, which become the task's origin:
 the clients' logs, a sample of them, or only the user's *public values* (`--rate` and `--bounds`), as private runs
 require.
+
+A *log* is a table of readings over time. Its *clock* is its column of times, and each input column is a *channel*. It
+is resampled at a *rate* in Hz, and cut into *windows* of `length` samples, one every `hop` samples. A forecast's
+*horizon* (`ahead`) is the number of samples from a window's end to the value that it predicts. Its *calendar* says
+whether a step is fixed seconds, a day, a working day or a month. A table with several *series*, such as one for each
+shop, has columns that name each row's series. A *survey* is what reading the logs has shown about their columns and
+labels. `Windows` is the task's settings that result. (A *sample* of logs, in `request.sample`, is a few example files.)
 """
 
 from collections.abc import Iterable
@@ -79,6 +86,8 @@ def propose_task(request: TaskRequest) -> Proposal:
     _check_options(request, model, public)
     # First the clock, and for a forecast its calendar. There are no logs if the task is made from options alone.
     logs = None if request.folder is None else open_new_logs(request.folder)
+    # `survey_series` sets the logs' `series_columns` and `series_per_client`, and returns sentences on them for the
+    # user.
     about_series = []
     if logs is not None:
         about_series = survey_series(logs, options.time_column, is_forecast=options.ahead is not None)
@@ -113,6 +122,8 @@ def propose_task(request: TaskRequest) -> Proposal:
     if logs is not None and options.label_column is None:
         survey = replace(survey, why_column="by its name" if plain(survey.label) in USUAL else "the last column")
 
+    # The first two sentences name the label column, and say whether it has classes or numbers. The flags say whether
+    # the sentences may advise `--learn` and `--keep-column`, which `--bounds` excludes.
     label, content, *others = explain_settings(survey, can_learn=public is None, can_keep=public is None)
     others += [f"The column {name} is left out, because {reason}." for name, reason in left_out.items()]
     others += [*about_series, *_explain_clock(settings)]
@@ -166,6 +177,8 @@ def _find_clock(logs: Logs | None, options: DataOptions, *, is_public: bool) -> 
     """Return the logs' clock. A task from public values takes only its name from them, and whether it has dates."""
     rate = parse_rate(options.rate)
     given = {name: getattr(options, name) for name in ("window", "ahead")}
+    # A length that is given in rows has no seconds. If neither has any, the times need no unit (`counts_rows`). The
+    # casts below are safe, because `_check_options` has required `--rate` for a task that measures nothing.
     seconds = {name: parse_length(value, name).seconds for name, value in given.items() if value is not None}
     if logs is not None and options.ahead is not None:
         clock = survey_series_clock(logs, rate, options.time_column, counts_rows=not any(seconds.values()))
@@ -250,7 +263,7 @@ def _choose_channels(logs: Logs | None, columns: Columns, wanted: Iterable[str])
 
 
 def _show_word(logs: Logs | None, column: str) -> str:
-    """Return the end of a sentence with a cell of the first log that is no number."""
+    """Return the end of a sentence that quotes a cell of the first log that is not a number; empty without one."""
     if logs is None:
         return ""
     for _, log in islice(logs.read(logs.options.reading, Remarks()), 1):
@@ -271,6 +284,8 @@ def _choose_cutting(
     """Return the fields of `Windows` that say where windows and their labels lie."""
     if options.ahead is None:
         length, hop = choose_lengths(options, clock.rate, may_be_private=origin.kind == "public")
+        # `label_at` matters for numbers, whose label is the value at the window's end. For classes it keeps its
+        # default.
         return {"length": length, "hop": hop, "label_at": "mean" if survey.classes else "end"}
     ahead = fit_horizon(options.ahead, calendar)[0]
     # A sample does not show the number of rows, and a task for private runs must not depend on it.
@@ -280,20 +295,26 @@ def _choose_cutting(
     elif not knows_rows:
         length = choose_forecast_window(ahead, calendar)
     else:
-        # Made-up clients get windows that are already cut, so the series keeps its whole length.
+        # The window is fitted to the rows of one series. If Edgetrain divides the data among artificial clients
+        # (`is_divided`), these get windows that are already cut, so the series keeps its whole length.
         owners = 1 if survey.is_divided else survey.clients
         series_per_owner = 1 if logs is None else logs.series_per_client
         length = choose_forecast_window(ahead, calendar, survey.rows / (owners * series_per_owner))
     if options.hop is not None:
         hop = count_hop(options.hop, calendar)
     else:
+        # The last argument estimates the number of readings in all logs, by which the hop bounds the total size of the
+        # windows. It is 0 if that number must not be used.
         hop = choose_forecast_hop(length, calendar, survey.rows * (channels + 1) if knows_rows else 0)
     has_months = calendar.unit == "months" and calendar.count_year() > 1
     return {
         "length": length,
         "hop": hop,
+        # Gaps of up to this many samples are filled, and no window spans a longer one.
         "max_gap": length // 2,
         "ahead": ahead,
+        # This adds a channel with the month, or else with the hour of the week. Steps of a week or more would always
+        # get the same hour.
         "has_calendar": has_months or (clock.is_dated and 1 / clock.rate < WEEK),
         # With version 2 of `Windows`, the model knows the seasons of a year.
         "version": 2,
@@ -305,6 +326,7 @@ def _choose_cutting(
 def _make_settings(
     clock: Clock, channels: list[Number], survey: TableSurvey, sensors: Sensors, cutting: dict[str, Any]
 ) -> Windows:
+    """Return the task's settings. Raise `UsageError` if the channels do not fit the limits, clock or sensors."""
     columns = survey.columns
     if not 0 < len(channels) <= limits.MAX_LOG_CHANNELS:
         raise UsageError(

@@ -1,4 +1,11 @@
-"""Say in words what has changed in a source's or a fleet's input and answers."""
+"""Say in words what has changed in a source's or a fleet's input and answers.
+
+A *source* is a device or the endpoint. It counts histograms of its model's input and *answers* (predictions), and
+`drift.py` judges each day's counts. A day may have *changed* from the source's *baseline*, its own first days. It may
+also *differ* from the version's *reference*, the counts of all clients' examples. Only a *fault* raises an alarm: input
+far outside the training data, a stuck sensor, or a changed unit. The last two show in a column's *steps*, the
+differences between consecutive values.
+"""
 
 import math
 from collections.abc import Sequence
@@ -36,7 +43,8 @@ def describe_drift(drift: Drift) -> str:
 def describe_fleet(place: Place, fleet: FleetDrift, names: Sequence[str], changed: Sequence[tuple[str, Drift]]) -> str:
     """Say whether single devices or the fleet have changed, and how.
 
-    `changed` has those of the `names` that have, worst first.
+    `names` are all sources with recent counts. `changed` has those that have changed or have a fault, with their
+    judgements: the faulty ones first, and then the most changed. `fleet` is the judgement of all sources together.
     """
     if place == "endpoint":
         return f"The endpoint {describe_drift(fleet.drift)}." if names else "The endpoint has no recent counts."
@@ -48,6 +56,7 @@ def describe_fleet(place: Place, fleet: FleetDrift, names: Sequence[str], change
         others = "It is the only one" if len(faulty) == 1 else f"Faults show on {len(faulty):,}"
         named = "" if len(faulty) == 1 else f": {listed(faulty)}"
         return f"Device {faulty[0]} {describe_drift(changed[0][1])}. {others} of {len(names):,} devices{named}."
+    # The scope is "fleet" if most devices have changed, or if the others have changed together.
     if not changed or (fleet.scope == "fleet" and fleet.drift.state == "changed"):
         return f"The fleet of {len(names):,} devices {describe_drift(fleet.drift)}."
     name, drift = changed[0]
@@ -58,12 +67,16 @@ def describe_fleet(place: Place, fleet: FleetDrift, names: Sequence[str], change
 def _describe_faults(drift: Drift) -> str:
     """Describe a day's first fault, and name the columns of the others."""
     faults = drift.faults or ()
+    # Faults of input outside the training data come first, and `outside` describes the first of them. So both branches
+    # describe `faults[0]`.
     if drift.outside is None:
         first = _describe_steps(faults[0])
     else:
         # For numbers, `bounds` is the known range, so the faulty values are those that are not in it.
         values = ("not " if drift.outside.bounds else "") + _describe_values(drift.outside)
+        # Here `distance` is the share of the faulty values.
         share = f"{_format_share(drift.outside.distance)} of {drift.answers:,} answers"
+        # If nothing is known about the training data, the source's first days take their place.
         known = "that of its first days" if drift.outside.is_from_first_days else "the training data"
         first = f"gets input far outside {known}: {drift.outside.name} is {values} in {share}"
     if others := [f"{one.name} ({one.kind})" for one in faults[1:]]:
@@ -72,6 +85,7 @@ def _describe_faults(drift: Drift) -> str:
 
 
 def _describe_steps(fault: Fault) -> str:
+    """Describe a changed unit, for which the fault has a `factor`, or else a stuck sensor."""
     if fault.factor is None:
         return f"may have a stuck sensor: {fault.name} used to move, and now keeps one value"
     return f"may get another unit: {fault.name} moves in steps of {fault.factor:,g} times the usual size"
@@ -87,6 +101,7 @@ def _describe_share(difference: HistogramDifference, answers: int) -> str:
 
 def _describe_values(difference: HistogramDifference) -> str:
     """Return the category or the range, with as many digits as tell its bounds apart."""
+    # A category has no bounds. `RARE` stands for all categories that were too rare to be counted by name.
     if difference.bounds is None:
         return "a rare value" if difference.category == RARE else str(difference.category)
     low, high = difference.bounds

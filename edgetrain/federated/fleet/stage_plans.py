@@ -1,4 +1,9 @@
-"""Read the options of a roll-out in stages, and describe its progress."""
+"""Read the options of a roll-out in stages, and describe its progress.
+
+A roll-out in *stages* brings a version to a growing percentage of a task's devices. Each stage lasts at least the
+plan's `wait_seconds`, and is then judged. With `needs_counts`, that includes comparing the *counts*, the histograms of
+the answers that devices share.
+"""
 
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
@@ -24,6 +29,8 @@ def parse_stage_plan(
             given = "--without-counts" if wait is None else "--wait"
             raise UsageError(f"{given} is for a roll-out in stages: add --stages 10,50,100")
         return None
+    # The command gives text such as `10,50,100`, and Python may give a sequence or a single number. All are parsed as
+    # text.
     text = " ".join(map(str, stages)) if isinstance(stages, Iterable) and not isinstance(stages, str) else str(stages)
     # Anything but a whole number becomes 0, and so is refused below.
     percents = [whole_of(part) or 0 for part in text.replace("%", " ").replace(",", " ").split()]
@@ -56,6 +63,7 @@ def describe_progress(rollout: RolloutDocument) -> str | None:
         arguments = f"{rollout.version} {options}"
         reason = f": {rollout.halt_reason.removesuffix('.')}" if rollout.halt_reason else ""
         back = f" Its devices return to version {rollout.previous_version}." if rollout.previous_version else ""
+        # `still_served` is a sentence with a remedy, if the API still serves the halted version.
         served = f" {rollout.still_served}" if rollout.still_served else ""
         return (
             f"{subject} has halted{place}{reason}.{back}{served} When the cause is gone, "
@@ -63,11 +71,14 @@ def describe_progress(rollout: RolloutDocument) -> str | None:
         )
     if stages is None:
         return None
+    # `chosen` is the number of the selected devices.
     share = f"{rollout.percent} %, {counted(rollout.chosen, 'device')}"
     if stages.is_complete:
         return f"{subject} has passed its last stage ({share})."
+    # A stage is widened by a few devices if none of its own gives evidence.
     if rollout.percent != (planned := stages.plan.percents[stages.index]):
         share = f"{planned} % widened to {share}"
+    # `waits_for` says what the stage still lacks before it can be judged.
     if stages.waits_for:
         return f"{subject} waits{place} ({share}): {stages.waits_for}."
     end = datetime.fromisoformat(stages.began_at) + timedelta(seconds=stages.plan.wait_seconds)

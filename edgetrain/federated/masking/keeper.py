@@ -6,6 +6,11 @@ aggregator's questions (docs/adr/0026):
 - It sums the masks of at least `fewest` clients.
 - It answers for only one set of clients in each round, because two sums could be subtracted.
 - It gives the same noise for the same question, because fresh noise could be averaged away.
+
+Each client expands a random *seed* into its *mask*, adds that to its update, and encrypts the seed to the keeper. The
+encryption binds the seed to a *context*: the run with its random `nonce`, the round, the client, `fewest` and the
+noise. If a *question* of the aggregator changes any of these, the seed cannot be decrypted. Masked numbers have
+`masked_bytes` bytes, 6 or 8, and their sums wrap around.
 """
 
 import hashlib
@@ -69,12 +74,16 @@ class Keeper:
         return tuple(client for client, seed in self._decrypt_seeds(question).items() if seed is None)
 
     def masks(self, question: SumQuestion) -> bytes:
-        """Return a part of the sum of the clients' masks, less the round's noise. Raises as `MaskKeeper.masks` does."""
+        """Return a part of the sum of the clients' masks, less the round's noise. Raises as `MaskKeeper.masks` does.
+
+        The part has `question.count` numbers, from position `question.first` of the update.
+        """
         if question.noise is not None and question.masked_bytes != NOISY_BYTES:
             raise MasksRefused(
                 f"round {question.round} of {question.run_id}: "
                 f"noise was requested for numbers of {question.masked_bytes} bytes: expected {NOISY_BYTES}"
             )
+        # The keeper's owner and the run each set a minimum, and both have to hold.
         fewest = max(self._fewest, question.fewest)
         if len(question.seeds) < fewest:
             raise MasksRefused(
@@ -95,6 +104,7 @@ class Keeper:
                 f"round {question.round} of {question.run_id} was already summed for other clients: "
                 "expected the same clients"
             )
+        # Overflow is intended: the sum is modulo 2^64, and `pack_elements` drops the bits beyond `masked_bytes`.
         total = np.zeros(question.count, np.uint64)
         for start, stop in split_into_chunks(question.count, BLOCK):
             for seed in seeds:
@@ -106,7 +116,8 @@ class Keeper:
     def _draw_noise(self, question: SumQuestion, row: AnsweredRound) -> npt.NDArray[np.int64]:
         """Draw the noise of a private round.
 
-        It follows from the keeper's key, so that the same question gets the same answer.
+        It follows from the keeper's key, so that the same question gets the same answer. `question.noise` is its
+        standard deviation, in units of the fixed-point sum.
         """
         secret = private_pem(self._key)
         seed = hmac.digest(secret, f"noise/{question.nonce}/{row.question_sha256}".encode(), "sha256")
@@ -120,8 +131,8 @@ class Keeper:
         # Only the fields of `MaskedRound` are kept, so that questions for different parts of a sum compare as equal.
         asked = MaskedRound(**{name: getattr(question, name) for name in MaskedRound.model_fields})
         if self._opened[0] != asked:
-            # Earlier clients use the first context.
-            # It implies the width where that matters, because noise is only added to 8 bytes.
+            # Clients of earlier releases bind their seeds to version 1 of the context, so that is tried too. It does
+            # not name `masked_bytes`, but it names the noise, which `masks` adds only to numbers of 8 bytes.
             as_version_1 = asked.model_copy(update={"version": 1})
             opened = {}
             for client, sealed in asked.seeds.items():
@@ -141,6 +152,7 @@ def _summarize_question(question: SumQuestion) -> AnsweredRound:
 
     The range of elements is left out, because one sum is requested in several parts.
     """
+    # The hash is stored, and seeds the noise. If its form changed, a round that was already answered would be refused.
     fields = [question.fewest, question.masked_bytes, *sorted(question.seeds.items())]
     if question.noise is not None:
         fields.append(question.noise)

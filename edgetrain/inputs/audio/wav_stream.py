@@ -50,13 +50,14 @@ MAX_SAMPLE: Final = 2.0**31
 #: After the first `FREE_HEADERS`, each needs this many bytes on average.
 MIN_BYTES_PER_HEADER: Final = 2_000
 FREE_HEADERS: Final = 1_000
+#: The end of error messages.
 EXPECTED: Final = (
     "expected uncompressed WAV with its header, as from `arecord -f S16_LE -r 16000` or `ffmpeg -i SOURCE -f wav -`"
 )
 
 
 class Block(NamedTuple):
-    """Consecutive samples of one channel, and their rate in Hz."""
+    """Consecutive samples [n], with all channels mixed into one, and their rate in Hz. There may be no samples."""
 
     rate: int
     samples: Float32
@@ -82,7 +83,9 @@ def mix_channels(frames: Float32, where: str) -> Float32:
 
 class WavStream:
     """Decodes WAV that arrives in pieces.
-    It goes on past the stated length, and a further header may come at any byte.
+
+    It continues past the stated length, and a further header may come at any byte. `where` names the stream in error
+    messages.
     """
 
     def __init__(self, where: str) -> None:
@@ -94,17 +97,18 @@ class WavStream:
         self._channels = 1
         self._frame_bytes = 1
         self._encoding = ""
-        #: The bytes since the header, and which of them are the tags after a file's samples.
+        #: The number of bytes that were consumed since the latest header, and the range of such positions that has the
+        #: file's tags. These are metadata after the samples, such as a title.
         self._position = 0
         self._tags = range(0)
         self._partial_frame = b""
-        #: Of the whole stream so far.
+        #: The rates, headers and bytes of samples in the whole stream so far, for the limits in `_count_header`.
         self._rates: set[int] = set()
         self._headers = 0
         self._sample_bytes = 0
 
     def feed(self, piece: bytes) -> list[Block]:
-        """Return the samples that these further bytes complete, or raise `InputInvalid` if they are no such WAV."""
+        """Return the samples that these further bytes complete, or raise `InputInvalid` for any other format."""
         self._held = self._held + piece
         blocks = []
         # Each turn handles one file: its header if one is due, and then its samples up to the next header or the last
@@ -160,6 +164,7 @@ class WavStream:
         raise InputInvalid(f"{self._where} has no samples in {MAX_CHUNKS:,} chunks: {EXPECTED}")
 
     def _set_format(self, chunk: bytes) -> None:
+        """Adopt the format in the content of a chunk "fmt ". Raise `InputInvalid` if it is not supported."""
         # A missing chunk is padded with zeros, whose rate of 0 `check_format` refuses.
         tag, channels, rate, _, frame_bytes, bits = FORMAT.unpack_from(chunk.ljust(FORMAT.size, b"\0"))
         check_format(rate, channels, self._where)
@@ -186,7 +191,7 @@ class WavStream:
             raise InputInvalid(f"{self._where} has {self._headers:,} headers, but hardly any samples: {EXPECTED}")
 
     def _decode(self, count: int) -> Block:
-        """Decode and drop so many of the held bytes."""
+        """Decode and drop the first `count` of the held bytes."""
         # The tags are cut out: `first` and `last` are their bounds within these `count` bytes.
         first, last = (min(max(at - self._position, 0), count) for at in (self._tags.start, self._tags.stop))
         data = self._partial_frame + self._held[:first] + self._held[last:count]

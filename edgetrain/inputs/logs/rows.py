@@ -9,6 +9,15 @@
 The argument `alone` is True for a stream. Each cell is then read by itself, so that its value does not depend on the
 other rows of its piece. In a whole log, the other cells of a column may show its decimal mark or the order of its
 dates.
+
+A *log* is a table of readings over time. Its *clock* is its column of times, and each input column is a *channel*.
+`Notation` is how the clock is written: as numbers, dates or times of day. Dates become seconds since the year 2000. A
+`place` is the position of a column. The *cutter* later divides the parsed rows into windows.
+
+A *stray* is a single row whose time jumps while the next row continues the one before it (`strays.py`). A *dip* is a
+low reading of a running total that is not a reset (`dips.py`). A *long table* has several *series*, such as one for
+each shop, and columns that name each row's series. A forecast with `settings.steps` counts in days or months. Its times
+become *positions*: seconds on an axis on which all such steps are equally long (`timetable.py`).
 """
 
 from collections import Counter
@@ -49,15 +58,16 @@ from edgetrain.inputs.tables.values import for_gaps, read_numbers
 
 #: A whole log is sorted if more than this share of its clock's changes go back. Fewer are restarts, or late rows.
 UNSORTED: Final = 0.1
-#: Models square a window's values in float32.
+#: The largest magnitude of a value. Models square a window's values in float32, which must not overflow.
 MAX_VALUE: Final = 1e18
-#: No counter of 64 bits reaches it.
+#: The largest magnitude of a time. No counter of 64 bits reaches it.
 MAX_TIME: Final = 1e20
 #: A smaller time counts as 0, because the rate of such steps would be infinite.
 MIN_TIME: Final = 1e-30
 #: The values of a whole log that are in memory at once.
 PIECE_CELLS: Final = 2**21
 
+#: Remarks for the user, which are keys of `RowParser.counts`.
 WITHOUT_TIME: Final = "Skipped rows without a time"
 SORTED: Final = "Rows that were sorted by their time"
 
@@ -81,7 +91,7 @@ class RowParser:
         self._time_column = time_column
         self._notation: Notation | None = None
         self._unit: TimeUnit | None = None
-        #: The rows that were counted for lack of a clock, by sensor.
+        #: For a log without a clock: the number of rows so far, by sensor. A row's time follows from that number.
         self._rows = Counter[str]()
         #: The times and values of the first rows, until they show the unit.
         self._waiting: list[tuple[Array, Array]] = []
@@ -89,13 +99,13 @@ class RowParser:
         self.is_dated = False
         #: The dates of a forecast whose steps follow a calendar.
         self.dates: ForecastDates | None = None
-        #: The single rows that a whole log loses.
+        #: Where the rows are that a whole log loses, so that remarks can name their lines.
         self.places = Places()
 
     def continue_with(self, settings: Windows, counts: Counter[str]) -> None:
         """Parse further rows for other settings.
 
-        The log keeps its clock, or the rate at which its rows were counted.
+        The log keeps its clock, or the rate at which its rows were counted. Rows that still wait for the unit are lost.
         """
         self._rate = (self._rate or self.settings.rate) if self._rows.total() else None
         if self.settings.steps and not settings.steps:  # the unit was that of the positions
@@ -131,6 +141,7 @@ class RowParser:
         # group.
         by_sensor = [positions[order_rows(times[positions])] for positions in self.sensors.group_rows(table).values()]
         ordered = by_sensor or [order_rows(times)]
+        # The first rows of the sensor with the most rows decide.
         self._choose_unit(times[max(ordered, key=len)[:PIECE_CELLS]])
         seconds = times * SECONDS[self.unit]
         kept = [drop_strays(self.settings, seconds, positions) for positions in ordered]
@@ -185,6 +196,7 @@ class RowParser:
         if self.settings.steps:
             return describe_position(self.settings.calendar, seconds)
         notation = self._notation or Notation()
+        # Such numbers are Unix times, whereas `START` is the year 2000.
         if notation.form == "number":
             seconds -= UNIX_START
         zone = UTC if notation.form == "number" else notation.zone
@@ -209,6 +221,9 @@ class RowParser:
         """Return the seconds and the values of further rows.
 
         If it raises `DataFileInvalid`, none of the rows was taken.
+
+        The shapes are [rows] and [rows, channels]. Rows without a time are dropped. While the unit is unknown, rows are
+        held back, and a later call or `release` returns them.
         """
         table = self.spread_sensors(table)
         values = self._read_values(table, alone=True)
@@ -224,6 +239,8 @@ class RowParser:
         if self._unit is None:
             steady = times
             if self.settings.sensors:  # the step from one sensor's row to another's shows no rate
+                # A row has NaN in the channels of other sensors. So this takes the times of the channel with the most
+                # readings.
                 steady = max(
                     (times[is_known] for is_known in ~np.isnan(values.T[: len(self.settings.channels)])), key=len
                 )
@@ -236,6 +253,7 @@ class RowParser:
         return times * SECONDS[self.unit], values
 
     def _choose_unit(self, times: Array) -> None:
+        """Unless the unit is known, choose it by comparing the median of the first steps with the task's rate."""
         if self._unit is None and len(steps := measure_steps(times)[:FIRST_STEPS]):
             self._unit = choose_unit(float(np.median(steps)), self.settings.rate, self.settings.time_unit)
 
@@ -271,7 +289,9 @@ class RowParser:
         table = join_clock(table, self._clock_name)
         if (place := self._find_clock(table)) is None:
             return table, None
-        # A log that has begun with other numbers, such as a saved window's seconds, may reach 2021 by counting.
+        # `reads_digits` takes numbers such as `20210101` for dates. That stops once the clock is known to have plain
+        # numbers, which `Notation()` stands for: such a clock, as in a saved window's seconds, may reach 2021 by
+        # counting.
         reads_digits = self.settings.has_short_dates and self._notation != Notation()
         return expand_short_dates(table, place, reads_digits=reads_digits), place
 
@@ -306,8 +326,11 @@ class RowParser:
         return [table.place(name, "all of the task's channels") for name in self.settings.channels]
 
     def _read_values(self, table: Table, *, alone: bool) -> Array:
+        """Return the values [rows, channels] with NaN for missing ones. A task's calendar is the last channel."""
         places = self._find_channels(table)
         values = np.stack([read_channel(table, place, self.settings.decimal, alone=alone) for place in places], 1)
+        # The loop raises for the first value that is too large, if there is one. `for_gaps` adds advice on missing
+        # values.
         for row, channel in np.argwhere(np.abs(values) > MAX_VALUE)[:1]:
             raise DataFileInvalid(f"{table.cell(row, places[channel])}: expected at most {MAX_VALUE:g}{for_gaps()}")
         if self.settings.has_calendar:
@@ -413,6 +436,7 @@ def _interleave_sensors(times: Array, by_sensor: Sequence[Array]) -> Array:
     for sensor_rows in by_sensor:
         steps = np.diff(times[sensor_rows], prepend=times[sensor_rows[:1]])
         usual = np.median(steps[steps > 0]) if (steps > 0).any() else 0
+        # A step back by more than `MAX_DELAY` usual steps is a restart. A smaller one is only a late row.
         restarts.append(np.cumsum(steps < -MAX_DELAY * usual))
     rows = np.concatenate(by_sensor)
     return np.asarray(rows[np.lexsort((times[rows], np.concatenate(restarts)))])
@@ -425,6 +449,7 @@ def read_channel(table: Table, place: int, decimal: Mark | None, *, alone: bool)
     """
     if not alone and not (numbers := table.numbers(place)).doubt and not numbers.words.any():
         return numbers.values
+    # The rule decides each cell's decimal mark from the user's option, the file's separator and the task's `decimal`.
     rule = MarkRule(table.decimal, table.separator, decimal)
     return read_numbers(table, place, rule, for_gaps(), takes_flags=False).values
 
@@ -440,7 +465,8 @@ def read_clock_numbers(table: Table, place: int, decimal: Mark | None, *, alone:
 def order_rows(times: Array) -> Array:
     """Return the positions of a whole log's rows that have a time.
 
-    They are sorted if it begins with the newest, or has no order.
+    They are reversed if the log begins with its newest row, and sorted if it has no order. Otherwise they keep the
+    file's order, so that restarts of the clock stay visible.
     """
     rows = np.flatnonzero(~np.isnan(times))
     steps = np.diff(times[rows])

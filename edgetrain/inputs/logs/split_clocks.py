@@ -1,4 +1,9 @@
-"""Clocks in several columns, which are named as in `Date+Time` or `year+month+day+hour`."""
+"""Clocks in several columns, which are named as in `Date+Time` or `year+month+day+hour`.
+
+A log's *clock* is its column of times. This module joins several columns into one with texts that the readers of dates
+understand. A *short date* is a period without a day, such as `1990 Q1` (`short_dates.py`). A `place` is the position of
+a column.
+"""
 
 import re
 from collections.abc import Sequence
@@ -24,6 +29,7 @@ YEAR: Final = re.compile(r"[0-9]{1,4}")
 
 def list_clock_columns(table: Table, name: str | None) -> list[str]:
     """Return the names of the columns that make up a table's clock of this name; none unless there are several."""
+    # The name is split at each plus sign, except in a time zone such as `UTC+1`.
     parts = [part.strip() for part in BETWEEN_COLUMNS.split(name or "")]
     # A column that has the whole name, plus sign included, is the clock by itself.
     is_split = 1 < len(parts) <= len(PARTS) and table.find(name or "") is None
@@ -33,7 +39,7 @@ def list_clock_columns(table: Table, name: str | None) -> list[str]:
 def join_clock(table: Table, name: str | None) -> Table:
     """Return the table with a further column for its clock, if that is in several columns.
 
-    A missing part leaves it empty.
+    The new cell is empty in each row that lacks one of the parts.
     """
     if name is None or not (parts := list_clock_columns(table, name)):
         return table
@@ -44,10 +50,13 @@ def join_columns(table: Table, name: str, places: Sequence[int]) -> Table:
     """Return the table with a further column of this name, which has the times that these columns have together."""
     columns = []
     for place in places:
+        # Each different cell is converted once, and `codes` has each row's position among them. A gap is a cell without
+        # a value. Dropping a zero fraction turns `2021.0` into `2021`.
         cells, codes = distinct(table.columns[place])
         texts = ["" if is_gap(cell, ()) else drop_zero_fraction(read_cell_text(cell)) for cell in cells]
         columns.append(np.array(texts, object)[codes])
-    # The letter matters only for a year with its period, whose column is the second.
+    # The letter matters only for a year with its period, whose column is the second. With an unknown name, that column
+    # is taken for months.
     letter = PERIODS.get(plain(table.names[places[1]]), "M")
     rows = zip(*columns, strict=True)
     times = np.array([_write_time(row, letter) if all(row) else "" for row in rows], np.dtypes.StringDType())

@@ -3,6 +3,11 @@
 Every reader of files, DataFrames and JSON returns a `Table`. Its cells stay as they were written, and `Table.numbers`
 parses a column when it is first needed. A `place` is the position of a column. Each row keeps its line in the file, so
 that messages can name a cell after other rows have been dropped.
+
+A *gap* is a cell without a value, and a *word* is a cell that is neither a gap nor a number. A *mark* is the decimal
+mark, `.` or `,`. A column is a NumPy array, or for a large file a `PackedColumn`, which keeps its cells as bytes.
+`distinct` returns a column's different cells, and each row's position among them (`codes`). In prose, a *code* is
+digits that name something, such as a postal code.
 """
 
 import math
@@ -40,10 +45,11 @@ from edgetrain.inputs.tables.cells import (
 from edgetrain.inputs.tables.packed import Cells, PackedColumn, select_cells
 from edgetrain.notes import Note
 
-#: A number that may be a code, and the fraction of a whole number.
+#: `CODE` matches a number that may be a code. `ZEROS` matches a fraction of only zeros, as in `250.0`.
 CODE: Final = re.compile(r"[0-9]+(\.[0-9]+)?")
 ZEROS: Final = re.compile(r"\.0+$")
-#: The most cells whose numbers a table remembers besides those of one column, and that `split` has in memory.
+#: A bound on memory: `numbers` caches about this many cells of packed columns, and `split` loads at most this many for
+#: groups that it reads together.
 MAX_HELD_CELLS: Final = 2**23
 
 
@@ -57,7 +63,7 @@ class Table:
         names: the columns' names. One is empty if its column has none. Without a header they are 1, 2, and so on.
         columns: the cells of each column.
         lines: each row's number in the file.
-        unit: what these numbers count: lines or rows.
+        unit: what these numbers count: "line" or "row".
         missing: further texts for gaps, in lower case.
         notes: pairs of a remark and what it concerns.
     """
@@ -69,7 +75,7 @@ class Table:
     lines: npt.NDArray[np.int64]
     unit: str = "row"
     has_header: bool = True
-    #: That of text; empty for a workbook.
+    #: The separator between the cells of a text file; empty for a workbook.
     separator: str = ","
     missing: Collection[str] = ()
     #: The decimal mark and the order of dates, if the user names them.
@@ -97,9 +103,9 @@ class Table:
         return replace(self, columns=select_cells(self.columns, rows), lines=self.lines[rows], _read={})
 
     def split(self, groups: Sequence[Array]) -> Iterator["Table"]:
-        """Yield a table for each group of rising rows.
+        """Yield a table for each group, which is an array of row positions in rising order.
 
-        Small groups are read together, because their rows may alternate.
+        Small groups are loaded together. Their rows may alternate, so each alone would unpack the same parts again.
         """
         # Each turn takes as many groups as fit into `max_rows`, and at least one. Their rows are loaded together, in
         # one pass.
@@ -192,6 +198,7 @@ class Table:
             # The cache of a large table is emptied when it grows too big. Its columns can be parsed again.
             if len(self._read) * len(self) > MAX_HELD_CELLS and isinstance(self.columns[place], PackedColumn):
                 self._read.clear()
+            # The fast path expects a decimal point, and returns None unless all cells are empty or plain numbers.
             is_plain = self.decimal == "." or (self.decimal is None and self.separator == ",")
             quick = plain_numbers(self.columns[place], self.missing) if is_plain else None
             self._read[place] = quick or self._with_a_mark(place)
@@ -212,7 +219,7 @@ class Table:
         """Return a column that has only numbers and gaps.
 
         Raises:
-            DataFileInvalid: a cell is something else, or has two readings.
+            DataFileInvalid: a cell is something else, or its value depends on a decimal mark that is uncertain.
         """
         numbers = self.numbers(place)
         if numbers.doubt:
@@ -225,12 +232,12 @@ class Table:
         return numbers
 
     def note(self, remark: str, rows: npt.NDArray[np.bool_]) -> None:
-        """Add a remark about some rows, if there are any."""
+        """Add a remark about the rows for which the mask `rows` is True, if there are any."""
         if rows.any():
             self.notes.append((remark, describe_rows(self.name, self.unit, self.lines[rows].tolist())))
 
     def drop_rows(self, rows: npt.NDArray[np.bool_], remark: str) -> Self:
-        """Return the table without some rows, which the remark names."""
+        """Return the table without the rows for which the mask `rows` is True, and note them under the remark."""
         if not rows.any():
             return self
         self.note(remark, rows)
@@ -247,6 +254,8 @@ class Table:
         """Parse a column whose decimal mark has to be found first. If that is uncertain, the result has a `doubt`."""
         if self.decimal is not None:
             return parse_numbers(self.columns[place], self.decimal, self.missing)
+        # A packed column knows if it has only numbers without a mark, or only words with digits, such as times. The
+        # mark then makes no difference.
         if get_content(self.columns[place]) in ("unmarked", "codes"):
             return parse_numbers(self.columns[place], ".", self.missing)
         name = self.describe_column(place)
@@ -262,6 +271,8 @@ class Table:
                 doubt=doubt,
                 doubted=[*proven.values()][-1],
             )
+        # `marked` is a cell such as `1.250`, whose mark may also separate thousands. The messages advise a fourth
+        # decimal, as in `1.2500`, which removes the doubt.
         cells = distinct(self.columns[place])[0]
         marked = next((cell for cell in cells if isinstance(cell, str) and THOUSANDS.fullmatch(cell.strip())), None)
         # Between commas, a point is taken as the decimal mark without further evidence.
@@ -299,6 +310,7 @@ def table_of_frame(name: str, frame: Any) -> Table:
         for column in series
     ]
     is_typed = any(column.dtype.kind in "fiu" for column in series)  # otherwise it may have been read as text
+    # Digits that a typed frame keeps as text are meant as categories.
     categorical = {
         place
         for place, (column, cells) in enumerate(zip(series, columns, strict=True))
@@ -315,7 +327,8 @@ def _are_codes(cells: Array) -> bool:
 def index_words(table: Table, place: int) -> tuple[list[str], Array]:
     """Return a column's different texts, and each cell's position among them.
 
-    Numbers have one form, except those of `find_twins`.
+    Equal numbers get the same text, so `1` and `1.0` count as one, except for those that `find_twins` returns. The list
+    can therefore have a text twice.
     """
     cells, codes = distinct(table.columns[place])
     values = np.empty(len(cells))

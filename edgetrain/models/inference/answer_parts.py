@@ -30,7 +30,7 @@ class AnswerPart:
         kind: the kind of task, such as "classification".
         labels: the names of its classes or predicted numbers.
         steps: the axes before the labels if each step of a sequence has an answer; otherwise empty.
-        thresholds: the version's decision threshold for each class, if it has any.
+        thresholds: the version's decision threshold for each class, if it has any. A head has none.
         first: the position of its first number in the output.
         count: how many numbers it has.
         are_logits: whether these still need a softmax or a sigmoid.
@@ -57,8 +57,13 @@ class AnswerPart:
 
 
 def list_answer_parts(spec: TaskSpec, model: FrozenModel) -> list[AnswerPart]:
-    """Return the parts of that output of a version's `model.tflite` which its Keras model has, too."""
+    """Return the answers within the output of `model`, a version's `model.tflite`.
+
+    The file may have two outputs: that of the task's Keras model, and the logits before its final activation. The parts
+    describe the former. It is named `LOGITS` if the Keras model itself returns logits.
+    """
     output = model.output()
+    # `place` is the slice of the output that has a head's numbers. A model without heads skips the loop.
     parts = []
     for head, place in locate_heads(spec.heads):
         # Heads of different kinds are trained as one row of numbers. The task's kind is then "regression", and each
@@ -75,15 +80,16 @@ def list_answer_parts(spec: TaskSpec, model: FrozenModel) -> list[AnswerPart]:
         return parts
     interface = describe_interface(spec)
     count = model.count_numbers(output)
+    # Unnamed classes or numbers are called by their positions.
     labels = interface.labels or tuple(map(str, range(count // math.prod(interface.steps))))
     are_logits = output == LOGITS and spec.kind != "regression"
     return [AnswerPart("", spec.kind, labels, interface.steps, spec.thresholds, 0, count, are_logits)]
 
 
 def name_outputs(parts: Sequence[AnswerPart], inputs: Collection[str]) -> dict[str, str]:
-    """Return each content's name as an output of ONNX, in their order.
+    """Map each array of the answers, as prefix and content, to the name of its ONNX output, in the outputs' order.
 
-    A name that one of the `inputs` has gets an underscore.
+    The two are equal unless one of the graph's `inputs` has that name. Then underscores are appended to the output's.
     """
     contents = (part.prefix + content for part in parts for content in part.contents)
     return {name: find_free_name(name, inputs) for name in contents}

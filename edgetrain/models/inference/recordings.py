@@ -2,6 +2,17 @@
 
 A row or an image is one example, but a recording is cut into any number of windows. Its kind of input does the cutting
 (`encode_file`), and this module adapts that to the predictor's `InputEncoder`.
+
+A *kind of input* (`self.kind`), such as logs or sound, declares its file endings and media types. It `reads_tables` if
+its files are tables, as logs are. Its module `encode` is reached as `kind.encode` for `encode_file`, which is in the
+common interface, and by `load_module` for the functions that only logs need. `find_served_settings` returns the
+published model's settings for its kind, such as the length of a window. An `InputOrigin` has an input's name for
+messages (`where`), and the caller's options for reading it.
+
+A prediction has two steps. `read_file`, `read_body`, `read_bytes` or `parse_objects` first wraps the input, without
+cutting it. `encode`, of the base class, then calls `encode_raw`, which yields the windows. A batch's `spans` say where
+each window starts and ends, and its `instances` which of several recordings it is from. `words` spells options in
+messages as the caller knows them.
 """
 
 import io
@@ -37,8 +48,8 @@ from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_request_
 from edgetrain.inputs.tables.encode import TEXT, build_table
 from edgetrain.inputs.tables.table import Table
 
-#: A key of JSON rows is a column if it is one of the task, or if this share of them has it.
-#: The table then grows no faster than its text.
+#: A key of JSON rows becomes a column if the task has that column, or if at least this share of the rows has the key.
+#: Each column has a cell in every row, so rare keys would make the table far larger than its JSON text.
 MIN_KEY_SHARE: Final = 1 / 8
 
 
@@ -46,7 +57,11 @@ class RecordingEncoder(InputEncoder):
     """The encoder for all kinds of input whose files are cut into windows."""
 
     def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
-        """Return the kind's own files, then arrays and JSON, and last its text files."""
+        """Return the kind's own files, then arrays and JSON, and last its text files.
+
+        Of a folder, only the first group that is not empty is read. Text files come last, because next to other files
+        they usually only describe them.
+        """
         endings = {*self.kind.endings}
         return [
             select_endings(files, *endings - {TEXT}),
@@ -68,6 +83,8 @@ class RecordingEncoder(InputEncoder):
         origin = next(iter(recordings.values())).origin
         common_folder = os.path.commonpath([path.absolute().parent for path in files.values()])
         by_relative_path = {path.absolute().relative_to(common_folder).as_posix(): path for path in files.values()}
+        # `group_recordings` returns a mapping of files for each recording, and adds those that it leaves out to
+        # `remarks`.
         group = self.kind.load_module("encode").group_recordings
         joined: list[NamedInputs] = []
         for sensor_files in group(find_served_settings(self.interface), by_relative_path, origin, remarks).values():
@@ -83,6 +100,7 @@ class RecordingEncoder(InputEncoder):
         if self.kind.reads_tables:
             # The first line is the header.
             bounds.check_log_rows(bounds.count_lines(body) - 1)
+        # A request may have the model's columns, and only a limited number of unused ones.
         options = {**origin.options, "max_columns": bounds.compute_max_columns(self.interface)}
         return Recordings([Recording(body, replace(origin, options=options))])
 
@@ -91,7 +109,10 @@ class RecordingEncoder(InputEncoder):
         return Recordings([Recording(body, InputOrigin(f"recording {at}")) for at, body in enumerate(bodies)])
 
     def parse_objects(self, instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
-        """Return files in base64; or the rows of one table, in which an absent key is a missing value."""
+        """Return files in base64; or the rows of one table, in which an absent key is a missing value.
+
+        Messages call the list `where`, and count its entries as `unit`s from `first`.
+        """
         if not self.kind.reads_tables:
             named = {f"{where}, {unit} {at}": one for at, one in enumerate(instances, first)}
             return Recordings(
@@ -156,6 +177,7 @@ class RecordingEncoder(InputEncoder):
             return
         for position, recording in enumerate(inputs.items):
             batches = self._cut(recording)
+            # The dictionary serves as a set that keeps its order.
             notes = dict[str, None]()
             # Each batch is held back until the next one arrives, so that the last can carry all notes.
             held = None
@@ -195,7 +217,8 @@ class RecordingEncoder(InputEncoder):
 def _read_next(batches: Iterator[ExampleBatch], words: Words) -> ExampleBatch | None:
     """Return a recording's next batch, or None at its end.
 
-    A fault that a stream would skip refuses the whole recording.
+    A batch's `faults` describe invalid input that a stream would skip. Here they refuse the whole recording. Errors in
+    the data or in an option become `InputInvalid`, the error of a prediction's input.
     """
     with as_input_invalid(), worded(words):
         try:

@@ -1,4 +1,7 @@
-"""The methods of `Deployment` for its stacks: outputs, logs, set-up and health."""
+"""The methods of `Deployment` for its stacks: outputs, logs, set-up and health.
+
+The methods import their modules only when they are called, so that importing `Deployment` does not load them all.
+"""
 
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -18,6 +21,7 @@ if TYPE_CHECKING:
 class CloudMethods:
     """A base class of `Deployment`."""
 
+    # `Deployment` sets this. It has the connection to the cloud, and the reporter that gets notes for the user.
     _session: Session
 
     def outputs(self, *, check: bool = False) -> Mapping[str, str]:
@@ -46,6 +50,7 @@ class CloudMethods:
         from edgetrain.sdk.cloud.outputs import require
 
         flat = self.outputs()
+        # The text is the subject and verb of the error's sentence, which says that the API is not deployed.
         require(flat, ("ApiUrl",), "the API is", self._session.connection)
         return flat["ApiUrl"]
 

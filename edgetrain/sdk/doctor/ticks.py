@@ -1,4 +1,8 @@
-"""Check the functions that run by the clock. They are found by their rules, and judged by Lambda's own metrics."""
+"""Check the functions that run by the clock. They are found by their rules, and judged by Lambda's own metrics.
+
+A *tick* is a Lambda function that an EventBridge rule calls at a fixed interval. `edgetrain doctor` prints the
+findings. `ok`, `warn` and `fail` make one from its subject, its text and any remedy.
+"""
 
 from collections.abc import Iterator
 from datetime import datetime, timedelta
@@ -38,7 +42,7 @@ def check_tick(connection: Connection, rule: dict[str, Any], function: DeployedF
     calls = _read_counts(connection, function, "Invocations", since, now)
     errors = _read_counts(connection, function, "Errors", since, now)
     if errors:
-        # The keys are minutes, so this is one minute before the last one with an error.
+        # The keys are minutes. The log is searched for the cause from one minute before the last one with an error.
         last_failure = max(errors) - timedelta(minutes=1)
         lines = LogReader(
             connection.client("logs"), {function.name: function.log_group}, since=last_failure.timestamp()
@@ -68,6 +72,7 @@ def _read_counts(
         MetricName=metric,
         Dimensions=[{"Name": "FunctionName", "Value": function.physical_name}],
         StartTime=since,
+        # The end is exclusive, so the extra minute includes the current one.
         EndTime=now + timedelta(minutes=1),
         Period=60,
         Statistics=["Sum"],

@@ -1,6 +1,11 @@
 """Check the `model.onnx` that a trainer's `export` has written, and make the files with which the predictor runs it.
 
 Nothing is guessed: the name of the graph's output says what its numbers are.
+
+A *trainer* is a user's own training code, such as one for PyTorch. If it `reads_own_data`, its task declares no shapes,
+and they are taken from the graph. The *self-test* is a made-up input with the model's answer, which each machine that
+loads the model has to reproduce. *Steps* are the positions of a sequence, or the pixels of an image, if each has its
+own class.
 """
 
 import hashlib
@@ -42,7 +47,8 @@ def make_served_files(
 ) -> dict[str, bytes]:
     """Return `model.onnx` with its external data inside, its description and its self-test.
 
-    `image` is the trainer's `image_input`, and `min_score` a detector's threshold.
+    `image` is the trainer's `image_input`, which says how pixels are resized and scaled for the graph. `min_score` is a
+    detector's threshold. The result has each file's bytes by its name.
 
     Raises:
         ProgramInvalid: it cannot be loaded, does not fit the task, or has no finite answer. The message has the remedy.
@@ -52,8 +58,7 @@ def make_served_files(
         body = graph.SerializeToString()
     except Exception as error:  # of protobuf, or of the external data
         raise ProgramInvalid(f"{keys.ONNX_FILE} cannot be read ({error}): expected an ONNX model below 2 GB") from error
-    # The next phases are: choose the graph's output, make the self-test, check what the answer's numbers mean, and
-    # describe the model.
+    # A model for images takes pixels from 0 to 255. `X_RANGE` declares that, and so also bounds the self-test's input.
     if image is not None or spec.kind == "detection":
         spec = spec.model_copy(update={"preprocessing": {**spec.preprocessing, X_RANGE: PIXELS}})
     model: OnnxModel
@@ -66,8 +71,8 @@ def make_served_files(
         output = _choose_output(model, spec)
     if (self_test := find_finite_answer(model, output, spec.preprocessing.get(X_RANGE))) is None:
         raise ProgramInvalid(f"{keys.ONNX_FILE} has no finite answer to made-up inputs: check the weights, and x_range")
-    # The self-test's input is answered a second time. A graph in training mode may then give another answer.
-    # `self_test` is the pair of that input and its first answer.
+    # `self_test` is a pair: some numbers, which `np.resize` repeats to fill an example, and the flattened answer. That
+    # input is answered a second time, because a graph in training mode may then give another answer.
     answer = model.run(np.resize(self_test[0], model.shape), output)
     is_training = any(one.name == "training_mode" and one.i for node in graph.graph.node for one in node.attribute)
     if is_training or not np.allclose(answer.ravel(), self_test[1], rtol=1e-4, atol=1e-6):
@@ -84,6 +89,7 @@ def make_served_files(
         spec = _with_shapes(spec, model.shape, arranged.shape) if spec.reads_own_data else spec
     # If the trainer has read the images itself, a request's image has to be resized in the way that it declares.
     fit = ImageFit(resize=image.resize, interpolation=image.interpolation) if image and spec.reads_own_data else None
+    # The interface leaves out the decision thresholds, which a version has only in its `task.json`.
     described = OnnxSpec(
         interface=describe_interface(spec.with_thresholds(None)).model_copy(update={"fit": fit}),
         image=image,
@@ -103,7 +109,8 @@ def make_served_files(
 def hash_export(files: Mapping[str, bytes]) -> str:
     """Return a hash of what an export computes.
 
-    It leaves out the graph's metadata, which have the code's paths and line numbers.
+    It leaves out the graph's metadata, which have the code's paths and line numbers. An export with the same hash need
+    not be measured again.
     """
     described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
     digest = hashlib.sha256(described.model_dump_json(exclude={"files", "largest_tensor"}).encode())
@@ -117,6 +124,7 @@ def hash_export(files: Mapping[str, bytes]) -> str:
 
 
 def _choose_output(model: OnnxModel, spec: TaskSpec) -> str:
+    """Return the name of the output that has the answer. Only a regression's single output may have any name."""
     if spec.kind == "regression" and len(model.outputs) == 1:
         return model.outputs[0]
     names = (VALUES,) if spec.kind == "regression" else (LOGITS, PROBABILITIES)
@@ -135,6 +143,7 @@ def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
 
     PyTorch puts the classes first. Both orders are tried, and exactly one of them has to fit.
     """
+    # `count` is 0 if the task names no labels, and then any number of classes fits.
     count = len(spec.labels)
     shown = f"{keys.ONNX_FILE} answers an example with {[*answer.shape]} numbers"
     if spec.kind != "classification":
@@ -205,6 +214,7 @@ def _with_shapes(spec: TaskSpec, example: tuple[int, ...], answer: tuple[int, ..
     `example` and `answer` are the shapes of the graph's input and output. `FROM_ARRAYS` says that an input with the
     shape of an image need not be pixels; only an `x_range` shows that it is.
     """
+    # A classifier with a single output has two classes.
     count = max(answer[-1], 2) if spec.kind == "classification" else answer[-1]
     return spec.model_copy(
         update={

@@ -1,4 +1,8 @@
-"""Check that the devices or browsers which a new run needs can come."""
+"""Check, before a run starts, that enough devices or browsers can take part in its rounds.
+
+A device has to *enrol*, which registers its key with the deployment, before it can train. An idle device *sleeps*: it
+asks for work only at long intervals, so a run may have to wait longer for it.
+"""
 
 import time
 from collections.abc import Mapping
@@ -25,6 +29,7 @@ def check_reachable(session: Session, run_input: Mapping[str, Any], *, require_e
     """
     federation = session.federation
     wanted = parse_input(dict(run_input))
+    # The store of `tickets` also records which clients have asked for work, and how long they pause.
     for sentence in describe_sleep(federation.tickets, wanted, time.time()):
         session.reporter.note(sentence)
     # A run that has a record is only resumed, and is not checked again.
@@ -37,11 +42,15 @@ def check_reachable(session: Session, run_input: Mapping[str, Any], *, require_e
             "devices and browsers get their work from the API, which is not deployed",
             remedy="deploy the stack EdgetrainEdge",
         )
+    # The data's index decides which training program the run gets. A task that only devices train may have no imported
+    # data, and gets an empty index. `read_program` returns the program's pointer and its `TaskSpec`.
     index = find_index(federation.data, wanted.task) or DataIndex.without_data(wanted.task)
     lack = lack_of_devices(federation.enrolled, federation.tickets, wanted, read_program(federation.models, index)[1])
     if lack is None:
         return
     if require_enrolled:
+        # `edgetrain federate --detach` turns `require_enrolled` off. An evaluation always sets it, so it gets no such
+        # advice.
         later = "" if wanted.is_evaluation else ", or start the run with --detach and enrol them while it waits"
         raise InvalidRunInput(f"{lack}: {ENROL}{later}")
     # `lack` begins with "a round needs", and gets a capital here. Without any sign of a device, the state machine waits

@@ -26,10 +26,15 @@ def check_run_options(run_options: Mapping[str, Any], reporter: Reporter) -> Run
     Returns:
         The options as a run's input, with placeholders for the task and its metric.
     """
+    # "checked" stands in for the task's name, and "loss" for the metric of a `target` that names none.
     checked = compose("checked", run_options, metric="loss").parsed
-    check_named_clients(checked)  # a simulated task has no devices
+    # `compose` assumes that the task may supply devices. A simulated task has none, so the clients are checked again.
+    check_named_clients(checked)
+    # A draft is a run as far as it is known. Conflicts that depend on the task are not found yet.
     draft = Draft(checked, "simulation")
     check_combinations(draft)
+    # With local layers or Ditto, each client keeps a personal model, but only that of the last round. So options that
+    # would publish an earlier round are refused.
     if checked.local_layers or checked.strategy.name == "ditto":
         refuse_choice_for_own_models(checked)
     for note in notes_on_unused(draft):
@@ -39,6 +44,8 @@ def check_run_options(run_options: Mapping[str, Any], reporter: Reporter) -> Run
 
 def choose_kept_folder(save: str | Path | None, folder: str | Path | None) -> Path | None:
     """Return the folder that one of these arguments of `simulate` names, or None if the simulation keeps no file.
+
+    `save` gets the model and its report. `folder` also gets the data, and each round's records and updates.
 
     Raises:
         UsageError: both are given, or the name is not that of a folder.
@@ -54,7 +61,11 @@ def choose_kept_folder(save: str | Path | None, folder: str | Path | None) -> Pa
 
 
 def check_effort(*, processes: int | None, cores: int | None, baselines: bool | None) -> None:
-    """Raise `UsageError` for a wrong value among the arguments of `simulate` that decide how much it computes."""
+    """Raise `UsageError` for a wrong value among the arguments of `simulate` that decide how much it computes.
+
+    `baselines` says whether the run is compared with other ways to train, such as on pooled data. None is each
+    argument's default.
+    """
     if processes is not None and (not isinstance(processes, int) or processes < 1):
         raise UsageError(f"processes is {processes!r}: expected a whole number from 1, such as processes=2")
     if not isinstance(baselines, bool | None):

@@ -2,6 +2,9 @@
 
 Cognito assigns scopes to app clients, not to people: everyone who signs in to the web app gets all scopes that the page
 requests. The groups in the token determine what a person may do.
+
+A *machine user* is a script, which has no groups: its token's scopes determine what it may do. `request.claims` come
+from the verified token of a person or a machine user. `request.caller` comes from the authoriser of devices and sites.
 """
 
 from collections.abc import Collection
@@ -21,6 +24,7 @@ def belongs(request: Request, groups: Collection[str], scope: str) -> bool:
     # API Gateway passes a list as text, `[first second]`; neither scopes nor groups have spaces in their names.
     caller_groups = request.claims.get("cognito:groups", "").removeprefix("[").removesuffix("]").split()
     scopes = request.claims.get("scope", "").split()
+    # `written` gives a scope the prefix that it has in a token, as in `edgetrain/admin`.
     return any(group in caller_groups for group in groups) or not {written("admin"), written(scope)}.isdisjoint(scopes)
 
 
@@ -101,7 +105,7 @@ def site_of(request: Request) -> str:
 
 
 def changing(devices: DeviceStore, request: Request) -> str:
-    """Use up the token of a device's request that changes something, and return the device's name.
+    """Use up the token of a device's request that changes something, and return the device's id.
 
     Each token is accepted for one change only, so a replay of the request has no effect.
 

@@ -1,4 +1,8 @@
-"""What the gate is told about a version: its scores on today's examples, and its track record."""
+"""What the gate is told about a version: its scores on today's examples, and its track record.
+
+The *gate* (`gate.py`) decides whether a new version may replace the live one. *Today's examples* are those on which
+both have just been measured. A version's *interface* is its inputs and its classes.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -15,6 +19,7 @@ class Scores:
 
     #: The metric that decides. None if the two results have no score in common.
     metric: str | None
+    #: The new version's metrics, by name.
     metrics: Mapping[str, float]
     #: None if the new version would replace none.
     live_version: int | None = None
@@ -48,17 +53,25 @@ class Unmeasured:
 
 @dataclass(frozen=True)
 class TrackRecord:
-    """What a new version has reached and learned from, and what earlier versions have led us to expect of it."""
+    """What a new version has reached and learned from, and what is expected of it after earlier versions.
 
+    Comparing each version only with the live one would let a series of small losses add up.
+    """
+
+    #: The results with which the new version was published, and the size of its training data.
     own: Yardstick
+    #: The same for the live version, and for all versions since a person last chose the live one.
     terms: ReleaseTerms
+    #: How good the new version is by itself, such as whether it beats a constant answer.
     verdict: Verdict | None = None
-    #: What the new and the live version find of each class among today's examples.
+    #: For each class, its number of examples today, and how many of them the new and the live version have recognised.
     finds: Mapping[str, FoundExamples] = field(default_factory=dict)
     live_finds: Mapping[str, FoundExamples] = field(default_factory=dict)
-    #: Given only if all readers of the decision may see results by client, because the decision may name one.
+    #: The live version's results by client. They are given only if all readers of the decision may see them, because
+    #: the decision may name a client.
     by_client: ClientResults | None = None
-    #: The task's classes, if a person has allowed changes of interface. A class that they have removed is not missed.
+    #: The new version's classes, if a person has allowed changes of interface. Its lack of any other class is then not
+    #: held against it.
     accepted_classes: Collection[str] | None = None
     #: A forecast's error follows the season and the clients' levels, so its verdict takes the place of earlier results.
     is_forecast: bool = False

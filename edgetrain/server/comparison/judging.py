@@ -1,4 +1,10 @@
-"""Ask the gate about two versions that runs without rounds have measured, and store their results for later use."""
+"""Ask the gate about two versions that runs without rounds have measured, and store their results for later use.
+
+The *gate* (`gate.py`) decides whether a new version may replace the live one. A *run without rounds* trains nothing,
+and only evaluates a version; `measuring.py` has one for each version of the pair. A *track record* lets the gate also
+compare the new version with what earlier versions have reached, so that small losses cannot add up. A version's
+*interface* is its inputs and its classes. *Caveats* are sentences that are shown with a decision, and decide nothing.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -43,7 +49,7 @@ def judge_pair(
     track_record: TrackRecord | None,
     is_change_accepted: bool | None,
 ) -> Decision:
-    """Return the gate's decision on the new version of a pair. Results that say enough are stored.
+    """Return the gate's decision on the new version of a pair. Conclusive results are stored.
 
     Args:
         stores: Where the versions and their runs are.
@@ -91,6 +97,8 @@ def read_track_record(
     """
     new = pair.new
     measured = None if isinstance(results, str) else results.new
+    # The yardstick has the results with which the version was published, and the size of its training data. `measured`
+    # supplies results that it lacks.
     record = TrackRecord(
         read_yardstick(stores, new, measured), terms, verdict=verdict_on(new), is_forecast=is_forecaster(stores, new)
     )
@@ -102,8 +110,10 @@ def read_track_record(
     if may_name_clients and pair.live_version is not None:
         # The live version has not learned today's labels, so its results show whose labels have changed.
         live = read_manifest(stores.models, new.task, pair.live_version)
+        # An evaluation in the cloud keeps its results by client in a separate record, which is found by the run's id.
         cloud_run_id = results.live_run_id if pair.place == "cloud" else None
         record = replace(record, by_client=read_client_results(stores, pair.run, live, results.live, cloud_run_id))
+    # The finds say, for each class, how many of its test examples a version has recognised.
     return replace(record, finds=count_reported_finds(results.new), live_finds=count_reported_finds(results.live))
 
 
@@ -111,7 +121,9 @@ def _list_measuring_caveats(stores: EvidenceStores, pair: VersionPair, results: 
     """Return where both versions were measured, and why that may be unfair to the live one."""
     if pair.live_version is None:
         return []
+    # `WORDS` has a phrase for each place of measuring: the cloud, the sites or the devices.
     caveats = [f"Both were measured {WORDS[pair.place or 'cloud']}, with {results.new.examples:,} examples"]
+    # `measured_as` is set if the live version does not fit the task's current program, as after a change of classes.
     if (measured_as := read_run_record(stores.runs, results.live_run_id).measured_as) is not None:
         caveats += measured_as.caveats
     caveats += [caveat for caveat in results.live.caveats if caveat not in caveats]
@@ -126,6 +138,7 @@ def _read_scores(stores: EvidenceStores, pair: VersionPair, results: Results, ca
     if pair.live_version is None:
         return scores
     live = read_manifest(stores.models, pair.new.task, pair.live_version)
+    # `change` is the difference between the interfaces. `omissions` count the data that the measurement has left out.
     change = find_change(stores.models.get, pair.new, live)
     remarks = (
         *list_omission_caveats(new.omissions, pair.place or "cloud"),
@@ -136,7 +149,8 @@ def _read_scores(stores: EvidenceStores, pair: VersionPair, results: Results, ca
         scores,
         live_version=live.version,
         examples=new.examples,
-        # The two noises are independent, so their variances add up.
+        # `deviation` is the standard deviation of the noise that sites may add to metrics for privacy. The two noises
+        # are independent, so their variances add up.
         deviation=hypot(new.deviation or 0, results.live.deviation or 0),
         caveats=(*caveats, *remarks),
         change=change,

@@ -15,11 +15,15 @@ MEANING: Final = (
 
 
 def build_section(shares: Mapping[str, float] | None) -> Markup | None:
-    """Build the section from each column's share of the gain; None for a model without splits."""
+    """Build the section from each column's share of the gain; None for a model without splits.
+
+    The *gain* is how much the splits have lowered the training loss. The shares of all columns add up to 1.
+    """
     if not shares or not (largest := max(shares.values())):
         return None
 
     def draw_bar(share: float) -> Markup:
+        # The largest share fills the whole width. The class `share-0` gives the bar its colour (`style.py`).
         bar = element("rect", width=round(100 * share / largest, 1), height=10, class_="share-0")
         return element("svg", bar, viewBox="0 0 100 10", aria_hidden="true", class_="shares")
 
@@ -30,5 +34,6 @@ def build_section(shares: Mapping[str, float] | None) -> Markup | None:
     # `shares` may have only the most important columns.
     if (rest := round(1 - sum(shares.values()), 3)) > 0:
         rows.append([element("em", "all others"), format_percent(rest, space=NO_BREAK), ""])
+    # `numbers` aligns the column of the shares to the right.
     listing = table("Columns by the gain of their splits", ["column", "share", "relative size"], rows, numbers=(1,))
     return section("importance", TITLE, element("p", MEANING, class_="lead"), listing)

@@ -6,7 +6,9 @@ from typing import Final
 
 from edgetrain.common.text.printable import printable
 
+#: The elements that have neither content nor a closing tag.
 VOID: Final = frozenset({"meta", "br", "hr", "col"})
+# A child is `Markup`, None, a list or tuple of children, or any other value, which is written as escaped text.
 Child = object
 Attribute = str | float | bool | None
 
@@ -35,7 +37,10 @@ def element(tag: str, *children: Child, **attributes: Attribute) -> Markup:
 
 
 def joined(children: Iterable[Child], between: str = "") -> Markup:
-    """Join children into one piece of markup."""
+    """Join children into one piece of markup.
+
+    `between` is not escaped, and is put only between the outermost children.
+    """
     parts = []
     for child in children:
         if isinstance(child, list | tuple):

@@ -2,7 +2,11 @@
 
 EvaluateModel calls `evaluate_version` for such a run. The version is measured on the imported test set, or sites or
 devices have measured it on their data. The result is stored with the run and added to the version's chart. If it is
-clearly worse than at publication, the task is marked as needing attention.
+clearly worse than at publication, and the version is in use, the task is flagged for the operator's *attention*.
+
+The *chart* is the series of a version's evaluations in the state table. An *assessment* has the details behind the
+metrics, such as counts by class; a detector has *findings* in its place. An *erasure* removes a client's data on
+request, with all results that show single examples. A *private* version was trained with differential privacy.
 """
 
 import tempfile
@@ -51,7 +55,7 @@ def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord
     key = keys.reported_round(run.run_id, EVALUATION_ROUND)
     if stores.runs.find(key) is None:
         write_record(stores.runs, key, _measure_version(stores, programs, run, request))
-    # A result with other thresholds says nothing about the version in use.
+    # `stores.devices` has the charts. A result with other decision thresholds says nothing about the version in use.
     if stores.devices is not None and run.input.thresholds is None:
         _signal_result(stores, stores.devices, run, read_record(stores.runs, key, ReportedRound))
 
@@ -76,6 +80,7 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
         expected = (manifest.metrics | published.metrics).get(metric, next(earlier, None))
         if is_forecast(spec):  # its error follows the season and the clients' levels
             expected = None
+        # The last argument is the standard deviation of the noise that sites have added to the published metrics.
         is_alarming, summary = judge_worsening(
             evaluation, metric, expected, manifest.lineage.get(METRICS_DEVIATION) or 0
         )
@@ -101,6 +106,7 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
     latest = {one.tested_by: one for one in points}
     if alarming := [one for one in latest.values() if one.is_alarming]:
         alarming.sort(key=lambda one: one.at, reverse=True)
+        # One flag covers all places: it is the newest alarming point, with the summaries of all.
         together = alarming[0].model_copy(update={"summary": " ".join(one.summary for one in alarming)})
         raise_attention(devices, stores.models, run.task, together, [one.tested_by for one in alarming])
     else:
@@ -123,6 +129,7 @@ def _measure_version(
     min_clients = run.input.min_clients or 1
     if not reported.metrics or count < min_clients:
         causes = [f"{count} have shared metrics, and min_clients is {min_clients}"] if reported.metrics else []
+        # A private run does not name the devices that were absent.
         if reported.missing_devices and run.input.privacy is None:
             causes.append(describe_missing(reported.missing_devices))
         raise QuorumNotReached(
@@ -147,11 +154,13 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
         caveats=list_caveats(stores, run),
     )
     index = read_run_index(stores, run)
+    # `clients` numbers the client of each test row if whole clients were held out, for the confidence intervals.
+    # `owners` names each row's client, for the results by client. `objects` are the labels of any kind of task.
     clients = index.test_row_clients
     owners = index.test_row_owners
     objects = y[spec.y[0].name]
-    # The task has changed since the version was trained, so the version's own model file is measured. Otherwise its
-    # weights, which StartRun has stored as the model of round 0, run in the run's program.
+    # With "export", the task has changed since the version was trained, so the version's own model file is measured.
+    # Otherwise its weights, which StartRun has stored as the model of round 0, run in the run's program.
     if run.measured_as is not None and run.measured_as.model == "export":
         measured = _measure_export(stores, run, spec, x, objects)
         result = result.model_copy(update={"caveats": (*measured.caveats, *result.caveats)})
@@ -175,6 +184,8 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
     if assessment is not None:
         return result.model_copy(update={"metrics": metrics, "assessment": assessment})
     # Only a detector has no assessment. Its metrics and findings are computed from its detections.
+    # `constant_metrics` are those of a constant box, as a baseline. `min_score` is the version's threshold for a
+    # detection.
     metrics = average_precision(detections, objects, spec.labels) | constant_metrics(objects, spec.labels)
     min_score = read_version_threshold(stores.models, run)
     findings = findings_in(detections, objects, spec.labels, min_score, clients, owners)
@@ -182,6 +193,7 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
 
 
 def _read_manifest(stores: RoundStores, run: RunRecord) -> Manifest:
+    # A run without rounds always has a base version, so `or 0` only satisfies the type checker.
     key = keys.model_file(run.task, run.input.base_version or 0, keys.MANIFEST_FILE)
     return read_record(stores.models, key, Manifest)
 
@@ -191,16 +203,18 @@ def _measure_export(stores: RoundStores, run: RunRecord, spec: TaskSpec, x: Arra
 
     Raises `InvalidRunInput` if the stored examples cannot give it its input exactly.
     """
-    # Here, so that rounds do not import the readers of tables.
+    # This is imported here, so that rounds do not import the readers of tables.
     from edgetrain.server.comparison.on_test_set import NotComparable, measure_version
 
     manifest = _read_manifest(stores, run)
     with tempfile.TemporaryDirectory() as folder:
+        # Only the training program can compute a task's own metrics, and tell which labels are padding (`masked`).
         if spec.own_metrics or spec.masked:
             program = stores.models.get(keys.program_file(run.task, run.program_id, keys.PROGRAM_FILE))
             Path(folder, keys.PROGRAM_FILE).write_bytes(program)
         index = read_run_index(stores, run)
         try:
+            # Only the check before a promotion lets a detector scale the stored images down (ADR 65).
             return measure_version(
                 stores.models, manifest, Path(folder), spec, x, y, index, may_scale=False, chosen=run.input.thresholds
             )

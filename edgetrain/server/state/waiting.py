@@ -1,4 +1,8 @@
-"""Send callbacks to state machine tasks that wait for them (`.waitForTaskToken`)."""
+"""Send callbacks to state machine tasks that wait for them (`.waitForTaskToken`).
+
+A *task* here is a state of Step Functions, not a model's task. It waits for a round's clients until it is sent its
+`token`, or until it times out. A heartbeat restarts only the timeout for heartbeats.
+"""
 
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
@@ -41,7 +45,10 @@ class StepFunctionsTasks:
 
     @staticmethod
     def _tell(call: Any, **arguments: str) -> bool:
+        """Make a call of Step Functions, and return False if the task no longer waits."""
         try:
+            # `translated` raises `TransientError` for throttling and network errors. The text names the subject in
+            # messages.
             with translated("the round's task"):
                 call(**arguments)
         except ClientError as error:

@@ -2,6 +2,10 @@
 
 A FlatBuffer's tables refer to others by their distance, and only to later ones. So the file stays as it is, and gets a
 new beginning whose subgraph `train` lists the tensors and operators of `gradients`, and a subtraction for each weight.
+
+`gradients` returns the loss, and each weight's gradient already multiplied by the learning rate. `train` takes the same
+arguments, and returns the loss and the weights minus those gradients (`edgetrain.models.runtime.signatures`). In the
+generated `schema`, a class such as `TensorT` is a changeable copy of a table, and its `Pack` writes it.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -21,7 +25,7 @@ OFFSET_BYTES: Final = 4
 def with_train(file: bytes) -> bytes:
     """Return the file with the signature `train`.
 
-    It is meant for files without loops, whose bodies both subgraphs would share.
+    The file must have no loops, such as those of recurrent layers, because both subgraphs would share a loop's body.
     """
     old = schema.Model.GetRootAs(file, 0)
     front = _Front(file)
@@ -35,6 +39,7 @@ def with_train(file: bytes) -> bytes:
     by_name = {signature.SignatureKey().decode(): front.refer_to(signature) for signature in defined}
     by_name[signatures.TRAIN] = train.Pack(front.builder)
     code = schema.OperatorCodeT()
+    # The schema has an older 8-bit field for the code as well, and readers may use either.
     code.builtinCode = code.deprecatedBuiltinCode = schema.BuiltinOperator.SUB
     fields = {
         schema.ModelAddVersion: old.Version(),
@@ -51,7 +56,10 @@ def with_train(file: bytes) -> bytes:
 
 
 def _subtracting(front: "_Front", old: Any, signature: Any) -> int:
-    """Write the subgraph of `gradients` with the subtractions, and change the results of its `signature` to theirs."""
+    """Write a copy of the subgraph of `gradients` with a subtraction for each weight, and return its distance.
+
+    `old` is the file's model. `signature` is changed in place, so that it returns the new weights instead of gradients.
+    """
     graph = old.Subgraphs(signature.subgraphIndex)
     arguments = {entry.name.decode(): entry.tensorIndex for entry in signature.inputs}
     results = {entry.name.decode(): entry for entry in signature.outputs}
@@ -89,6 +97,7 @@ class _Front:
 
     def __init__(self, file: bytes) -> None:
         self.builder = flatbuffers.Builder(len(file))
+        # This pads the end, so that the old file will begin at an aligned position.
         self.builder.Prep(ALIGNMENT, len(file))
         # A builder writes from the end towards the front, so the old file is written first, as a vector of bytes. The
         # file itself begins behind that vector's length, which takes four bytes.
@@ -96,6 +105,7 @@ class _Front:
 
     def refer_to(self, table: Any) -> int:
         """Return the distance of one of the file's tables."""
+        # `_tab.Pos` is the table's position from the beginning of the old file.
         return int(self._begin - table._tab.Pos)
 
     def extend_vector(self, table_at: Callable[[int], Any], count: int, more: Sequence[int] = ()) -> int:

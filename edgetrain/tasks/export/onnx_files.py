@@ -1,4 +1,7 @@
-"""Export a published version for ONNX runtimes. Importing this module imports TensorFlow."""
+"""Export a published version for ONNX runtimes. Importing this module imports TensorFlow.
+
+The package `onnx` is optional, so it is imported inside the functions that need it.
+"""
 
 from pathlib import Path
 from typing import Any, Final
@@ -27,12 +30,16 @@ INPUT: Final = "input"
 def write_onnx_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
     """Write a version's Keras model to `path`, an `.onnx` file, for any batch size. `frozen` is its `model.tflite`.
 
+    The file's answers are compared with those of `frozen`, or with the Keras model's if that is None.
+
     Raises:
         ExtraMissing: the packages for the conversion are not installed.
         ProgramInvalid: the file would not run, or give other results.
     """
     require_onnx_packages(CONVERTERS)
     onnxruntime = load_onnx_runtime()
+    # `fresh` is a temporary path, which replaces `path` only if the comparison passes. `quiet` hides the converter's
+    # output.
     with quiet(), stage_file(path) as fresh:
         export_graph(model, spec.x, fresh)
 
@@ -60,6 +67,8 @@ def export_graph(model: Any, x: TensorSpec, path: Path) -> None:
     model(np.zeros((1, *x.shape), x.dtype))  # Keras exports only models that were called before
     model.export(path, format="onnx", verbose=False, input_signature=[example])
     _replace_erfc(path)
+    # This applies only to pretrained backbones that release 0.5 lacked. Other models' files keep their constants in
+    # float32.
     if has_backbone_after_0_5(model):
         _halve_constants(path)
 
@@ -75,6 +84,8 @@ def _halve_constants(path: Path) -> None:
     for constant in model.graph.initializer:
         if fits_half(values := onnx.numpy_helper.to_array(constant)):
             name = constant.name
+            # The constant gets a new name, and a cast to float32 takes over its old one, so that its users need no
+            # change.
             constant.CopyFrom(onnx.numpy_helper.from_array(values.astype(np.float16), f"{name}/half"))
             cast = onnx.helper.make_node("Cast", [constant.name], [name], to=onnx.TensorProto.FLOAT)
             model.graph.node.insert(0, cast)

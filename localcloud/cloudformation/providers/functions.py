@@ -1,4 +1,11 @@
-"""CloudFormation's resource types for Lambda functions and layer versions, as rows of `ResourceType`."""
+"""CloudFormation's resource types for Lambda functions and layer versions, as rows of `ResourceType`.
+
+A `ResourceType` says which operations of boto3 create and change a resource. Each `Call` names an operation and the
+template's properties that it takes; `write` converts them into its parameters. In an update, `defaults` reset the
+properties that a template no longer sets, and `undo` is called if it sets none of them. Changing a property that no
+entry of `changes` has replaces the resource. `ref` and `attributes` are the values of `Ref` and `Fn::GetAtt`, with
+members of the response in braces.
+"""
 
 import io
 import zipfile
@@ -60,9 +67,11 @@ FUNCTION: Final = ResourceType(
             },
         ),
         Call("put_function_concurrency", ("ReservedConcurrentExecutions",), undo="delete_function_concurrency"),
+        # Lambda's operations for tags take the function's ARN as `Resource`.
         Tags(parameter="Resource"),
     ),
 )
+# A layer version never changes, so any change publishes a new one.
 LAYER_VERSION: Final = ResourceType(
     "AWS::Lambda::LayerVersion",
     Call(
@@ -79,6 +88,7 @@ class LayerVersionProvider(TypeProvider):
     """Layer versions. The ARN has the name and the number that identify a version."""
 
     def names(self, resource: Resource) -> dict[str, Any]:
+        """Return the parameters that identify the version in calls such as its deletion."""
         # The ARN is `arn:aws:lambda:REGION:ACCOUNT:layer:NAME:VERSION`.
         name, version = resource.physical_id.split(":")[6:8]
         return {"LayerName": name, "VersionNumber": version}

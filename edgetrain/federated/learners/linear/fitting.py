@@ -4,6 +4,10 @@ The server has only sums, so it cannot hold out examples. It chooses the penalty
 estimates the leave-one-out error from the *leverage*, the share that an example's own label has in its score. For
 classes, a discriminant analysis of the scores that left-out examples would get then gives probabilities. `learner.py`
 calls `fit_ridge`, and then `calibrate`.
+
+A *kernel* is a layer's matrix of weights. `multiply(a, b)` is `a.T @ b`: it transposes its first argument. It and
+`compute_log` replace NumPy's functions, because they give the same bits on every processor, which `edgetrain verify`
+needs.
 """
 
 from dataclasses import dataclass
@@ -18,12 +22,12 @@ from edgetrain.federated.learners.trees.arithmetic import compute_log
 
 #: The penalties that are tried, for features with a variance of 1: from 2^-24 to 2^17.5, in steps of a factor √2.
 PENALTIES: Final = np.sqrt(np.ldexp(1.0, np.arange(-48, 36)))
-#: With fewer examples than features, the least penalty as a share of the mean eigenvalue.
-#: Copies of examples would choose none.
+#: The least penalty, as a share of the mean eigenvalue that is not 0, if there are fewer examples than features. Copies
+#: of examples would otherwise make cross-validation choose almost no penalty.
 MIN_PENALTY: Final = 0.02
 #: Up to this many features, a second scaling is tried, which doubles the time.
 MAX_SCALED_TWICE: Final = 1024
-#: With this many examples in each class, a discriminant analysis counts as much as a single temperature.
+#: With this many examples in each class, `_discriminate` gives equal weight to its two estimates.
 EXAMPLES_TO_DISCRIMINATE: Final = 30
 #: The least variance of scores within classes, as a share of that between them.
 #: It keeps the logits of separable classes finite.
@@ -36,13 +40,16 @@ class Ridge:
 
     # [features, targets].
     kernel: Float64
-    #: [targets, scores] and [scores, scores]; the latter holds only for columns with the same penalty.
+    #: The covariances of targets and scores, [targets, scores], and of the scores, [scores, scores]. The latter holds
+    #: only for columns with the same penalty.
     cross: Float64
     covariance: Float64
     #: For each target, the mean share that an example's own label has in its score.
     leverage: Float64
-    #: The estimated error on new examples, relative to the targets' variance.
+    #: The estimated error on new examples, summed over the targets. If each has its own penalty, its error is relative
+    #: to its variance. It serves to compare fits of the same data.
     error: float
+    #: The effective number of independent examples.
     examples: float
 
     def select_label(self, label: int) -> "Ridge":
@@ -69,15 +76,19 @@ def fit_ridge(
     make_system = RidgeSystem if is_exact else SpectralSystem
     feature_variances = covariance.diagonal()
     fits = []
-    # The second scaling does not inflate features that hardly ever vary, such as the pixels of a margin.
+    # Features are divided by the root of their variance plus a floor. The first floor, 0, standardises them. The second
+    # does not inflate features that hardly ever vary, such as the pixels of a margin.
     floors = [0.0, float(feature_variances.mean())] if 1 < len(feature_variances) <= MAX_SCALED_TWICE else [0.0]
+    # With more features than examples, `ratio` is the mean eigenvalue of standardised features among those that are not
+    # 0. With fewer, the least penalty falls with its square.
     ratio = len(feature_variances) / examples
     penalties = PENALTIES[np.searchsorted(PENALTIES, MIN_PENALTY * ratio * min(ratio, 1)) :]
     for floor in floors:
         scale = np.sqrt(feature_variances + floor)[:, None]
         system = make_system(covariance / scale / scale.T, cross / scale)
-        # `freedom` is [penalties, 1], and `explained` and `errors` are [penalties, targets]. The formula for `errors`
-        # is generalised cross-validation. The limit of 0.999 keeps its divisor above 0.
+        # `freedom` is the fit's degrees of freedom, [penalties, 1]. `explained` is how much it lowers each target's
+        # squared error, [penalties, targets]. `errors` has the same shape, and its formula is generalised
+        # cross-validation. The limit of 0.999 keeps its divisor above 0.
         freedom, explained = system.measure_fits(penalties)
         leverages = np.clip(freedom / max(examples - 1, 1), 0, 0.999)
         errors = np.maximum(variances - explained, 0) / np.square(1 - leverages)
@@ -99,10 +110,14 @@ def calibrate(ridge: Ridge, shares: Float64, priors: Float64, *, is_series: bool
     So the sums also give the means and the covariance of such scores in each class.
     A class without examples is less likely than one example among all.
 
-    In a series, an example that is left out still has similar neighbours.
-    Other recordings add about half the leverage to the error.
+    With `is_series`, the examples are windows of recordings, so one that is left out still has similar neighbours. The
+    error on other recordings is larger by about half the leverage, and the confidence is lowered accordingly.
+
+    `shares` and `priors` are [classes]. `priors` are the class frequencies that the probabilities assume, up to a
+    common factor. The kernel is [features, classes], and the bias [classes].
     """
     present = np.flatnonzero(shares > 0)
+    # These zeros stay if only one class has examples.
     kernel = np.zeros((len(ridge.kernel), 1))
     bias = np.zeros(1)
     if len(present) > 1:
@@ -139,6 +154,8 @@ def _discriminate(
 
     `drift` is a further error of new scores, as a share of the labels' variance.
     It lowers the confidence, and changes no prediction.
+
+    `within` is the scores' covariance within classes. The matrix is [scores, classes], and the offsets are [classes].
     """
     # Two estimates are blended. The simple one treats the scores as `slope` times the centred labels plus equal noise
     # of the variance `spread`, and so multiplies all scores by one `sharpness`.

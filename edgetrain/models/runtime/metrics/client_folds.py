@@ -2,6 +2,9 @@
 
 Such a layer is computed from sums over the examples. So the layer without a fold of clients needs no further training:
 it follows from the total of all sums minus those of the fold. That fold's clients then test it.
+
+The *features* are the output of the model's frozen layers. The *learner* computes the layer from the sums. A *naive
+answer* needs no model: for a forecast it is an earlier reading, and for a table a copy of one input.
 """
 
 import hashlib
@@ -31,11 +34,13 @@ STEP: Final = Step(round=1, seed=0)
 class FoldClient(NamedTuple):
     """A client's features and labels: those that it trains on, and those on which it is tested when it is left out."""
 
+    # `y` has the training labels by the name of their tensor. The test examples may include training examples, because
+    # a client that is left out trains nothing.
     x: Array
     y: Mapping[str, Array]
     test_x: Array
     test_labels: Array
-    #: A regression's naive answers for `test_x`.
+    #: A regression's naive answers for `test_x`, by name.
     naive: Mapping[str, Array] = {}
 
 
@@ -62,6 +67,7 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     learner.is_exact = False
     labels: list[Array] = []
     answers: list[Array] = []
+    # For each tested example, the position of its client, so that the intervals are computed over clients.
     owners: list[int] = []
     naive: list[dict[str, Array]] = []
     hashes = [_hash_features(one.x) for one in clients]
@@ -83,6 +89,8 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
             owners += [number] * len(rows)
     if len({*owners}) <= 1:
         return None
+    # The empty mapping means that no metrics were measured beforehand. `spec.score` is the metric by which the task's
+    # models are compared.
     assessment = assess_answers(spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners)
     metric = spec.score
     naive_errors = score_naive_answers(spec, metric, join_naive_answers(naive), np.concatenate(labels))
@@ -96,6 +104,7 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
         assessment = add_caveats(
             assessment, [f"This leaves out {counted(copies, 'example')} that another client has, too."]
         )
+    # An assessment has more fields than `AnswerResults`, and only the common ones are kept.
     return AnswerResults(**assessment.model_dump(include={*AnswerResults.model_fields}))
 
 

@@ -3,6 +3,11 @@
 The spec's *plan* lists the model's operators. `layout.py` checks it and computes all shapes, and `structures.py` turns
 it into C's structs. NumPy then allocates one block of memory, in which C lays out the network. The weights, gradients,
 inputs and answers are NumPy views into that block, so Python fills them in place and calls C once for each batch.
+
+*Step* has two meanings: an entry of the plan, which is one operator (`LaidStep`), and a training step on one batch. The
+*program batch* is the fixed number of examples that one pass takes; a larger batch is divided into *parts*. A `Rule`
+says how gradients change the weights: the optimiser, weight decay, clipping, and a strategy's terms. A `place` is the
+position of a weight in the spec, and `draws` supplies the random numbers of layers such as Dropout.
 """
 
 import ctypes
@@ -27,10 +32,11 @@ from edgetrain.models.runtime.native.structures import ACCUMULATE, DESCEND, MEAS
 from edgetrain.models.runtime.private_steps import CLIPPED_UNITS, NoisyGradients
 from edgetrain.models.runtime.steps import Batch, Part, Rule
 
-#: Inference takes more examples at once than a step, up to this many, if all their results fit into this many numbers.
+#: Inference may take more examples at once than a training step: up to `MAX_INFERRED`, as long as their inputs and
+#: intermediate results together have at most `CACHED_NUMBERS` numbers.
 MAX_INFERRED: Final = 96
 CACHED_NUMBERS: Final = 1 << 17
-#: Threads share the copying of an array with this many numbers.
+#: Threads share the copying of an array with at least this many numbers.
 COPIED_IN_THREADS: Final = 1 << 16
 #: Between trainings, the engine points to no array of a rule.
 NO_RULE: Final = Rule()
@@ -65,6 +71,8 @@ class NativeEngine:
         self._library = library
         self._batch = spec.program_batch
         self._label = spec.y[0].name
+        # `_room` is the number of examples for which memory is allocated. `_about` is the struct that describes the
+        # network to C, and `_at` is the network's address, which calls into C take first.
         self._room = room = _room(steps, spec)
         self._about = description = structures.described(steps, spec, room, threads)
         size = library.network_bytes(ctypes.byref(description))
@@ -77,6 +85,8 @@ class NativeEngine:
         addresses = (ctypes.c_void_p * (4 + len(steps)))()
         library.network_make(self._at, ctypes.byref(description), addresses)
         labels, factors, noise, x, *results = (address or 0 for address in addresses)
+        # `spec.seen` is an example as training gets it: the input, or the output of the frozen layers. `spec.noise` is
+        # the count of the random numbers that one pass needs, and has nothing to do with privacy.
         self._x = self._view(x, room, *spec.seen.shape)
         self._y = self._view(labels, self._batch, spec.y[0].size)
         self._factors = self._view(factors, self._batch, description.factor_size)
@@ -90,13 +100,15 @@ class NativeEngine:
         pairs = list(zip(self._weights_in_c, spec.weights, strict=True))
         self._weights = [self._view(weight_in_c.values, *tensor.shape) for weight_in_c, tensor in pairs]
         self._gradients = [self._view(weight_in_c.gradient, *tensor.shape) for weight_in_c, tensor in pairs]
-        # The plan's last step has a factor for all gradients.
+        # The plan's last step has a factor by which all gradients are multiplied.
         self._gradient_scale = spec.plan[-1].gradient_scale
+        # Statistics are the moving means and variances of batch normalisation. Ids are the inputs of an embedding.
         self._has_statistics = bool(spec.statistics)
         self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
         self._rule = NO_RULE
         self._rule_in_c = description.rule.contents
-        #: The arrays of the latest rules, with their addresses. Clients that train in turn share an optimiser's.
+        #: The addresses of the latest rules' arrays, by weight and name. Clients that train one after the other share
+        #: an optimiser's arrays, which so are checked only once.
         self._located: dict[tuple[int, str], tuple[weakref.ref[Float32], int]] = {}
         # The memory of each thread's copy of the network, for DP-SGD. The list keeps it alive.
         self._copies = list[Array]()
@@ -147,11 +159,15 @@ class NativeEngine:
         it computes it, and never stores it.
         """
         rule = self._rule
+        # Plain SGD needs no rule: `DESCEND` adds the gradient times the factor to the weights, hence the minus. With
+        # `UPDATE`, C applies the rule, which has the learning rate, so the factor is 1.
         if batch.size <= self._batch and rule.is_plain:
             return self._learn(self._fill(*batch.part(slice(None)), draws), DESCEND, -learning_rate)
         self._set_rate(learning_rate)
         if batch.size <= self._batch and rule.clip_norm is None:
             return self._learn(self._fill(*batch.part(slice(None)), draws), UPDATE, 1.0)
+        # The parts' gradients are weighted by their shares of the batch and added up. `network_update` then applies the
+        # rule.
         loss = 0.0
         for number, (x, y) in enumerate(batch.parts(self._batch)):
             share = len(x) / batch.size
@@ -167,7 +183,9 @@ class NativeEngine:
             raise DataInvalid("DP-SGD cannot cover a model with statistics of batches")
         self._make_copies()
         total = noisy.noise(self._about.threads)
-        # `private_add` does not get the factor of the gradients, so the norm is divided by it instead.
+        # `private_add` does not get `_gradient_scale`, so the norm is divided by it instead. It scales each gradient so
+        # that the clip norm is `CLIPPED_UNITS` whole units, and adds it to `total`. `noisy.unit` converts that sum into
+        # the step's gradient.
         clip_norm = noisy.clip_norm / self._gradient_scale
         for x, y in batch.parts(self._batch):
             self._library.private_add(self._at, self._fill(x, y, draws), clip_norm, CLIPPED_UNITS, total.ctypes.data)
@@ -231,6 +249,7 @@ class NativeEngine:
         rule_in_c.epsilon = settings.get("optimizer_epsilon", 0)
 
     def _set_rate(self, learning_rate: float) -> None:
+        """Give C the rate of the next step, and the fraction by which weight decay shrinks the weights."""
         optimizer = self._rule.optimizer
         self._rule_in_c.rate = learning_rate if optimizer is None else optimizer.next_rate(learning_rate)
         self._rule_in_c.shrink = self._rule.weight_decay * learning_rate
@@ -262,14 +281,16 @@ class NativeEngine:
     def _learn(self, count: int, mode: int, rate: float, share: float = 1.0) -> float:
         """Run the forward and backward pass on the `count` examples that were filled in, and return their loss.
 
-        `mode` says what happens to the gradients, which are multiplied by `rate`. `share` is these examples' fraction
-        of the batch.
+        The gradients are multiplied by `rate`. By `mode`, they are then stored (`STORE`), added to the stored ones
+        (`ACCUMULATE`), added to the weights (`DESCEND`), or applied by the rule (`UPDATE`). `MEASURE` computes only
+        the loss. `share` is these examples' fraction of the batch.
         """
         loss: float = self._library.network_learn(self._at, count, mode, rate * self._gradient_scale, share)
         self._check_ids()
         return loss
 
     def _check_ids(self) -> None:
+        """Raise `DataInvalid` if C has met an id for which an embedding has no row."""
         if self._has_ids and self._library.network_had_unknown_id(self._at):
             raise DataInvalid(UNKNOWN_ID)
 

@@ -3,6 +3,8 @@
 A trainer may open files next to its `__file__`, and may also write there. `OwnFolder.fill` restores the folder before
 each call. To avoid copying large files again, each complete copy gets a fixed modification time, which any write
 changes.
+
+A *trainer* is a user's own training code, which a task brings in place of a Keras model.
 """
 
 import fcntl
@@ -28,7 +30,7 @@ COPIED_AT: Final = 10**18
 class OwnFolder:
     """A new folder in `parent`, by default in the temporary directory. It is removed with this object.
 
-    It is locked until then. The next one in the same parent removes the folders of processes that were killed.
+    It is locked until then. Each new `OwnFolder` removes the unlocked ones in its parent, which killed processes left.
     """
 
     def __init__(self, parent: Path | None) -> None:
@@ -39,7 +41,10 @@ class OwnFolder:
         weakref.finalize(self, _remove, self.path, handle, os.getpid())
 
     def fill(self, names: Collection[str], content: Callable[[str], Iterable[bytes]]) -> None:
-        """Give the folder exactly these files: write those that are missing or were changed, and remove all others."""
+        """Give the folder exactly these files: write those that are missing or were changed, and remove all others.
+
+        `names` are relative paths with forward slashes. `content` returns the bytes of such a file in pieces.
+        """
         folders = {parent.as_posix() for name in names for parent in PurePosixPath(name).parents}
         kept = set(self._tidy(self.path, names, folders))
         for name in names:
@@ -50,6 +55,7 @@ class OwnFolder:
                     with path.open("wb") as file:
                         file.writelines(content(name))
                 except OSError as error:
+                    # An error of writing, such as a full disk, names no file, so the path is added.
                     raise OSError(error.errno, error.strerror, error.filename or str(path)) from error
                 os.utime(path, ns=(COPIED_AT, COPIED_AT))
 
@@ -78,6 +84,7 @@ def _new_folder(parent: Path) -> tuple[Path, int]:
         path.mkdir(mode=0o700)
         with suppress(FileNotFoundError):
             handle = os.open(path, os.O_RDONLY)
+            # This waits while `_remove_abandoned` in another process holds its exclusive lock. The folder is then gone.
             fcntl.flock(handle, fcntl.LOCK_SH)
             if path.exists():
                 return path, handle
@@ -98,6 +105,7 @@ def _remove_abandoned(parent: Path) -> None:
 
 
 def _remove(path: Path, handle: int, owner: int) -> None:
+    """Release the lock's handle, and remove the folder if this is the process `owner`, which created it."""
     if os.getpid() == owner:  # and not a fork of it, such as a data loader's worker
         shutil.rmtree(path, ignore_errors=True)
     os.close(handle)

@@ -2,6 +2,10 @@
 
 A *roll-out* orders a version onto a share of a task's devices. Each device reports which version it runs, and whether
 one has failed there. A report may also carry *counts*: histograms of what its model has seen, for detecting drift.
+
+A roll-out's *order* is the signed instruction that devices follow. It names the `version` for the selected devices, and
+the `previous` one for all others. `halts_at` is the number of failed devices that halts the roll-out. `measures`
+collects the function's CloudWatch metrics.
 """
 
 from collections.abc import Callable
@@ -30,6 +34,7 @@ def add_device_report(
         RequestRefused: the body is not a report, its token was used before, or the device has to be upgraded. In the
             last case the report is still stored.
     """
+    # The route has no query parameters, so this only refuses any that were sent.
     parameters(request)
     report = read_body(request, DeviceReport, limits.MESSAGE_BYTES + limits.MAX_COUNTS_BYTES)
     # The counts go to the monitoring, and the report is stored without them.
@@ -79,6 +84,7 @@ def _count_failure(
     # A repeated failure matters only if the threshold is reached but the halt has not been stored yet.
     if current.state == "HALTED" or (not is_new_failure and failed < current.halts_at):
         return
+    # These are the task's devices, or a sample of them. From them, `count_chosen` computes `halts_at` anew.
     candidates = devices.task_devices.sample(task, moment.timestamp()).candidates
 
     def halted(rollout: Rollout | None) -> Rollout:
@@ -93,6 +99,7 @@ def _count_failure(
         reason = f"version {failure.version} failed on {failed:,} of the selected devices: {failure.reason}"
         return latest.model_copy(update={"state": "HALTED", "changed_at": changed_at, "halt_reason": reason})
 
+    # The store passes its latest roll-out to `halted`, because another request may have changed it meanwhile.
     if devices.change_rollout(task, halted).state == "HALTED":
         measures.add("AddDeviceReportHalted")
 

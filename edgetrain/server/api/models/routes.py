@@ -1,4 +1,15 @@
-"""Routes for published versions, and for choosing those that endpoints and devices run."""
+"""Routes for published versions, and for choosing those that endpoints and devices run.
+
+These are only declarations, from which the stacks build the API and its IAM roles, and from which the OpenAPI document
+is written. The positional arguments of `ApiRoute` are: the method and path, the group in that document, the summary,
+the successful replies, the error codes, the description, and the scopes of which a token needs one. `records` names the
+fields of a call that the record of changes keeps.
+
+A `Function` is the Lambda function that serves one or more routes. `variables` are the names in its environment
+(`stacks/routes/functions.py` has the values), and `access` lists the objects and rows that its role may use. `OF_TASK`
+and `STORED` are the error codes of any route that names a task, or that reads storage. `WATCHERS` are the scopes for
+runs.
+"""
 
 from typing import Final
 
@@ -33,7 +44,8 @@ FOR_RELEASERS: Final = "For people of the group `operators`, and machine users w
 OF_DETECTOR: Final = ("not_an_operator", "version_not_found", "not_a_detector", *OF_TASK)
 
 
-# It also describes the served tasks (edgetrain/server/api/predictions/routes.py).
+# This function also serves the route that describes the served tasks (edgetrain/server/api/predictions/routes.py).
+# `FIRST_VERSIONS` and `FIRST_LABELS` describe the models that endpoints serve before any promotion.
 GET_LABELS: Final = Function(
     name="GetLabels",
     variables=(MODELS, "FIRST_VERSIONS", "FIRST_LABELS"),
@@ -44,7 +56,8 @@ GET_LABELS: Final = Function(
         )
     ),
 )
-# It changes no endpoint itself: stacks/constructs/promotion_workflow.py.
+# This function only starts and reads executions of the state machine that promotes
+# (stacks/constructs/promotion_workflow.py).
 START_PROMOTION: Final = Function(
     name="StartPromotion",
     access=Access(
@@ -56,8 +69,9 @@ START_PROMOTION: Final = Function(
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,
 )
-# The only route that signs.
-# It cannot write a version's files, so it cannot give devices anything but published versions.
+# The only function of the API that may sign with the publisher's key, whose signature devices require. It serves
+# roll-outs, rollbacks and a schedule's stages. It cannot write a version's files, so it cannot give devices anything
+# but published versions.
 ROLL_OUT_MODEL: Final = Function(
     name="RollOutModel",
     access=Access(
@@ -71,7 +85,8 @@ ROLL_OUT_MODEL: Final = Function(
     variables=(MODELS, STATE_TABLE, "PUBLISHER_KEY", "API_ROLLOUTS"),
     extras=("signatures",),
     publisher=("GetPublicKey", "Sign"),
-    # It hashes the version's files, and counts the selected ones in a sample of the task's devices.
+    # Lambda gives a function of this size a whole processor. It hashes the version's files, and counts the selected
+    # devices in a sample of the task's.
     memory_mb=limits.LAMBDA_VCPU_MB,
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,
@@ -127,6 +142,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "unless one has opened it or rolled it out.",
         scopes=RELEASERS,
         query=queries.DownloadQuery,
+        # A `GET` is usually not recorded, but this one hands out a model's files.
         records=Records(is_wanted=True),
         # Its role must be allowed to read the objects of the URLs that it signs.
         function=Function(

@@ -1,6 +1,10 @@
 """`POST /schedules/{task}`, `.../pause` and `.../resume`: do what `edgetrain schedule` does, with the same checks.
 
-Each raises `RequestRefused` if the caller is not an operator.
+A *schedule* retrains or evaluates a task at intervals, and each such run is an *attempt*. Its *terms* are its times and
+budgets. Its *stages* are the plan by which a promoted version is rolled out to devices.
+
+`read_scheduled_task` raises `RequestRefused` unless the caller is an operator, or a script with the scopes for both
+releases and runs. `fresh` makes a response with status 200 that must not be cached.
 """
 
 from collections.abc import Callable
@@ -22,7 +26,10 @@ from edgetrain.server.validation.inputs import parse_input
 def set_schedule(
     checker: RunChecker, store: ScheduleStore, clock: Callable[[], datetime], request: Request
 ) -> Response:
-    """Set or replace a schedule. It keeps its stages, which only a function that may sign can change."""
+    """Set or replace a schedule, but keep the stages of the one that it replaces.
+
+    Stages allow roll-outs, so they have a separate route, whose function may sign roll-outs anyway.
+    """
     task = read_scheduled_task(request)
     now = clock()
     wanted = read_body(request, NewSchedule, limits.STATE_PAYLOAD_BYTES)
@@ -31,10 +38,13 @@ def set_schedule(
             raise UsageError(f"input.task is {shown(str(wanted.input['task']))}: expected {task}, or none")
         check_trained(checker.stores.models, task)
         terms = schedule_setting.parse_terms(wanted.every, wanted.at, wanted.monthly_dollars, wanted.total_epsilon, now)
+        # This refuses fields such as `run_id`, which each attempt sets for itself.
         schedule_setting.refuse_own_fields(wanted.input)
         # `consent` has the field `accept_interface_change`, if it was given. It is kept out of the checks of the runs,
-        # and stored with the input.
+        # and stored with the input. The empty dictionary stands for a command's options, which a request does not have.
         requested_input, consent = schedule_setting.split_consent({**wanted.input, "task": task}, {}, has_stages=False)
+        # The input is checked with the devices that the task has now. Unless the user's own input names the clients,
+        # that cohort is not stored, so that each attempt counts the devices anew.
         run_input, notes = schedule_setting.check_attempts(
             checker,
             add_task_devices(checker.stores, requested_input, now.timestamp()),

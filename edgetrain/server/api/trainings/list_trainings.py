@@ -1,4 +1,8 @@
-"""`GET /trainings`: list the central trainings in pages, newest first. Only administrators may."""
+"""`GET /trainings`: list the central trainings in pages, newest first. Only administrators may.
+
+A central training is one execution of a state machine. Its *record* is written at its start, its *scores* when its
+model has been measured, and its *outcome* at its end. `fresh` makes a response with status 200 that must not be cached.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
@@ -21,11 +25,15 @@ from edgetrain.storage.executions import Execution
 
 
 class Trainings:
-    """The central trainings of a deployment. Their records never change, so each is read once."""
+    """The central trainings of a deployment. Their records never change, so each is read once.
+
+    `runs` is the bucket with their records. `describe` returns the execution with an ARN, or None if it is unknown.
+    """
 
     def __init__(self, runs: ObjectStore, describe: Callable[[str], Execution | None]) -> None:
         self._runs = runs
         self._record = cache(self._read)
+        # This caches the answers for a while, so that callers who poll do not exhaust the quota of Step Functions.
         self._describe = KnownExecutions(describe).describe
 
     def list_records(self) -> list[TrainingRecord]:
@@ -39,9 +47,12 @@ class Trainings:
 
         `numbers` has each training's number within its task. `has_history` adds the metrics of each epoch.
         """
+        # An aborted execution cannot write an outcome, so without one the status comes from the execution.
         status, outcome = settled_training(self._runs, self._describe, record)
         scored = find_record(self._runs, keys.training_file(record.training_id, keys.SCORED_FILE), ScoredModel)
         metrics = {} if scored is None else scored.metrics
+        # `live` has the metrics of the version that was live when the model was scored. `shown` describes the main
+        # metric.
         live = {} if scored is None or scored.live_metrics is None else scored.live_metrics
         shown = shown_of(metrics)
         return TrainingEntry(
@@ -53,6 +64,7 @@ class Trainings:
             deleted_at=find_deletion_time(self._runs, record.training_id),
             version=None if outcome is None else outcome.version,
             why=None if outcome is None else outcome.why,
+            # The id has a separate field, and `release_terms` are set by a schedule, not by the user.
             input=record.input.model_dump(mode="json", exclude={"training_id", "release_terms"}),
             result=RunResult(shown=shown, value=metrics[shown.name]) if shown.name in metrics else None,
             live_value=live.get(shown.name),
@@ -78,6 +90,7 @@ def list_trainings(trainings: Trainings, request: Request) -> Response:
         for record in records
         if query.id in (None, record.training_id) and query.task in (None, record.task)
     }
+    # `query.next` is the last id of the previous page, and `following` is that value for the next request.
     page, following = page_after(selected, query.next, limits.RUNS_PAGE)
     describe = partial(trainings.entry, numbers=_number_trainings(records), has_history=query.id is not None)
     with ThreadPoolExecutor(AT_ONCE) as pool:

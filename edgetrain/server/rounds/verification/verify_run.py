@@ -3,6 +3,12 @@
 For each round, `records.py` checks the records, and `recomputation.py` sums the updates again and compares the result
 with the stored model. Each round starts from the recomputed result of the previous one. After a damaged round, the next
 starts from the stored model instead, so that one fault is not reported again in all later rounds.
+
+A round has three records: its `cohort` (the clients that were to train, and the model that they got), its seal
+(`sealed`), and `closed.json` (`closed`), which points to the next model. The last has the SHA-256 of the other two and
+of the previous round's `closed.json`. A `ChainLink` is the key and the SHA-256 of the record that the next round has to
+name. A *state* is the arrays that a strategy keeps between rounds. Damage raises no error, but is added to the
+`Findings`, so that one verification reports all of it.
 """
 
 import re
@@ -133,6 +139,7 @@ class _Verification:
     def _verify_round(self, number: int, records: RoundRecords) -> RoundVerdict:
         """Verify one round, and return its verdict."""
         closed = records.closed
+        # A record may lack these checksums. `chained` says only that it has all three; `RecordChecker` compares them.
         links = () if closed is None else (closed.previous_sha256, closed.cohort_sha256, closed.sealed_sha256)
         return RoundVerdict(
             round=number,
@@ -149,7 +156,8 @@ class _Verification:
 
         The result is kept as the next round's input.
         """
-        # The statistics cannot be recomputed here. Opening them checks their SHA-256, and adds a finding if it differs.
+        # The statistics of batch normalisation with which the model was measured cannot be recomputed here. Opening
+        # them checks their SHA-256, and adds a finding if it differs.
         if records.statistics is not None:
             self._recomputation.open_checked(records.statistics)
         records_agree = self._records.check(self._run, records, self._get_expected_base(number))
@@ -162,6 +170,8 @@ class _Verification:
         deletions = self._records.read_deletions(self._run, number)
         intact, self._deleted[number] = self._recomputation.check_updates(sealed, closed, deletions)
         start = self._open_round_input(number, cohort)
+        # With secure aggregation, `masks` points to the sum of the clients' masks, without which the updates cannot be
+        # summed.
         if closed.masks is not None and self._recomputation.open_checked(closed.masks) is None:
             intact = False
         recomputed = None
@@ -180,8 +190,11 @@ class _Verification:
                 self._recomputation.open_checked(pointer)
             self._keep_for_next_round(None)
             return False
+        # `is_same` means that nothing differs. `is_recorded` means that the recomputed model and state equal the stored
+        # ones, or at least their recorded checksums, so that the next round has started from them.
         is_same, is_recorded = self._recomputation.compare(recomputed, closed, cohort, sealed)
         is_same = self._recomputation.compare_privacy(recomputed, closed, cohort, secret or b"") and is_same
+        # If the result is kept and dropped at once, that deletes its temporary files.
         self._keep_for_next_round(recomputed)
         if not is_recorded:  # the next round started from something else, so it is verified independently
             self._keep_for_next_round(None)
@@ -246,6 +259,7 @@ def _find_last_round(store: ObjectStore, run_id: str) -> int:
 
     A round with a model but without a record and an evaluation is just being closed.
     """
+    # The name of each global model's file begins with its round's number.
     numbers = [0]
     for key in store.keys(keys.globals_prefix(run_id)):
         with suppress(ValueError):  # an object that Edgetrain did not write

@@ -1,4 +1,8 @@
-"""Promotes a version and waits until it is served (see `edgetrain.server.state.central.promotions`)."""
+"""Promotes a version and waits until it is served (see `edgetrain.server.state.central.promotions`).
+
+The endpoint's containers serve the version that a task's *pointer*, a small object in ModelsBucket, names. A version's
+*self-test* is a stored input with the answer that its model has to give.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -39,11 +43,12 @@ def promote(
             the previous version stays live.
         TransientError: the endpoint did not answer.
     """
-    # The pointer is read before the test, and replaced only if it is still the same. None requires that there is no
-    # pointer.
+    # `before` is the pointer's JSON. It is read before the test, and the pointer is replaced only if it is still the
+    # same. None requires that there is no pointer.
     before = promotions.standing(manifest.task) if replace else None
     progress(f"testing {manifest.task} version {manifest.version} at the endpoint")
     promotions.test(endpoints, manifest)
     refuse_deleted_version(models.get, manifest.task, manifest.version)  # the test may have taken minutes
+    # This writes the pointer, and waits until the containers' cached copies of it have expired.
     promotions.point(manifest, models, before)
     return Promoted(manifest.version, None if before is None else ServedPointer.model_validate_json(before).version)

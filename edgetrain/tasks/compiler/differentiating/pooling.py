@@ -1,4 +1,13 @@
-"""Pooling operators that LiteRT lacks, and the gradients of all pooling operators."""
+"""Pooling operators that LiteRT lacks, and the gradients of all pooling operators.
+
+`copying.py` copies a TensorFlow graph, and calls the functions in `REPLACEMENTS` in place of the operators of these
+names. Each gets the original `operation` and its inputs in the new graph, and returns its outputs. Tensors are [batch,
+*spatial axes, channels], and `d` is the gradient of the loss by the pooling's output.
+
+`Windows.seen` returns one tensor for each element of the window, with that element's input at all positions. Each has
+the shape of the pooling's output. `Windows.returned` is its transpose: it adds such tensors back to the positions from
+which they were read.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -10,7 +19,7 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 from edgetrain.tasks.compiler.differentiating.windows import Windows
 from edgetrain.tasks.compiler.lowering.ops import SCALE
 
-#: The lowest finite number.
+#: The lowest finite float32. A max pooling pads with it, so that the padding is never larger than a real input.
 MIN_FLOAT: Final = float(np.finfo(np.float32).min)
 
 
@@ -24,6 +33,7 @@ def _max_pool(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor
 
 def _max_pool_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     """Assign a window's gradient to the first of its largest numbers, as TensorFlow does."""
+    # `x` is the pooling's input, and `largest` its output.
     x, largest, d = inputs
     windows = _windows(operation, x.shape)
     parts = list[Tensor]()
@@ -45,6 +55,7 @@ def _average_pool(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Te
 
 
 def _average_pool_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    # The first input is only the shape of the pooling's input, which this operator's output has, too.
     _, d = inputs
     windows = _windows(operation, operation.outputs[0].shape)
     return [windows.returned([d / _count_inside(windows)] * len(windows.offsets))]
@@ -56,6 +67,7 @@ def _count_inside(windows: Windows) -> Tensor:
 
 
 def _windows(operation: Operation, shape: Sequence[int]) -> Windows:
+    """Return the operator's windows on a tensor of this shape. `[1:-1]` leaves out the batch and the channels."""
     return Windows.of(operation, shape[1:-1], operation.get_attr("ksize")[1:-1])
 
 
