@@ -1,4 +1,7 @@
-"""Read the access key, the region and the service of a request from its signature."""
+"""Read the access key, the region and the service of a request from its signature.
+
+The signature is not verified here. It is in the Authorization header, or in the query of a presigned URL.
+"""
 
 import re
 from typing import Final
@@ -6,7 +9,8 @@ from typing import Final
 from localcloud.place import REGION
 from localcloud.wsgi import Request
 
-#: `Credential=KEY/20260101/us-east-1/s3/aws4_request`, in the header or in a presigned URL.
+#: `Credential=KEY/20260101/us-east-1/s3/aws4_request` in the header. The groups are the key, the region and the
+#: service.
 CREDENTIAL: Final = re.compile(r"Credential=([^/,\s]+)/[^/]*/([^/]*)/([^/]*)/aws4_request")
 
 

@@ -1,6 +1,7 @@
 """Refuse the systems on which Edgetrain does not run.
 
-There it is installed without its dependencies, so this module needs none.
+On those, the markers in `pyproject.toml` leave out Edgetrain's dependencies, so this module may import only Python's
+standard library. `import edgetrain` makes the check, which is why the error is an `ImportError`.
 """
 
 import os

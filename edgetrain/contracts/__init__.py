@@ -3,7 +3,8 @@
 They are immutable pydantic models that refuse unknown fields (`base.py`). Their docstrings and descriptions are
 published in the JSON schemas. The keys under which records are stored come from `edgetrain.keys`.
 
-This file only collects the public names. `import X as X` marks a name as public for type checkers.
+This file only re-exports names. Those that it lacks are imported from their own modules, such as
+`edgetrain.contracts.verdicts`. `import X as X` marks a name as public for type checkers.
 """
 
 from edgetrain.contracts.base import NEW_INPUT as NEW_INPUT

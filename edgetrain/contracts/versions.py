@@ -2,6 +2,9 @@
 
 A manifest's `lineage` is a free dictionary of facts about the version's origin, such as its run. New facts go there,
 because devices of earlier releases refuse a manifest with a field that they do not know.
+
+A *trainer* is a task's own training code. A *simulation* is a run on the user's machine, whose result can be imported
+as a version.
 """
 
 from typing import Any, Final, Literal
@@ -13,8 +16,7 @@ from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256
 from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.metrics import CLIENT_MEANS
 
-#: The entry of an imported simulation's lineage with its id,
-#: and the one with the epsilons that the simulation has stated.
+#: The entries in the lineage of an imported simulation: its id, and the epsilons that it has stated.
 SIMULATION: Final = "simulation"
 SIMULATED_PRIVACY: Final = "simulated_privacy"
 
@@ -26,6 +28,7 @@ class GoldenTest(Contract):
     machines round differently.
     """
 
+    # The name of the test image's file.
     picture: str
     detections: tuple[tuple[int, float, float, float, float, float], ...] = Field(min_length=1)
     score_tolerance: float = Field(default=0.05, ge=0, le=1)
@@ -54,6 +57,7 @@ class Manifest(Contract):
     @property
     def trainer_min_score(self) -> float | None:
         """Return the score threshold, if the version is a trainer's detector."""
+        # Such a detector has no `detector.json`, in which others have the score from which a detection counts.
         score = self.lineage.get(TRAINER_MIN_SCORE)
         return score if isinstance(score, float) else None
 
@@ -63,6 +67,8 @@ class Manifest(Contract):
 
         If an earlier manifest lists none, all of a trainer's are.
         """
+        # These metrics are averages of what each client has computed, and not measurements on all examples together.
+        # Manifests of earlier releases lack the entry.
         return tuple(self.lineage.get(CLIENT_MEANS, self.metrics if self.has_trainer else ()))
 
 

@@ -2,6 +2,10 @@
 
 Those that say how a table is read are in `edgetrain/common/reading_options.py`, as sites and the API share them.
 Users pass `DataOptions` (`options.py`), which adds the methods that open the data.
+
+The *data options* say which data a command or a Python call reads, and how they are split. The first argument of an
+`Option` is the panel in which `--help` lists it. `DATASET` is the panel for public data sets, and `PUBLIC` that for
+values which a private run may treat as publicly known.
 """
 
 from collections.abc import Mapping, Sequence
@@ -17,7 +21,7 @@ from edgetrain.common.text.paths import from_home
 
 
 class Frame(Protocol):
-    """A DataFrame of pandas."""
+    """A DataFrame of pandas, described by two of its attributes so that pandas need not be imported."""
 
     @property
     def columns(self) -> Any: ...
@@ -37,7 +41,8 @@ class Learned(StrEnum):
     NUMBERS = "numbers"
 
 
-# This class gets no methods of its own: nothing creates it, and each would lengthen the start of the command.
+# `init`, `repr` and `eq` are off because this class is only a base, and generating these methods would slow the start
+# of every command.
 @dataclass(frozen=True, kw_only=True, init=False, repr=False, eq=False)
 class _FirstFields:
     """The options that come before the reading options: the split, public data sets, folders and tables."""

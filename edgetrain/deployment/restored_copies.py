@@ -22,7 +22,8 @@ REMINDER: Final = "restored"
 def warn_if_restored(data_dir: Path, pause_schedules: Callable[[], None]) -> str | None:
     """Record this start, and return a warning if the directory was copied since an earlier one.
 
-    `pause_schedules` is called at the first start of a copy. If it raises, the next start counts as the first.
+    `pause_schedules` is called at the first start of a copy, so that nothing is retrained automatically from its
+    outdated state. If it raises, the next start counts as the first. The warning recurs until `REMINDER` is deleted.
     """
     stamp = data_dir / STAMP
     recorded = data_dir / STAMP_TIME
@@ -30,7 +31,8 @@ def warn_if_restored(data_dir: Path, pause_schedules: Callable[[], None]) -> str
     if recorded.exists() and not (stamp.exists() and recorded.read_text() == str(stamp.stat().st_ctime_ns)):
         reminder.touch()
         pause_schedules()
-    # The record goes first, so that a start which is interrupted after the touch does not look like a copy.
+    # The old record is deleted before the touch. Otherwise a start that is interrupted between the touch and the new
+    # record would look like a copy.
     recorded.unlink(missing_ok=True)
     data_dir.mkdir(parents=True, exist_ok=True)
     stamp.touch()

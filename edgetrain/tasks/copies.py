@@ -1,6 +1,10 @@
 """Copy a Keras model without saving it, so that it may have layers and functions of the user's own.
 
 Importing this module imports TensorFlow.
+
+A layer's *config* is the dictionary of `get_config`, from which Keras creates a new layer with the same arguments. It
+is used if possible. Otherwise the layer's attributes are copied one by one. A *setting* is what a layer or `compile`
+takes as an argument, such as an optimizer, a loss or a regularizer.
 """
 
 from collections.abc import Callable
@@ -27,7 +31,7 @@ from edgetrain.tasks.pretrained.table import MARK, has_backbone_after_0_5
 def copy_of(model: Any, example: tuple[int, ...]) -> Any:
     """Return a new model with the same layers and weights, compiled alike.
 
-    They share no layer, variable, metric or optimizer, but may share functions. `example` is the shape of its input.
+    They share no layer, variable, metric or optimizer, but may share functions. `example` is the shape of one input.
     """
     with keras.saving.custom_object_scope(own_classes(model)):
         copy = _copied(model)
@@ -57,6 +61,7 @@ def _compile_alike(model: Any, source: Any) -> None:
     # A class with its own `compile` may take other arguments. Keras's takes these in this order: optimizer, loss, loss
     # weights, metrics, weighted metrics.
     if source.compiled and type(source).compile is keras.Model.compile:
+        # `compiled_with` returns the loss and its weights, and `measured_with` the two arguments for metrics.
         arguments = (source.optimizer, *compiled_with(source), *measured_with(source))
         model.compile(*(tree.map_structure(_copy_setting, argument) for argument in arguments))
 
@@ -81,6 +86,8 @@ def _copy_metric(metric: Any) -> Any:
     """
     if type(metric) is keras.metrics.MeanMetricWrapper:
         return type(metric)(wrapped_function(metric), metric.name, metric.dtype, **wrapped_arguments(metric))
+    # Only the base class's `__init__` runs, because the subclass's arguments are unknown. The attributes that it has
+    # set are Keras's bookkeeping, and are not copied.
     duplicate = object.__new__(type(metric))
     keras.Metric.__init__(duplicate, metric.dtype, metric.name)
     _copy_attributes(metric, duplicate, skipped=set(vars(duplicate)))
@@ -98,7 +105,7 @@ def _copy_object(original: Any) -> Any:
 def with_weights(model: Any, source: Any) -> Any:
     """Give a model the weights of another, and return it.
 
-    Layers such as Normalization keep values that they compute from theirs.
+    It also gets the other's `trainable` flags, and the marks of pretrained backbones. Both must have the same layers.
     """
     model.set_weights(source.get_weights())
     for layer, other in zip(layers_within(model), layers_within(source), strict=True):
@@ -110,6 +117,7 @@ def with_weights(model: Any, source: Any) -> Any:
         # programs keep their ids.
         if hasattr(other, "licence") and has_backbone_after_0_5(other):
             layer.licence = other.licence
+        # Layers such as Normalization cache values that they compute from their weights. This computes them again.
         if hasattr(layer, "finalize_state"):
             layer.finalize_state()
     for variable, other in zip(model.weights, source.weights, strict=True):
@@ -126,9 +134,12 @@ def _copied(layer: Any) -> Any:
     """Return a new layer with the same settings."""
     if not isinstance(layer, keras.Layer):  # an operation, such as the comparison that makes a mask
         return type(layer).from_config(layer.get_config())
+    # Keras can clone a model that is a graph of layers, unless a subclass has its own `call`.
     if isinstance(layer, keras.Model) and type(layer).call in (Sequential.call, Functional.call):
         with patch.object(layer, "compiled", False):  # Keras would serialise the losses and metrics
             return keras.models.clone_model(layer, clone_function=_copied)
+    # A `Lambda` or a user's layer may hold functions that a config cannot restore. If it has no variables and no inner
+    # layers (`layers_within` includes the layer itself), copying its attributes is enough.
     if (
         not layer.variables
         and len(layers_within(layer)) == 1
@@ -158,6 +169,8 @@ def _copy_without_config(layer: Any) -> Any:
     duplicate = kind.__new__(kind)
     base = keras.Model if isinstance(layer, keras.Model) else keras.Layer
     base.__init__(duplicate, name=layer.name, dtype=layer.dtype_policy, autocast=layer.autocast)
+    # What the base class has just set, and the state of an earlier training, are not copied. The lines after this one
+    # restore those of the base class's attributes that are settings.
     _copy_attributes(layer, duplicate, skipped={*vars(duplicate), *_list_training_attributes()})
     copy_automatic_config(layer, duplicate)
     duplicate.activity_regularizer = _copy_setting(layer.activity_regularizer)
@@ -176,6 +189,7 @@ def _copy_attributes(original: Any, duplicate: Any, skipped: set[str]) -> None:
             return {key: copy_value(one) for key, one in value.items()}
         if isinstance(value, list):
             return [*map(copy_value, value)]
+        # Subclasses are left as they are, because a named tuple would lose its type.
         if type(value) is tuple:
             return tuple(map(copy_value, value))
         if id(value) not in twins:
@@ -202,6 +216,8 @@ def _copy_part(part: Any) -> Any:
 @cache
 def _list_training_attributes() -> frozenset[str]:
     """Return the names of the attributes that `compile` and `fit` give a model."""
+    # The names are read from an empty, compiled model. Those that only `fit`, `evaluate` and `predict` set are added by
+    # hand.
     model = keras.Model(name="probe")
     model.compile(keras.optimizers.SGD(name="probe"), "mse", metrics=["mae"], jit_compile=False)
     return frozenset({*vars(model), "history", "stop_evaluating", "stop_predicting"})

@@ -3,6 +3,9 @@
 The number is a hash of the example, so an example stays on its side, training or test, when the data grow or are
 reordered, and its copies land on the same side. The exception is a *common* input, which many different examples share,
 as in a table of a few categories. Such examples are numbered, and each draws separately.
+
+An example's *key* is the 64-bit hash that identifies it. `Keys` is an array of these, and `Mask` an array of booleans,
+each with one entry for each example. `hash_rows` is a quick hash of an example's numbers, while draws use SHA-256.
 """
 
 import hashlib
@@ -16,6 +19,7 @@ import numpy.typing as npt
 from edgetrain.common.array_types import Array
 from edgetrain.common.equal_rows import MIN_COMMON_COUNT, MIN_COMMON_SHARE, Keys, Mask, has_few_combinations, hash_rows
 
+# The list also has names of `equal_rows`, which other modules import from here.
 __all__ = [
     "MIN_COMMON_COUNT",
     "Identities",
@@ -43,7 +47,7 @@ def draw_by_content(contents: Iterable[bytes], seed: int) -> Array:
 
 @dataclass(frozen=True)
 class Identities:
-    """The `keys` of some examples, and the hashes of their `inputs`. They differ only for common inputs.
+    """The `keys` of some examples, and the hashes of their `inputs`. The two differ only for common inputs.
 
     `repeats` is the number of earlier examples with the same common input and label.
     """
@@ -53,7 +57,10 @@ class Identities:
     repeats: npt.NDArray[np.int64]
 
     def draw(self, x: Array, seed: int) -> Array:
-        """Return each example's number from 0 to 1."""
+        """Return each example's number from 0 to 1. `x` has the inputs from which these identities were made.
+
+        An example with a common input draws by its key, and any other by its input's bytes.
+        """
         draws = draw_by_content((row.tobytes() for row in x), seed)
         is_common = self.keys != self.inputs
         draws[is_common] = draw_by_content((int(key).to_bytes(8) for key in self.keys[is_common]), seed)
@@ -65,12 +72,14 @@ class RowIdentifier:
 
     Examples with the same input are copies, unless that input is common.
     Then they are numbered, so that both sides get their share.
-    If it sees only the examples of one `owner`, their keys include that name,
-    or else all small clients would hold out the same inputs.
+
+    If the data are those of one client, `owner` is its name, which goes into the keys of numbered examples. Each client
+    numbers from 0, so without the name all small clients would hold out the same inputs.
     """
 
     def __init__(self, owner: str = "") -> None:
         self._owner = owner.encode()
+        # How often each common input has occurred in all parts so far, and each pair of such an input and a label.
         self._inputs = Counter[int]()
         self._examples = Counter[bytes]()
 

@@ -1,6 +1,10 @@
 """Layers for sound: a spectrogram, fixed features, and the answer to silence (ADR 81).
 
 Importing this module imports TensorFlow.
+
+A sound is an array of samples, `RATE` in a second. A *log-mel spectrogram* has the logarithm of its energy for each
+short frame and each band of frequencies. *Cepstra* are the cosine transform of a frame's bands, and describe the rough
+shape of its spectrum. The *background* is the class whose name says that it stands for silence or noise.
 """
 
 from collections.abc import Sequence
@@ -17,9 +21,10 @@ from edgetrain.tasks.pretrained.pooled_features import EPSILON, LENGTH
 
 #: The samples of one Fourier transform, as in Whisper.
 FRAME: Final = 400
-#: Energies more than so many powers of ten below an example's largest are raised to that.
+#: Energies that are more than this many powers of ten below an example's largest are raised to that level.
 DECADES: Final = 8.0
-#: The fixed features: bands of their spectrogram, samples between its frames, cepstra, kernels, and the taps of each.
+#: The sizes in `build_kernel_network`: the spectrogram's bands, the samples from one frame to the next, the cepstra of
+#: a frame, the random kernels, and the frames that each kernel combines (its *taps*).
 BANDS = 32
 STEP = 320
 CEPSTRA = 10
@@ -34,6 +39,8 @@ def log_mel(samples: int, *, bands: int = 80, step: int = 160, highest_hz: float
 
     Its values are from -0.75 to 1.25, relative to the example's peak, so a microphone's gain does not matter.
     Frequencies above `highest_hz` are left out.
+
+    `step` is the number of samples from one frame to the next.
     """
     frequencies = np.fft.rfftfreq(FRAME, 1 / RATE)
     frequencies = frequencies[frequencies <= highest_hz]
@@ -48,6 +55,7 @@ def log_mel(samples: int, *, bands: int = 80, step: int = 160, highest_hz: float
     # The padding centres each frame on its time. Without the last `step` samples, there are samples // step frames.
     # `fourier` gives [n, frames, 2 * frequencies], and `mel` reduces that to [n, frames, bands].
     energies = mel(ops.square(fourier(ops.expand_dims(padded[:, :-step], 2))))
+    # The floor keeps the logarithm finite for digital silence.
     levels = ops.log(ops.maximum(energies, 1e-20)) / log(10)
     # The levels are from -8 to 0 below the peak. Whisper divides by 4, and the offset puts the peak at 1.25.
     model = Model(
@@ -73,17 +81,21 @@ def build_kernel_network(samples: int, highest_hz: float) -> Any:
     drawn = np.random.PCG64(0).random_raw((TAPS + 1, CEPSTRA, KERNELS)) / 2.0**64 - 0.5
     # [TAPS, CEPSTRA, KERNELS]. Adding neighbouring taps makes each kernel smoother in time.
     kernels = drawn[1:] + drawn[:-1]
-    kernels[..., ::2] -= kernels[..., ::2].mean(0)  # these hear only changes, and not a microphone's colour
+    # Every second kernel gets taps that add up to 0. It then responds only to changes over time, and not to a constant
+    # offset of the cepstra, such as a microphone's frequency response causes.
+    kernels[..., ::2] -= kernels[..., ::2].mean(0)
     cepstra = layers.Dense(CEPSTRA, use_bias=False, name="cosines")
     convolution = layers.Conv1D(KERNELS, TAPS, dilation_rate=2, use_bias=False, name="kernels")
 
     sound = Input((samples,))
-    x = layers.ReLU()(log_mel(samples, bands=BANDS, step=STEP, highest_hz=highest_hz)(sound))  # keeps the loudest 50 dB
+    # The spectrogram is 0 at five powers of ten below its peak, so the ReLU keeps the loudest 50 dB.
+    x = layers.ReLU()(log_mel(samples, bands=BANDS, step=STEP, highest_hz=highest_hz)(sound))
     x = layers.GlobalMaxPooling1D()(convolution(cepstra(x)))
     # Normalising and rescaling give the vectors the length `LENGTH`, so one learning rate suits all data.
     x = layers.LayerNormalization(epsilon=EPSILON, center=False, scale=False)(x)
     model = Model(sound, layers.Rescaling(LENGTH / sqrt(KERNELS))(x), name="cepstra")
     cepstra.set_weights([cosines])
+    # Each kernel is scaled to the Euclidean norm 1.
     convolution.set_weights([kernels / np.sqrt(np.square(kernels).sum((0, 1)))])
     model.trainable = False
     return model
@@ -118,6 +130,7 @@ class MuteSilence(layers.Layer):  # type: ignore[misc]
     def call(self, features: Any, sound: Any) -> Any:
         """Return the features, with zeros for silent examples."""
         middle = sound[:, self.edge : sound.shape[1] - self.edge]
+        # `heard` is [batch], with 0 for silence. `detect_silence` takes the array library as an argument.
         heard = 1 - ops.cast(detect_silence(middle, float(self.below_db), ops), features.dtype)
         return features * ops.reshape(heard, (-1, *(1 for _ in features.shape[1:])))
 
@@ -144,6 +157,7 @@ class AnswerSilence(layers.Layer):  # type: ignore[misc]
         of_silence = np.zeros(logits.shape[1], np.float32)
         if (background := find_background(self.labels)) is not None:
             of_silence[self.labels.index(background)] = BACKGROUND_LOGIT
+        # `heard` is [batch, 1], and selects the model's logits if it is 1, or those of silence if it is 0.
         return heard * (logits - of_silence) + of_silence
 
     def get_config(self) -> dict[str, Any]:

@@ -1,4 +1,8 @@
-"""The resources of a stack, and the interface of a resource type's provider."""
+"""The resources of a stack, and the interface of a resource type's provider.
+
+This is part of the embedded cloud's CloudFormation. A resource's `logical_id` is its name in the template, `kind` its
+type, such as `AWS::S3::Bucket`, and `physical_id` the value of `Ref`. `attributes` are the values of `Fn::GetAtt`.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -8,7 +12,10 @@ from typing import Any, Protocol
 
 @dataclass(frozen=True, kw_only=True)
 class Declared:
-    """A resource of a template with resolved properties. `name` is for resources that the template does not name."""
+    """A resource as a template declares it, with all references in its `properties` resolved.
+
+    `name` is a generated name. A provider uses it if the properties do not name the resource.
+    """
 
     logical_id: str
     kind: str
@@ -30,6 +37,7 @@ class PartlyMade(ValueError):
 
     def __init__(self, physical_id: str, reason: str) -> None:
         super().__init__(reason)
+        # This identifies the resource that may now exist or have changed.
         self.physical_id = physical_id
 
 
@@ -43,8 +51,11 @@ class Resource:
     attributes: Mapping[str, Any]
     properties: Mapping[str, Any]
     stack_id: str = ""
-    #: Number of replacements. Each generation has another name.
+    #: The number of replacements. It is part of the generated name, so a replacement can exist next to the old
+    #: resource.
     generation: int = 0
+    #: The template's `DeletionPolicy` and `UpdateReplacePolicy`, which say whether the resource is kept when it leaves
+    #: the stack, and when it is replaced.
     deletion_policy: str = "Delete"
     replace_policy: str = "Delete"
     status: str = "CREATE_COMPLETE"

@@ -1,8 +1,11 @@
-"""Find users of a pool by a sign-in name or by their identity, in constant time.
+"""Find users of a pool by a sign-in name or by their identity, without examining every user.
 
 A user can sign in with the user name, or with an attribute such as a verified e-mail address. Each of these, and the
 user's `sub`, is an *entry* of the index. moto changes its users without notice, so the index adds new users at each
 lookup, and drops an entry that no longer fits its user.
+
+moto is the library that emulates Cognito, and `pool` and `user` are its objects. A user's *identity* is the `sub`,
+which moto calls `id`. A pool's `settings` are the parameters of CreateUserPool.
 """
 
 import threading
@@ -23,7 +26,9 @@ class Names:
         self._usernames: dict[Hashable, dict[str, None]] = {}
 
     def find(self, users: Mapping[str, Any], entry: Hashable) -> Any:
-        """Return the user with an entry, or None."""
+        """Return the user with an entry, or None. `users` are the pool's users by user name, in order of creation."""
+        # This walks back to the newest user that is indexed. Another thread may delete users meanwhile, so the names
+        # are copied first, and a user may be None.
         new = []
         for username in reversed(list(users)):  # new users are at the end
             user = users.get(username)
@@ -50,6 +55,7 @@ class Names:
         return name if self._is_sensitive else name.casefold()
 
     def _entries(self, user: Any) -> Iterator[Hashable]:
+        """Yield a user's entries: the identity, the user name, and the attributes that the pool accepts as names."""
         # This is one entry. As a tuple, it cannot equal any sign-in name.
         yield "sub", user.id
         yield self.as_compared(str(user.username))
@@ -95,6 +101,7 @@ def note_new_attributes(pool: Any, username: str) -> None:
     """Update the index after a change of a user's attributes. `pool` is None if the request did not name the user."""
     with _lock:
         if pool is None:
+            # It is unknown whose attributes have changed, so all indexes are built again at their next lookup.
             _known.clear()
         elif username in pool.users:
             _names(pool).enter(pool.users[username])

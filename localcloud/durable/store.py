@@ -3,6 +3,8 @@
 `put`, `delete` and `drop` only queue a change, so a service can call them while it holds its own lock. Before it
 answers the request, it calls `settle`, which waits for the disk. This is a group commit: the first thread that settles
 writes the queued changes of all threads in one transaction, so concurrent requests share one sync.
+
+The embedded cloud's services answer from memory, and read these rows when it starts.
 """
 
 import sqlite3
@@ -17,7 +19,7 @@ from localcloud.durable.files import Files
 from localcloud.errors import StoreUnreadable
 
 FILE: Final = "store.sqlite"
-#: The journal of executions, beside the store.
+#: The file with the journal of Step Functions' executions. It is in the same folder, but this module does not open it.
 EXECUTIONS: Final = "executions.sqlite"
 #: Version of the table and its content. A store of a later version is left untouched. Version 1 had other rows for keys
 #: and user pools (`localcloud/first_format.py`), and version 2 stored each of moto's back ends in one row.
@@ -41,7 +43,10 @@ class StoreFailed(Exception):
 
 
 class Row(NamedTuple):
-    """A row: kind (`object`), owner (the bucket), name (the key) and JSON text."""
+    """A row, whose key is its `kind`, `owner` and `name`, and whose `text` is JSON.
+
+    For an object of S3, for example, the kind is `object`, the owner its bucket, and the name its key.
+    """
 
     kind: str
     owner: str
@@ -52,7 +57,8 @@ class Row(NamedTuple):
 def check_version(database: sqlite3.Connection, path: Path) -> int:
     """Return the version of the store at `path`, which is 0 for a new one.
 
-    Raise `StoreUnreadable` for a lost or later one.
+    Raise `StoreUnreadable` if a later version has written it, or if it is *lost*: empty or missing, although the bodies
+    of objects are stored next to it. A start with an empty store would delete those as leftovers.
     """
     version: int = database.execute("pragma user_version").fetchone()[0]
     if version == 0:
@@ -74,15 +80,19 @@ class Store:
     def __init__(self, folder: Path, files: Files | None = None) -> None:
         """Open the store in a folder, or create it.
 
+        `files` makes the calls that wait for the disk. Tests replace it to observe their order.
+
         Raises:
-            StoreUnreadable: the file is lost or not a store, or another version of this program wrote it.
+            StoreUnreadable: the file is lost or not a store, or a later version of this program wrote it.
         """
         self.files = files or Files()
         self._path = folder / FILE
         folder.mkdir(parents=True, exist_ok=True)
         self._database = self._open()
+        # A new file survives a power failure only once its name in the folder is on disk.
         self.files.sync_folder(folder)
         #: Guards the queue `_waiting`. It is not held during a write, so that other threads can go on queueing.
+        #: It is reentrant, because `together` holds it while changes are queued.
         self._lock = threading.RLock()
         #: Held by the one thread that is writing a transaction.
         self._writing = threading.Lock()
@@ -91,12 +101,15 @@ class Store:
         self._last_queued = self._last_settled = 0
 
     def _open(self) -> sqlite3.Connection:
+        # This is checked before connecting, which would create the file.
         if not self._path.exists():
             refuse_lost_store(self._path)
+        # Any thread may write, one at a time. Without an isolation level, Python begins no transactions by itself.
         database = sqlite3.connect(self._path, check_same_thread=False, isolation_level=None)
         try:
             version = check_version(database, self._path)
             database.execute("pragma journal_mode = wal")
+            # A commit then returns only once the log is on disk.
             database.execute("pragma synchronous = full")
             # Earlier versions have the same table. Their rows are converted by the modules that read them.
             if version < VERSION:

@@ -1,4 +1,11 @@
-"""SageMaker's APIs: the control plane, with real endpoints and training jobs, and the runtime with InvokeEndpoint."""
+"""SageMaker's APIs: the control plane, with real endpoints and training jobs, and the runtime with InvokeEndpoint.
+
+moto, the library that emulates AWS, keeps the *records* of models, configurations and endpoints, and answers all
+operations that are not handled here. `records.enter` sets a record's status. `Endpoints` runs the containers: its
+`bring` starts them in a thread, and sets the status once they are in service or have failed. A *variant* is a
+configuration's only production variant, with its model. Errors follow AWS's wording, in which `primary` is the name of
+a model's only container.
+"""
 
 import json
 import re
@@ -18,6 +25,7 @@ from localcloud.sagemaker.plan import Variant, read_variant
 from localcloud.sagemaker.training import TrainingApi
 from localcloud.wsgi import Application, Reply, Request, call
 
+#: The prefix of an operation's name in the header `X-Amz-Target`.
 TARGET: Final = "SageMaker."
 INVOCATIONS: Final = re.compile(r"/endpoints/(?P<name>[A-Za-z0-9][A-Za-z0-9-]{0,62})/invocations")
 RUNTIME: Final = "/endpoints/"
@@ -62,6 +70,8 @@ class SageMakerApi:
         self._moto = moto
         self._endpoints = endpoints
         self._training = training
+        #: Held during each of `_operations`, so that an endpoint's status is checked and changed by one request at a
+        #: time.
         self._lock = threading.Lock()
         #: Names of endpoints that could not be restored. Their stacks create them again.
         self._failed: set[str] = set()
@@ -72,6 +82,7 @@ class SageMakerApi:
         }
 
     def answer(self, request: Request) -> Reply:
+        """Answer one request. Errors have their API's content type: plain JSON for the runtime, else JSON 1.1."""
         try:
             if request.path.startswith(RUNTIME):
                 return self._invoke(request)
@@ -80,7 +91,7 @@ class SageMakerApi:
             return error.reply(JSON if request.path.startswith(RUNTIME) else JSON_1_1)
 
     def resume(self) -> None:
-        """Start the restored endpoints, and return once each is in service or has failed."""
+        """Start the endpoints that were restored from disk, and return once each is in service or has failed."""
         for name, endpoint in list(records.endpoints().items()):
             try:
                 config, variant = self._config(endpoint.endpoint_config_name)
@@ -95,6 +106,7 @@ class SageMakerApi:
     # --- the control plane
 
     def _control(self, request: Request) -> Reply:
+        # The body stays in memory, so moto can read it again.
         body = request.body()
         name = request.header("x-amz-target").removeprefix(TARGET)
         if name in JOBS:
@@ -206,6 +218,7 @@ class SageMakerApi:
 
 
 def _payload(request: Request, *, serverless: bool) -> bytes:
+    """Return the body of an invocation, or refuse it if it exceeds the limit for this kind of endpoint."""
     most = limits.SAGEMAKER_SERVERLESS_PAYLOAD_BYTES if serverless else limits.SAGEMAKER_REALTIME_PAYLOAD_BYTES
     announced = int(request.header("content-length") or 0)
     # A body that is announced as too large is not read. A chunked one announces no length, and is measured.
@@ -216,6 +229,7 @@ def _payload(request: Request, *, serverless: bool) -> bytes:
 
 
 def _answered(answer: Answer, variant: str) -> Reply:
+    """Convert a container's successful answer. Of its headers, only the content type and `ATTRIBUTES` are passed on."""
     by_name = {name.lower(): value for name, value in answer.headers.items()}
     headers = {"x-Amzn-Invoked-Production-Variant": variant}
     if ATTRIBUTES.lower() in by_name:

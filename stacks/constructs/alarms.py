@@ -1,4 +1,9 @@
-"""The alarms: the metric of each, its threshold, and the section of the runbook with the response."""
+"""The alarms: the metric of each, its threshold, and the section of the runbook with the response.
+
+`watched` has the metrics of three stacks: `federation` those of federated runs, `central` those of central trainings,
+and `api` those of the stack Edge. It also has those of each task's own endpoint, and of the endpoint that tasks share.
+A *period* is five minutes (`PERIOD`), unless the metric has another.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -38,9 +43,10 @@ SERVER_ERRORS: Final = 5
 SLOW_MS: Final = 10_000
 #: Microseconds in the endpoint's container. Callers give up after 25 s.
 SLOW_MODEL_US: Final = 5_000_000
+#: The number of consecutive periods in which responses must be slow.
 SLOW_PERIODS: Final = 3
-#: Percentage of the devices' reports, and the number of hours.
-#: A single device with a full disk is not a stalled roll-out.
+#: Percentage of the devices' reports, and the number of that metric's periods, which are hours. A single device with a
+#: full disk is not a stalled roll-out.
 STALLED_PERCENT: Final = 5
 STALLED_HOURS: Final = 3
 
@@ -82,6 +88,7 @@ class Alarms(Construct):
             specs |= _define_endpoint_alarms(endpoint_id(task), f"the endpoint of {task}", endpoint)
         if watched.shared_endpoint is not None:
             specs |= _define_endpoint_alarms(SHARED_ENDPOINT, "the shared endpoint", watched.shared_endpoint)
+        # The dashboard shows these.
         self.all = [self._create_alarm(name, spec, topic) for name, spec in specs.items()]
 
     def _create_alarm(self, name: str, spec: AlarmSpec, topic: sns.ITopic | None) -> cloudwatch.Alarm:
@@ -115,6 +122,7 @@ def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]
             section="a-run-failed",
         ),
         "QuorumNearlyMissed": AlarmSpec(
+            # This is the number of accepted updates beyond the quorum, the fewest that a round needs.
             metric=federation.get_state_metric("SealRoundSpare", statistic="Minimum"),
             threshold=0,
             below=True,
@@ -147,8 +155,8 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
     federation = watched.federation
     central = watched.central
     api = watched.api
-    # Both stacks have a tick RunSchedules, so the alarm of the central one gets a prefix.
-    # A *tick* is a function that a rule calls each minute.
+    # A *tick* is a function that a rule calls each minute. The stacks Central and Edge both have the tick RunSchedules,
+    # so the alarm of the central one gets a prefix.
     errors = {
         f"{prefix}{state}" if state in TICKS else state: workflow.get_lambda_metric(state, "Errors", "Sum")
         for prefix, workflow in (("", federation), ("Central", central))
@@ -162,7 +170,8 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
     }
     return {
         **{
-            # There is one alarm for each group of functions. The first, number 0, has no number in its name.
+            # An alarm can combine only a few metrics, so the functions are divided into groups, each with one alarm.
+            # The first, number 0, has no number in its name.
             f"{prefix}DurationNearLimit{number or ''}": AlarmSpec(
                 metric=percent,
                 threshold=NEAR_TIMEOUT_PERCENT,
@@ -194,7 +203,7 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
 def _define_api_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
     """Return the API's alarms.
 
-    The small routes have none of their own: if one fails, API Gateway's 5xx is counted here.
+    Among the routes, only DetectObjects has a separate alarm. A failure of any other counts here, as a 5xx response.
     """
     return {
         "ApiServerErrors": AlarmSpec(
@@ -217,6 +226,7 @@ def _define_fleet_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
     """Return the alarms, by name, for a model that needs attention, and a roll-out that has halted or stalled."""
     return {
         "ModelNeedsAttention": AlarmSpec(
+            # WatchFleet is the tick that judges devices and endpoints, and writes this metric and the next.
             metric=api.get_state_metric("WatchFleetAlarming", statistic="Maximum"),
             threshold=1,
             about=(

@@ -2,6 +2,9 @@
 
 A `Predictor` is not thread-safe. So the pool has one worker thread for each predictor, and every call borrows a
 predictor that is free.
+
+This runs in an endpoint's container. A *predictor* is one loaded copy of the version's model, with the code that
+prepares its inputs and answers. Each has one *interpreter*, the LiteRT or ONNX runtime that computes the model.
 """
 
 import math
@@ -24,9 +27,11 @@ Result = TypeVar("Result")
 #: a few layers' results at a time; and its own structures.
 #: The factors are upper estimates (benchmarks/scale/serving_memory.py).
 MEMORY_PER_FILE_BYTE: Final = 6
-#: What a weight takes in addition if the file has only one byte for it.
+#: The further bytes of a weight that has only one byte in the file, and is widened to float32 in memory.
 MEMORY_PER_WIDENED_WEIGHT: Final = 4
+#: The layers' results are counted as this many times the largest tensor.
 TENSORS_HELD_AT_ONCE: Final = 4
+#: An interpreter's own structures.
 INTERPRETER_BYTES: Final = limits.MIB
 
 
@@ -39,6 +44,7 @@ def plan_interpreters(processors: int, model_bytes: int) -> tuple[int, int]:
 
     A large model gets fewer interpreters, so that they fit into memory.
     """
+    # The limit is for the file's size times the number of interpreters. One is always allowed.
     max_interpreters = max(limits.SERVING_MODEL_BYTES // max(model_bytes, 1), 1)
     # The processors are divided among the interpreters: the fewer fit into memory, the more threads each one gets.
     threads = math.ceil(processors / max_interpreters)
@@ -54,6 +60,7 @@ class PredictorPool:
         self.memory = memory
         # All predictors are of the same version, so the first describes them all.
         self.is_detector = predictors[0].detector is not None
+        # The interface describes the inputs that the version takes, and its answers.
         self.interface = predictors[0].interface
         # The histograms of the version's test examples, with which `counts.py` compares the input.
         self.reference = None if predictors[0].reference is None else predictors[0].reference.counts
@@ -76,6 +83,7 @@ class PredictorPool:
         except TimeoutError as error:
             raise Busy("the model did not answer in time") from error
         finally:
+            # After an error, this drops the calls that have not begun. It has no effect on the others.
             for future in futures:
                 future.cancel()
 
@@ -98,8 +106,10 @@ def load_pool(registry: Registry, processors: int, version: Version) -> Predicto
         ObjectNotFound, DataInvalid, ModelNotFound: a file is missing or has changed, or the version cannot be run.
     """
     # `golden` is the version's test image with its expected detections, if it has one.
+    # The `registry` downloads the files into a folder, which is only needed while they are loaded.
     with registry.files(version) as (folder, golden):
         sizes = {file.name: file.stat().st_size for file in folder.glob("*")}
+        # A published model has at least one of these descriptions.
         if not sizes.keys() & {keys.DETECTOR_FILE, keys.SPEC_FILE}:
             raise SelfTestFailed(
                 f"{folder} has no {keys.DETECTOR_FILE} and no {keys.SPEC_FILE}: expected a published model"
@@ -110,6 +120,7 @@ def load_pool(registry: Registry, processors: int, version: Version) -> Predicto
     bytes_per_predictor = (
         MEMORY_PER_FILE_BYTE * sum(sizes.values()) + TENSORS_HELD_AT_ONCE * predictors[0].largest_tensor()
     )
+    # A `FrozenModel` is a LiteRT model.
     if isinstance(model := predictors[0].model, FrozenModel):
         bytes_per_predictor += MEMORY_PER_WIDENED_WEIGHT * model.count_widened_weights()
     return PredictorPool(version, predictors, count * (bytes_per_predictor + INTERPRETER_BYTES))

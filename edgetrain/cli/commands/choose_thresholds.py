@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
 
 
+# With two classes, the rule in the help means that a class is the answer once its probability reaches its threshold.
+# `edgetrain.cli.groups` fills `deployment` and `as_json` from the options that commands share.
 def choose_thresholds(
     task: TaskArgument,
     thresholds: Annotated[
@@ -46,6 +48,8 @@ def choose_thresholds(
     if as_json:
         console.emit(document)
         return
+    # The *verdict* says how good the new version is. Its *trades* are tables of the finds and false alarms that other
+    # thresholds would give. The *lineage* is the version's record of its origin.
     note_verdict(document.verdict)
     note_trades(document.verdict)
     console.result(

@@ -1,6 +1,9 @@
 """`edgetrain sites`: the operator's commands for sites, which train on data that stay with their owners.
 
 The commands of a site's owner are `edgetrain site`, in `site.py`.
+
+`edgetrain.cli.groups` fills the parameters `deployment` and `as_json` from the options that commands share. Other
+modules are imported inside the commands, so that the command line starts quickly.
 """
 
 import shlex
@@ -74,6 +77,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
                 row.wake and region_of(row.wake),
                 ", ".join(row.tasks),
                 _budget(row),
+                # `declared` is what the site has said that it requires of runs, if it has said so yet.
                 "unknown" if row.declared is None else row.declared.masks,
                 row.joined_at,
                 row.left_at or (row.suspended_at and f"suspended {row.suspended_at}"),
@@ -153,6 +157,7 @@ def program(*, task: TaskOption, deployment: "Deployment") -> None:
 def suspend(name: Name, *, deployment: "Deployment") -> None:
     """Give a site no work for now. New runs that name it are refused."""
     deployment.sites.suspend(name)
+    # Unlike `console.result`, this adds to the advised command the options with which the user chose the deployment.
     console.result_with_advice(f"Site {name} is suspended until `edgetrain sites restore {name}`.")
 
 

@@ -1,7 +1,12 @@
 """Choose the examples that a site or a device trains on in a round, and their order (ADR 45).
 
 An operator who knew the order, or could make two trainings differ by a few rows, could single out a row or a person
-from the updates. So the draws come from a secret of the owner, unless the policy allows the run's seed.
+from the updates. So the draws come from a secret of the owner, unless the policy's `order` is `seed`, which is the
+default on a device.
+
+`rules` are the owner's policy for the task. Its `min_group` is the smallest number of examples about which anything may
+be reported. A *trainer* is a task's own training code. If it has a `read` function, it loads the data itself, and `x`
+is an `OwnData` that wraps the result.
 """
 
 import hmac
@@ -28,7 +33,11 @@ SECRET_BYTES: Final = 32
 
 
 class TrainingSample(NamedTuple):
-    """The examples of a round. `persons` says whose they are, if several may be of one person."""
+    """The examples of a round: inputs `x`, and labels `y` by name.
+
+    `persons` has the person of each row, if several rows may be of one person. `choices` are what the client decides in
+    place of the round: its update's weight, its random numbers, and a function that changes the round's settings.
+    """
 
     x: Inputs
     y: dict[str, Array]
@@ -48,6 +57,8 @@ class SecretOrder:
     def draws(self, model: ModelOrder) -> np.random.Generator:
         """Return numbers that are the same only for the same training: its run, round, program, weights and settings.
 
+        `model` is the order for the work, with the round's terms and the checksums of its files.
+
         Raises:
             DataInvalid: the secret is damaged.
         """
@@ -66,11 +77,13 @@ class SecretOrder:
 
 def get_min_batch_size(rules: TaskPolicy, spec: TaskSpec) -> int:
     """Return the smallest batch allowed: `min_group`, or the approved task's own batch size if that is smaller."""
+    # A learner, such as boosted trees, sends sums and has no batch size.
     return min(rules.min_group, spec.client.batch_size) if spec.learner is None else rules.min_group
 
 
 def draw_row_per_person(persons: Array) -> Rows:
     """Return one secretly drawn row of each person. No person's draw depends on another person's rows."""
+    # Unlike `SecretOrder.draws`, these numbers come from the operating system, and are new in every call.
     rows = secret_draws().permutation(len(persons))
     # `np.unique` gives the position of each person's first row in the shuffled order.
     return np.sort(rows[np.unique(persons[rows], return_index=True)[1]])
@@ -93,10 +106,11 @@ def draw_training_sample(
         return _take_rows(examples, rows, OwnChoices(min(count, terms.max_examples)))
     draws = own_draws()
     least = get_min_batch_size(rules, spec)
-    # A sample that lacks only a few rows would differ from all rows by just these.
+    # A sample that lacks only a few rows would differ from all rows by just these. So if the round cannot take all
+    # rows, at least `least` are left out, as long as one remains.
     size = count if count <= terms.max_examples else max(1, min(terms.max_examples, count - least))
-    # A task's own trainer may ignore the batches, and take the rows as they come.
-    # One with `read` gets its object as it is.
+    # A trainer may ignore the batches and take the rows as they come, so they are shuffled here. What a trainer's
+    # `read` has returned is not shuffled.
     is_shuffled = spec.trainer is not None and not spec.reads_own_data
     rows = draws.permutation(count)[:size] if size < count or is_shuffled else None
     # The update is weighted by `size`. Each pass is divided evenly, because a dropped last batch would show in the
@@ -138,7 +152,9 @@ def _lower_sampling_rate(settings: ClientSettings, count: int, share: float) -> 
 
 
 def _take_rows(examples: ClientExamples, rows: Rows | None, choices: OwnChoices) -> TrainingSample:
-    if rows is None:  # the same arrays, whose frozen features the program has kept
+    """Return the sample with these rows, in their order. None stands for all rows."""
+    # Nothing is copied, so the program recognises the arrays, and reuses the outputs of its frozen layers for them.
+    if rows is None:
         return TrainingSample(examples.x, examples.y, examples.persons, choices)
     y = {name: values[rows] for name, values in examples.y.items()}
     return TrainingSample(examples.x[rows], y, take_rows(examples.persons, rows), choices)

@@ -3,6 +3,9 @@
 1. Each site names its columns, with their kinds and frequent words (`SiteColumns`).
 2. The operator asks all sites to count the same things (`TallyQuestion`).
 3. Each answers with a *tally*, a vector of integers in the question's layout. Their sum gives the `Description`.
+
+The first message is sent without a mask, so the operator can read each site's. A *gap* is an empty cell. `min_group` is
+the smallest number of rows about which a site reports anything. *Edges* are the boundaries of a histogram's bins.
 """
 
 from itertools import pairwise
@@ -18,6 +21,7 @@ MAX_COLUMNS: Final = 500
 MAX_WORDS: Final = 100
 MAX_WORD_LENGTH: Final = 200
 MAX_BYTES: Final = 65_536
+#: The edges of one column's histogram.
 MAX_EDGES: Final = 100
 #: The counts with which a column's part of a tally begins: its values, its gaps, and those values that are numbers.
 COUNTS: Final = 3
@@ -28,8 +32,11 @@ Words = Annotated[tuple[Word, ...], Field(max_length=MAX_WORDS)]
 #: `mixed`: the sites disagree.
 SiteKind = Literal["numbers", "codes", "words", "dates", "other", "empty"]
 ColumnKind = Literal[SiteKind, "mixed"]
+#: What a date can contribute to a model's inputs.
 DatePart = Literal["hour", "weekday", "season", "year"]
+#: An offset from UTC, or `local` for times that are written without one.
 Zone = Annotated[str, Field(pattern=r"^(local|[-+]([01][0-9]|2[0-3]):[0-5][0-9])$")]
+#: The character before a number's decimals, or between its thousands.
 Mark = Literal[".", ","]
 
 

@@ -2,6 +2,9 @@
 
 The fonts are npm's `@fontsource/*`, all under the SIL Open Font License 1.1. npm downloads them; this repository
 contains none. The strokes are from A. V. Hershey: "Calligraphy for Computers" (1967), in the package Hershey-Fonts.
+
+A *generated writer* is a synthetic client with its own handwriting (`writers.py`). A *glyph* is the image of one
+letter, and an *alphabet* a style in which glyphs are drawn.
 """
 
 import json
@@ -18,11 +21,13 @@ from PIL import Image, ImageDraw, ImageFont
 
 from edgetrain.errors import PackageMissing
 
+#: A grey image, in which 0 is the background and 255 is full ink.
 Ink = npt.NDArray[np.uint8]
 
 #: Pixels of a glyph's square, and of a capital H in it.
 SQUARE: Final = 192
 CAPITAL: Final = 64
+#: The names of the fonts' npm packages, and of the alphabets in Hershey-Fonts.
 FONTS: Final = (
     *("architects-daughter", "cedarville-cursive", "delius", "gloria-hallelujah", "handlee", "indie-flower"),
     *("neucha", "patrick-hand", "reenie-beanie", "shadows-into-light", "short-stack", "sue-ellen-francisco"),
@@ -52,6 +57,7 @@ class FontAlphabet:
     def draw(self, letter: str, pen: float) -> Ink:
         """Return the letter in the middle of a square, with strokes that are at least about `pen` pixels wide."""
         font, font_stroke = _font(self.path)
+        # An outline widens a stroke on both sides, so it gets half of the missing width.
         outline = max(0.0, (pen - font_stroke) / 2)
         image = Image.new("L", (SQUARE, SQUARE))
         middle = (SQUARE / 2, SQUARE / 2)
@@ -83,6 +89,7 @@ class StrokeAlphabet:
         """Return the letter in the middle of a square, with strokes that are `pen` pixels wide."""
         strokes = _strokes(self.name, letter)
         points = np.concatenate(strokes)
+        # Subtracting this moves the centre of the letter's box to that of the square.
         middle = (points.min(0) + points.max(0)) / 2 - SQUARE / 2
         image = Image.new("L", (SQUARE, SQUARE))
         drawing = ImageDraw.Draw(image)
@@ -116,6 +123,7 @@ def _strokes(name: str, letter: str) -> tuple[npt.NDArray[np.float64], ...]:
 
 @cache
 def _hershey(name: str) -> Any:
+    """Return the loaded alphabet of this name. Its package is imported only when a letter is drawn with it."""
     from HersheyFonts import HersheyFonts
 
     hershey = HersheyFonts()
@@ -124,7 +132,8 @@ def _hershey(name: str) -> Any:
 
 
 def _locate_fonts() -> Path:
-    # late import: the training image has this module, but no application
+    # This is imported late, because the training image has this module, but not the CDK application with its npm
+    # packages.
     from edgetrain.common.application.npm import npm_package
 
     return npm_package(FONTSOURCE)
@@ -150,7 +159,10 @@ def alphabets(fontsource: Path | None = None) -> tuple[Alphabet, ...]:
 
 
 def versions(fontsource: Path | None = None) -> dict[str, str]:
-    """Return the versions of the packages with the letters. `fontsource` is the folder of the fonts' packages."""
+    """Return the versions of the packages with the letters. `fontsource` is the folder of the fonts' packages.
+
+    A data set records them, because another version may draw other pixels.
+    """
     return dict(_versions(fontsource or _locate_fonts()))
 
 

@@ -1,7 +1,10 @@
 """The enrolment code of a device: a secret, and the fingerprint of the publisher's key.
 
-The fingerprint goes from the administrator's terminal to the device's without passing the API.
-So the device accepts only the real publisher's key, even if an attacker answers in place of the API.
+The *publisher's key* signs the orders that tell devices which version to run (ADR 18). A device proves with the secret
+that it may enrol. It takes the fingerprint from the code that its owner enters, and not from the API's answer. So it
+accepts only the real publisher's key, even if an attacker answers in place of the API.
+
+Both parts are in base32. People may type a code, so letter case and surrounding spaces are ignored.
 """
 
 import base64

@@ -3,6 +3,8 @@
 Adding a uniform mask modulo a power of two hides a number completely, and overflow does no harm, because the masks are
 subtracted again. Under the masks are the integers that the aggregator computes from a plain update (docs/adr/0003), so
 their sum has the same bits.
+
+These integers are the *ring*. Throughout, `size` is the number of bytes of an element, 6 or 8.
 """
 
 from typing import Final

@@ -4,6 +4,11 @@ Devices and sites are upgraded later than the cloud, and an older one might igno
 everything that the first clients did not know is a *feature*, with a name. A client lists the features that it has
 (`FEATURES`), a round lists those that it needs (`list_required_features`), and a client that lacks one is left out
 (docs/reference/protocol.md).
+
+A *trainer* is a task's own training code, and a *learner*, such as boosted trees, learns from sums over the examples. A
+strategy's *client side* is its part that runs on clients. *Masks* hide an update in secure aggregation. `AVERAGE_BOXES`
+is the feature for a detector that averages overlapping boxes, and `ROUNDED_FEATURES` that for frozen layers whose
+outputs are rounded to bytes.
 """
 
 from collections.abc import Collection
@@ -25,15 +30,16 @@ from edgetrain.contracts.tasks import AVERAGE_BOXES, ROUNDED_FEATURES
 from edgetrain.inputs.declarations import find_kind, find_settings
 from edgetrain.inputs.registry import KINDS
 
-#: What every client has known from the first version on. Anything else is a feature of the same name.
+#: The client settings that every client has known from the first version on. Any other is a feature of the same name.
 BASELINE_SETTINGS: Final = frozenset(
     {"epochs", "steps", "batch_size", "full_batch", "shuffle", "optimizer", "learning_rate", "schedule"}
     | {"proximal_mu", "clip_norm"}
 )
+#: The same for optimizers and formats of updates.
 BASELINE_CHOICES: Final = frozenset({"sgd", "adam", "float32"})
 #: The features that are assumed for clients that are too old to list theirs.
 LEGACY_FEATURES: Final = frozenset({"local_statistics", "masks", "privacy"})
-#: Seeds of masks are bound to the second version of their context.
+#: The client can encrypt a mask's seed with version 2 of the context to which the seed is bound. No round requires it.
 MASKS_2: Final = "masks_2"
 #: Prefixes of the features for a strategy's client side, by its name, and for a user's code, by its SHA-256.
 STRATEGY = "strategy_"
@@ -42,8 +48,8 @@ CODE = "code_"
 LEARNER: Final = "learner_"
 #: The learner is `Trees(version=2)`.
 TREES_2: Final = "trees_2"
-#: Prefix of the feature for a kind of input, by its name.
-#: A trainer that declares any needs it, because clients execute its file.
+#: Prefix of the feature for a kind of input, by its name. The *baseline* kinds, which every client reads, need none.
+#: The exception is a trainer that declares its kind, because clients execute its file.
 INPUT: Final = "input_"
 #: The program is a task's own Python code.
 TRAINER: Final = "trainer"
@@ -70,14 +76,14 @@ HEADS: Final = "heads"
 #: The client measures models if a run asks.
 #: No round requires it, and a device names it only if its owner shares metrics.
 METRICS: Final = "metrics"
-#: The client can tell with a tally what it has left out. No round requires it.
+#: The client can report, together with a tally, what it has left out of its data. No round requires it.
 OMISSIONS: Final = "omissions"
 #: The site can make a personal model after a run. No round requires it.
 PERSONAL: Final = "personal"
 #: The header in which a site names `OMISSIONS`, `THRESHOLDS` and `PERSONAL`, which change what it is asked.
 #: Earlier deployments ignore it.
 FEATURES_HEADER: Final = "X-Features"
-#: The features of this version's clients in Python.
+#: The features of this version's clients in Python. A client adds those that depend on its owner, such as `METRICS`.
 FEATURES: Final = frozenset(
     {
         *LEGACY_FEATURES,
@@ -114,7 +120,8 @@ def adapt_terms(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
     adapted = terms.terms()
     if isinstance(terms.masks, Masks) and MASKS_2 not in features:
         adapted["masks"] = terms.masks.model_copy(update={"version": 1})
-    if THRESHOLDS not in features:  # it would refuse the field, and could not tell why
+    # An earlier client would refuse terms with this unknown field, without a useful message. None leaves it out.
+    if THRESHOLDS not in features:
         adapted["thresholds"] = None
     return adapted
 
@@ -169,6 +176,7 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
         # A learner's settings have `version` only if it is not the first.
         if terms.learner.name == Trees.name and "version" in terms.learner.settings:
             choices.add(TREES_2)
+    # The row of a round for devices has the terms, and also the features of its program (`list_program_features`).
     if isinstance(terms, OpenRound):
         choices |= set(terms.program_features)
     return tuple(sorted({*(name for name, value in used.items() if value), *settings, *choices}))

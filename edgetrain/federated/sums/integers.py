@@ -2,6 +2,8 @@
 
 Such an update is a vector of sums over a client's examples, as one tensor of int32 or int64. It needs no weighting or
 rounding, and is small enough to be read whole.
+
+`max_term` is the largest magnitude that one example can add to a sum. It depends on the learner.
 """
 
 from collections.abc import Sequence
@@ -36,7 +38,15 @@ def add_integers(
 ) -> TileSum:
     """Write the total of the valid updates to `sink`, as raw little-endian int64.
 
-    Without one, they are only checked.
+    Args:
+        updates: The updates of one tile.
+        rules: What an update is checked against: its tensor, and the limit on its examples.
+        max_term: The most that one example can add to a sum.
+        sink: Gets the total. With None, the updates are only checked.
+        ahead: How many headers are read at once; at least one is.
+
+    Returns:
+        The accepted clients with their number of examples, and an error for each refused update.
     """
     opened, refused = open_updates(updates, rules.number_format, partial(_open, rules), max(1, ahead))
     # For a learner, `specs` has only one tensor: the sums.
@@ -55,6 +65,7 @@ def add_integers(
     if sink is not None:
         sink.write(total.data.cast("B"))
     examples = sum(update.num_examples for update in accepted)
+    # The first field is the divisor of a mean of updates, which here is also the number of examples.
     return TileSum(examples, examples, tuple(update.client for update in accepted), tuple(refused))
 
 
@@ -66,6 +77,7 @@ def _open(rules: UpdateRules, update: Update) -> tuple[Update, TensorLayout]:
     if any((tensor.name, tensor.dtype) == (SUMS, "I32") for tensor in header.tensors):
         wanted = wanted.model_copy(update={"dtype": "int32"})
     check_tensors(header, [wanted], client=update.client)
+    # This is the caller's further check of the header, which raises an error to refuse the update.
     if rules.admit is not None:
         rules.admit(header, update)
     return update, header.tensors[0]

@@ -3,6 +3,15 @@
 Each output is a *head* (`edgetrain.contracts.heads`). Users give labels as Keras takes them: in a dict by the heads'
 names, or in a list in their order. A program takes one array, so the heads' labels are flattened and joined side by
 side, with classes as one-hot columns.
+
+A head has these properties:
+
+- `shape` is that of its output for one example, and `size` the number of its columns in a row.
+- `steps` are the axes before a classifier's last, if each position of a sequence or each pixel has its own class.
+- `is_one_hot` is true for a classifier with one number for each class. Two classes may instead share a single number.
+- `is_sparse` means that its Keras loss takes class numbers, so its labels cannot be probabilities.
+
+Throughout, `where` names the data in error messages.
 """
 
 from collections.abc import Callable, Mapping, Sequence, Sized
@@ -37,7 +46,8 @@ def convert_given_labels(
     if heads and {*getattr(y, "columns", ())} == {head.name for head in heads}:
         y = dict(y.items())
     given = list_head_labels(y, count)
-    # Without heads, a list with one entry for each example is a list of rows, even if each has that length, too.
+    # A list of `count` arrays with `count` entries each could be meant by head or by example. If the model has no
+    # heads, it is taken by example.
     if given is None or (not heads and not isinstance(y, Mapping) and len(given) == count):
         return convert(where, y)
     if not heads:
@@ -60,9 +70,11 @@ def list_head_labels(y: Any, count: int) -> dict[Any, Any] | None:
         return dict(y)
     if not isinstance(y, list | tuple) or len(y) < 2:
         return None
+    # A list of single labels is not by head. An array without axes is `Sized`, but has no length.
     if not isinstance(y[0], Sized) or isinstance(y[0], str | bytes) or getattr(y[0], "ndim", 1) == 0:
         return None
-    # With as many entries as examples, plain lists are rows.
+    # A head's entry has one label for each example. If the list's length is also `count`, it is by head only if its
+    # entries are arrays.
     is_by_head = len(y[0]) == count and (len(y) != count or hasattr(y[0], "shape"))
     return dict(enumerate(y)) if is_by_head else None
 
@@ -104,10 +116,12 @@ def _join_parts(where: str, parts: Mapping[str, Array], heads: Sequence[Head], c
 
 
 def expand_class_numbers(where: str, y: Array, heads: Sequence[Head]) -> Array:
-    """Return concatenated labels with one-hot classes. They may have a class's number in place of its columns.
+    """Return labels [examples, columns] of all heads with one-hot classes.
+
+    `y` has the heads side by side already, either in that form, or with a class's number in place of its columns.
 
     Raises:
-        DataFileInvalid: they have neither width, or a class is invalid.
+        DataFileInvalid: `y` has the width of neither form, or a class is invalid.
     """
     full = sum(head.size for head in heads)
     # The columns of each head if its classes are given as numbers: one for each step.
@@ -130,11 +144,13 @@ def expand_class_numbers(where: str, y: Array, heads: Sequence[Head]) -> Array:
 
 
 def _convert_part(where: str, y: Array, head: Head, count: int) -> Array:
-    """Return one head's labels as numbers in the shape of its output."""
+    """Return one head's labels as numbers, which can be reshaped to [count, head.size]."""
     wanted = (count, *head.shape)
+    # This is true if each example or step has a single label, with or without a last axis of length 1.
     has_one_class = head.kind == "classification" and y.shape in (wanted[:-1], (*wanted[:-1], 1))
     if has_one_class and head.is_one_hot:
         return np.asarray(_number_classes(where, y, head.labels)[:, None] == np.arange(head.shape[-1]))
+    # The head has a single number for two classes, so their names become 0 and 1.
     if has_one_class and y.dtype.kind in "US":
         return _number_classes(where, y, head.labels)
     if y.shape != wanted and (*y.shape, 1) != wanted:
@@ -148,7 +164,7 @@ def _convert_part(where: str, y: Array, head: Head, count: int) -> Array:
 
 
 def _number_classes(where: str, y: Array, names: Sequence[str]) -> Array:
-    """Return the numbers of classes that are given by name or by number, in one row."""
+    """Return the numbers of classes that are given by name or by number, as a flat array."""
     written = (np.char.decode(y, "utf-8", "replace") if y.dtype.kind == "S" else y).reshape(-1)
     classes = Classes(names)
     numbers, wrong = classes.numbers_of(written)

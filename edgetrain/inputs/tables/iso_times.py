@@ -1,4 +1,8 @@
-"""Read a column of dates with times in ISO 8601 with NumPy, a hundred times as fast as cell by cell."""
+"""Read a column of dates with times in ISO 8601 with NumPy, a hundred times as fast as cell by cell.
+
+The cells are compared and converted as bytes, in arrays of NumPy's kind `S`: byte strings that are padded with zeros to
+one width. `view_bytes` shows such an array as uint8 [cells, width].
+"""
 
 import re
 from typing import Final
@@ -10,7 +14,7 @@ from edgetrain.inputs.tables.blocks import encode_cells, view_bytes
 from edgetrain.inputs.tables.dates import DAY, HOUR, MONTHS, START, parse_zone
 from edgetrain.inputs.tables.packed import Cells, PackedColumn
 
-#: A cell without its zone, after all digits have become 0.
+#: A cell without its zone, after all digits have become 0. An empty cell also matches.
 FORM: Final = re.compile(rb"(0000-00-00[T ]00:00(:00(\.0{1,9})?)?)?")
 #: Where the numbers of such a cell are. Further digits of a fraction are dropped, as Python does.
 FIELDS: Final = {
@@ -32,9 +36,14 @@ def read_iso_seconds(column: Cells, zone: str | None) -> Array | None:
 
     The result is None if a cell has another form, names another zone, or is impossible. The caller then reads cell by
     cell, and can name the row.
+
+    `zone` is the column's time zone, such as `+09:00`. Cells may end with it, and their times are taken as they are
+    written. If it is None or `local`, no cell may have a zone.
     """
     if len(column) < MIN_CELLS:
         return None
+    # A `PackedColumn` stores a large column in pieces. The kind `T` is NumPy's text of any length. For unusual cells,
+    # such as very long ones, a part has that kind instead of `S`, and is left to the caller.
     if isinstance(column, PackedColumn):
         parts = column.read_parts()
     elif column.dtype.kind == "T":
@@ -52,10 +61,13 @@ def read_iso_seconds(column: Cells, zone: str | None) -> Array | None:
 
 
 def _read_part(cells: Array, zone: str | None) -> Array | None:
+    """Return the seconds of an array of byte strings, or None, as `read_iso_seconds` does."""
     # A cell has to be empty (a zero byte), or begin with 1 or 2.
     if not np.isin(view_bytes(cells)[:, 0], [*b"\x0012"]).all():  # the years 1000 to 2999
         return None
     # The column's own zone needs no conversion, so it is cut off. A cell with another zone then fails `FORM`.
+    # `parse_zone` returns None unless the zone is an offset. UTC may be written as `Z`, and the first cell decides
+    # which spelling is removed.
     if zone is not None and parse_zone(zone) is not None:
         cells = _remove_ending(cells, b"Z" if zone == "+00:00" and cells[0].endswith(b"Z") else zone.encode())
     # With all digits set to 0, a column has only a few different cells, and only those are matched.
@@ -71,6 +83,7 @@ def _compute_seconds(cells: Array) -> Array | None:
     NumPy's own cast to `datetime64` is not used: for such a cell among more than 500,
     it ends the process instead of raising an error.
     """
+    # The cells are padded, so that every field exists even if they have no seconds.
     characters = view_bytes(cells.astype(f"S{max(cells.itemsize, FIELDS['microsecond'].stop)}"))
     is_filled = characters[:, 0] > 0
     # The low four bits of an ASCII digit are its value, and the zeros that pad a short cell count as the digit 0. Each
@@ -93,6 +106,7 @@ def _compute_seconds(cells: Array) -> Array | None:
 
 
 def _remove_ending(cells: Array, ending: bytes) -> Array:
+    """Return byte strings without an ending. Those that lack it stay unchanged."""
     # Byte strings end at their padding, so setting the ending's bytes to zero removes it.
     lengths = np.strings.str_len(cells) - len(ending) * np.strings.endswith(cells, ending)
     return np.asarray((view_bytes(cells) * (np.arange(cells.itemsize) < lengths[:, None])).view(cells.dtype)[:, 0])

@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.session import Session
 
 
+# The decorator rewords the methods' errors and notes for Python's callers, so that they name arguments instead of
+# command-line options. The methods import their modules late, so that creating a `Web` loads none of them.
 @word_for_python()
 class Web:
     """The files of the web app. Every method raises `NotDeployed` if the deployment has no web site."""
@@ -36,6 +38,7 @@ class Web:
         from edgetrain.sdk.cloud.web_site import publish_site
 
         session = self._session
+        # `from_home` expands a leading `~`.
         return publish_site(session.connection, session.reporter.note, None if dist is None else from_home(dist))
 
     def serve(self, on_ready: Callable[[str], None] | None = None) -> None:

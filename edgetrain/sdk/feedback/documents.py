@@ -1,4 +1,7 @@
-"""JSON documents of the commands for feedback."""
+"""JSON documents of the commands for feedback.
+
+*Feedback* is an image with proposed or corrected boxes, from which a detector can be trained again.
+"""
 
 from typing import Self
 
@@ -18,6 +21,7 @@ class ObjectDocument(Document):
     xmax: float
     ymax: float
 
+    # `edgetrain.models.detection.drawing` reads this, so it can draw these objects as it draws detections.
     @property
     def caption(self) -> str:
         """Return the text at its box."""
@@ -45,6 +49,7 @@ class FeedbackDocument(Document):
             ObjectDocument(label_index=kind, label=row.labels[kind], xmin=xmin, ymin=ymin, xmax=xmax, ymax=ymax)
             for kind, xmin, ymin, xmax, ymax in row.objects
         )
+        # All other fields have the same names in the row.
         of_row = set(cls.model_fields) - {"objects"}
         return cls(**row.model_dump(include=of_row), objects=tuple(named))
 

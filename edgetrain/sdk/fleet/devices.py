@@ -2,6 +2,13 @@
 
 Users name a device by its name or its id (`named`). Sites have rows in the same store, and are left out here. A
 *source* is a device or an endpoint that shares counts of its inputs and answers, by which drift is noticed.
+
+A device enrols with a secret *code*, which is issued for a name. A *fleet* is the set of devices that have enrolled
+with one shared code. A *roll-out* brings a version of a task to the devices. A device's *health* is the judgement of
+its last report, and an entry of *attention* is a finding that the operator should look at.
+
+A name can find several rows, because revoked devices keep theirs, and because a text is looked up both as an id and as
+a name.
 """
 
 from datetime import UTC, datetime
@@ -42,10 +49,12 @@ def list_devices(devices: DeviceStore, now: datetime | None = None) -> DevicesDo
 
     def describe(device: DeviceRow, row: ReportRow) -> DeviceTask:
         task = row.report.task
+        # `TaskDevice` combines the device's rows to find when it was last seen, and whether it is absent from rounds.
         member = TaskDevice(device, row, check_ins.get((row.device, task)))
         # A device without a version looks up version 0, which has no counts.
         described = _task(row, rollouts.get(task), timestamp, sources.get((row.device, task, row.report.version or 0)))
         seen = {"seen_at": format_time(member.seen_at), "is_absent": member.is_absent}
+        # `of_device` replaces the health of a revoked device by `revoked`.
         return described.model_copy(update=seen).of_device(device)
 
     rows = sorted((row for row in devices.devices() if not row.is_site), key=lambda row: (row.name, row.enrolled_at))
@@ -90,6 +99,7 @@ def rename(devices: DeviceStore, named: str, name: str, now: datetime) -> None:
         DeviceNotFound: no enrolled device has this id or name.
         UsageError, NameTaken: the new name is invalid, or another device has it.
     """
+    # Only one device can get the name. A match by id comes first.
     rename_device(devices, _require_enrolled(devices, named)[0], name, now.timestamp())
 
 
@@ -148,6 +158,7 @@ def find_devices(devices: DeviceStore, named: str) -> list[DeviceRow]:
 
 
 def _require_enrolled(devices: DeviceStore, named: str) -> list[DeviceRow]:
+    """Return the devices with this id or name that are not revoked, or raise an error if there are none."""
     found = [row for row in find_devices(devices, named) if row.revoked_at is None]
     if not found:
         # This raises a more helpful error if the name is a fleet's.
@@ -157,10 +168,15 @@ def _require_enrolled(devices: DeviceStore, named: str) -> list[DeviceRow]:
 
 
 def _task(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None) -> DeviceTask:
+    """Describe a device's last report on a task, with its health at the time `now`.
+
+    `rollout` is the task's roll-out, and `source` has the device's counts for the version that it runs.
+    """
     report = row.report
     return DeviceTask(
         task=report.task,
         version=report.version,
+        # A device names the signed order that failed, while operators know a roll-out by its number.
         failure=renumber_failure(report.failure, rollout),
         pictures=report.pictures,
         errors=report.errors,

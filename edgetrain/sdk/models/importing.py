@@ -2,6 +2,10 @@
 
 The folder comes from the user's machine, so its files and its self-test are checked first. The version's *lineage*, the
 manifest's account of its origin, is rewritten to say that it was simulated.
+
+A *simulation* is a run on the user's machine. To *stage* its model is to copy the files into a temporary folder, so
+that they cannot change between the check and the upload. The *self-test* compares the model's answers with those that
+were saved with it.
 """
 
 import hashlib
@@ -44,7 +48,7 @@ EPSILONS: Final = ("epsilon", "cohort_epsilon", "delta", "example_epsilon", "exa
 def import_simulation(session: Session, folder: Path, name: str | None) -> PretrainedDocument:
     """Check a saved simulation, and publish it as the next version of its task, or of the task `name`.
 
-    A repeated call adds none.
+    A repeated call adds no second version, and its result has `imported` false.
 
     Raises:
         UsageError: the folder is not a simulation's, or has changed since it was saved.
@@ -52,6 +56,7 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
         InvalidRunInput: the task's data have a privacy budget.
     """
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as temporary:
+        # Both calls get None for the task's code, which is needed only to convert a model into other formats.
         model = StagedModel(Path(temporary), None, session.reporter.note)
         open_saved_folder(session, folder, None).stage(model.folder)
         saved = _check_simulation(model, folder)
@@ -62,8 +67,10 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
         refuse_without_privacy(
             federation.state_table.privacy_budget(task), "a private run in the deployment, which is charged to it"
         )
-        # The files that a trainer names are stored with the task, and not with the version.
+        # A task's own training code may name further files. A simulation saves them in its subfolder `BUCKET`, and they
+        # are stored with the task, not with the version.
         store_files(federation.models, spec, delivery_from(FolderStore(model.folder / BUCKET), saved.task))
+        # The description of the Keras model is copied too if it exists, even if the manifest does not list it.
         names = (*(entry.name for entry in saved.files), keys.ARCHITECTURE_FILE)
         files = {one: body for one in names if (body := model.read(one)) is not None}
     lineage = _describe_origin(saved)
@@ -73,6 +80,7 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
     source = f"simulation {lineage[SIMULATION]}"
     version = _claim_version(session, task, source, files)
     key = keys.model_file(task, version, keys.MANIFEST_FILE)
+    # The manifest is written last, so if it exists, an earlier call has stored all files.
     manifest = earlier = find_record(federation.models, key, Manifest)
     if manifest is None:
         entries = (store_version_file(federation.models, task, version, *file, source) for file in files.items())
@@ -85,6 +93,7 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
         imported=earlier is None,
         manifest_key=key,
         source=source,
+        # This is SPDX's value for a licence about which nothing is claimed.
         licence="NOASSERTION",
         files=manifest.files,
         verdict=verdict_on(manifest),
@@ -110,6 +119,7 @@ def _check_simulation(model: StagedModel, folder: Path) -> Manifest:
     if "format" in lineage:
         raise UsageError(f"{folder} has the format {lineage['format']}: expected the folder that it was made from")
     _check_weights(model.spec, model.weights, folder)
+    # `frozen` is the `model.tflite`, which not every model has. Loading it runs the self-test.
     if model.frozen is not None:
         try:
             with quiet():  # LiteRT prints a greeting
@@ -120,14 +130,17 @@ def _check_simulation(model: StagedModel, folder: Path) -> Manifest:
 
 
 def _check_weights(spec: TaskSpec, weights: Mapping[str, Any], folder: Path) -> None:
+    """Raise `DataInvalid` unless the weights have every tensor of the task, in its shape."""
     for tensor in spec.weights:
         if tensor.name not in weights:
             raise DataInvalid(f"{folder / keys.WEIGHTS_FILE} lacks {tensor.name}: save the model again")
-        if not spec.is_standalone and weights[tensor.name].shape != tensor.shape:  # trees grow
+        # A standalone model, such as a forest, grows during training, and `spec` has only its first shapes.
+        if not spec.is_standalone and weights[tensor.name].shape != tensor.shape:
             raise DataInvalid(f"{tensor.name} in {folder / keys.WEIGHTS_FILE} has another shape: save the model again")
 
 
 def _choose_task(name: str) -> str:
+    """Return the name, after checking that it is valid, and not the one reserved for the pretrained detectors."""
     if not is_id(name) or name == PRETRAINED_TASK:
         raise UsageError(
             f"a simulation cannot become a version of task {name!r}: choose a name with --task, such as --task my_model"
@@ -140,8 +153,10 @@ def _describe_origin(saved: Manifest) -> dict[str, Any]:
 
     It names no run of the deployment, and claims no privacy, because no budget was charged for it here.
     """
+    # `PRIVACY` and `EXAMPLE_USES` are the entries with the privacy loss of clients and of single examples.
     dropped = {*RUN_ENTRIES, *EPSILONS, PRIVACY, EXAMPLE_USES}
     lineage = {name: value for name, value in saved.lineage.items() if name not in dropped}
+    # This entry says how a version was trained, and not which network it has.
     lineage["architecture"] = "simulated"
     lineage[SIMULATION] = saved.lineage["run_id"]
     if is_private(saved):
@@ -153,6 +168,7 @@ def _claim_version(session: Session, task: str, source: str, files: Mapping[str,
     """Return the version for these files. It is the same for each attempt, unless that version was deleted."""
     federation = session.federation
     digest = hashlib.sha256(b"".join(files[name] for name in sorted(files))).hexdigest()
-    # The same id always gets the same number. If that version was deleted, the next `attempt` makes a new id.
+    # `claim_version` gives the same number for the same text. If that version was deleted, the next `attempt` makes
+    # another text, and so gets a new number.
     claims = (federation.state_table.claim_version(task, f"{source}#{digest}#{attempt}") for attempt in count())
     return next(version for version in claims if read_deletion_time(federation.models.get, task, version) is None)

@@ -2,6 +2,9 @@
 
 The float model is *calibrated*: run on typical images to find the range of each layer's values. Both files are then
 measured, and the staged folder gets the files with which a device can run the new one.
+
+A model is *staged* when its files have been written into a temporary folder, from which a download is made. The
+*self-test* is a file with expected answers, with which a device checks the model before it uses it.
 """
 
 import shutil
@@ -27,9 +30,8 @@ from edgetrain.tasks.pretrained.detr import description as detr
 
 #: The version's files that are needed, or passed on.
 FILES: Final = (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.LICENSE_FILE, keys.REFERENCE_FILE)
-#: The self-test's tolerance, as a share of the largest number: kernels for int8 round differently,
-#: by whole steps in each layer.
-#: LiteRT's own two differ by up to 0.11.
+#: The self-test's tolerance, as a share of the largest number. It is wide because implementations of int8 operators
+#: round differently, by whole steps in each layer. LiteRT's own two implementations differ by up to 0.11.
 SELF_TEST_SHARE: Final = 0.4
 
 
@@ -47,9 +49,11 @@ def convert_to_int8(
     _check_detector(model)
     files = {name: body for name in FILES if (body := model.read(name)) is not None}
     spec = model.spec
+    # A personal model, which is adapted to `source.client`, takes the manifest of the version that it was made from.
     manifest = model.manifest or source.shared_manifest
     note = model.note
     with quiet():  # LiteRT prints a greeting
+        # This reads the network, and refuses one with an unsupported operator before any image is loaded.
         network = convertible(files[keys.MODEL_FILE])
     if images is not None:
         chosen = own_images(images, spec)
@@ -67,6 +71,7 @@ def convert_to_int8(
             converted[keys.SELF_TEST_FILE] = self_test
         result = Int8Document(
             calibration_pictures=len(chosen.calibration),
+            # `test` is a pair of images and their objects, or None if no objects are known.
             test_pictures=0 if chosen.test is None else len(chosen.test[0]),
             metrics=_measure_on_test_set(converted, spec, chosen),
             float_metrics=_measure_on_test_set(files, spec, chosen),
@@ -85,8 +90,10 @@ def convert_to_int8(
 
 
 def _check_detector(model: StagedModel) -> None:
+    """Raise `UsageError` unless the model is a detector that was trained with Edgetrain, and has a LiteRT file."""
     manifest = model.manifest
     name = f"task {model.spec.task}" if manifest is None else f"version {manifest.version} of task {manifest.task}"
+    # The pretrained detectors are the versions of `PRETRAINED_TASK`, and DETR, which may be in another task.
     if manifest is not None and (manifest.task == PRETRAINED_TASK or detr.is_detr(manifest)):
         raise UsageError(
             f"the format int8 is for trained detectors, and {name} is pretrained: "
@@ -100,6 +107,7 @@ def _check_detector(model: StagedModel) -> None:
 
 
 def _measure_on_test_set(files: Mapping[str, bytes], spec: TaskSpec, images: Images) -> dict[str, float]:
+    """Return the metrics of the model with these files, or none if there is no test set."""
     if images.test is None:
         return {}
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:

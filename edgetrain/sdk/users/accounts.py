@@ -3,6 +3,9 @@
 A machine user is an app client of the user pool. The API accepts its tokens if the audience of the API's authoriser
 contains its id. The template contains only the web app's id, so a deployment that changes the authoriser removes the
 others. `list_users` shows machine users without access, and `sync` restores it.
+
+`SignIn` is the access to the deployment's Cognito user pool, and `idp` its boto3 client. `admit` adds clients to the
+audience, and `dismiss` removes one. A machine user's permissions are its *scopes*, and a person's are its groups.
 """
 
 import re
@@ -29,7 +32,7 @@ NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 #: Cognito's errors for an invalid password, and for a name or an address that is taken.
 BAD_PASSWORD: Final = frozenset({"InvalidPasswordException", "InvalidParameterException"})
 TAKEN: Final = frozenset({"UsernameExistsException", "AliasExistsException"})
-#: Its error for a group that the deployment of an earlier version lacks.
+#: Cognito's error for a missing group. A deployment of an earlier release may lack some of the groups.
 NO_GROUP: Final = "ResourceNotFoundException"
 
 
@@ -52,7 +55,9 @@ def add_machine(sign_in: SignIn, name: str, scopes: Sequence[str]) -> MachineDoc
         GenerateSecret=True,
         AllowedOAuthFlows=[MACHINE_FLOW],
         AllowedOAuthFlowsUserPoolClient=True,
+        # `written` adds the resource server's prefix, as in `edgetrain/detect`.
         AllowedOAuthScopes=[written(scope) for scope in dict.fromkeys(scopes)],
+        # Cognito's default would also let users sign in through this client, with their passwords.
         ExplicitAuthFlows=["ALLOW_REFRESH_TOKEN_AUTH"],
         SupportedIdentityProviders=["COGNITO"],
         EnableTokenRevocation=True,
@@ -72,7 +77,8 @@ def invite(
 ) -> InvitedDocument:
     """Create a person's account with a permanent password, by default a generated one. No mail is sent.
 
-    `groups`: REVIEWERS, ADMINS, OPERATORS.
+    The person joins the `groups`, which are any of `REVIEWERS`, `ADMINS` and `OPERATORS`. The result has the password
+    only if it was generated.
 
     Raises:
         UsageError: the name, the address or the password is invalid.
@@ -81,6 +87,7 @@ def invite(
     check_person(sign_in, name)
     if email is not None and not EMAIL.fullmatch(email):
         raise UsageError(f"the e-mail address is {email!r}: expected one like ann@example.org")
+    # Cognito accepts an address as a sign-in name only if it is marked as verified.
     attributes = {} if email is None else {"email": email, "email_verified": "true"}
     try:
         sign_in.idp.admin_create_user(
@@ -142,6 +149,7 @@ def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True)
         NotDeployed: an earlier version is deployed, which lacks the group.
     """
     if sign_in.find_machine(name) is not None:
+        # These scopes give a machine user the permissions of the group.
         scope = {REVIEWERS: "review", OPERATORS: "runs,release,fleet"}.get(group, "admin")
         raise UsageError(
             f"{name!r} is a machine user: "
@@ -273,6 +281,7 @@ def check_name(name: str) -> None:
 
 
 def _check_free(sign_in: SignIn, name: str) -> None:
+    """Raise `UserExists` if a person or a machine user has this name. Cognito allows equal names of app clients."""
     if sign_in.find_machine(name) is not None or has_person(sign_in, name):
         raise _make_name_taken_error(name)
 
@@ -295,6 +304,7 @@ def _members(sign_in: SignIn, group: str) -> set[str]:
 
 
 def _person(user: "UserTypeTypeDef", members: Mapping[str, Collection[str]]) -> PersonDocument:
+    """Convert a user of Cognito. `members` has the names of each group's people."""
     attributes = {attribute["Name"]: attribute.get("Value", "") for attribute in user.get("Attributes", [])}
     return PersonDocument(
         name=user["Username"],

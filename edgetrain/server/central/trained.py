@@ -1,4 +1,9 @@
-"""Fetch the output of a training job as files."""
+"""Fetch the output of a training job as files.
+
+The SageMaker job of a central training leaves one archive in ModelsBucket. It has the model's files and the job's list
+of them with their checksums (`TrainedModel`). That list has the file name of a manifest, but is not yet the manifest of
+a version. Central trainings use the same `RoundStores` as rounds, of which `runs` and `models` are buckets.
+"""
 
 import hashlib
 import tarfile
@@ -20,7 +25,10 @@ from edgetrain.storage.base import read_record
 
 @dataclass(frozen=True)
 class Trained:
-    """A job's files in `folder`, the job's list of them, and the `archive` that contained them."""
+    """A job's files in `folder`, the job's list of them, and the `archive` that contained them.
+
+    The folder exists only inside the block of `unpacked`. The archive is kept because it becomes a file of the version.
+    """
 
     folder: Path
     listed: TrainedModel
@@ -38,7 +46,7 @@ def unpacked(stores: RoundStores, training: TrainingRecord) -> Iterator[Trained]
 
     Raises:
         ObjectNotFound: the job stored no model.
-        DataInvalid: a file differs from the job's description of it.
+        DataInvalid: the archive cannot be read, or a file differs from the job's description of it.
     """
     key = keys.trained_archive(training.training_id, training.job_name)
     archive = stores.models.get(key)

@@ -2,6 +2,10 @@
 
 Each is a pure function from the run's redacted facts to markup, and `page.py` puts them together. The report of a
 central training shares `cost_table`, `pairs` and `command`.
+
+The facts (`RunFacts`) are read from the run's records. They are *redacted*: whatever a private run must not show has
+been removed. A *trainer* is a task's own training code, and a *learner*, such as boosted trees, learns from the sums
+that clients send. `facts_list` and `element` leave out what is None.
 """
 
 import json
@@ -25,12 +29,14 @@ def steps(facts: RunFacts) -> Markup:
     columns = ["step", "median", "all rounds", "read", "written"]
     rounds = facts.rounds
     test_bytes = facts.data.test.size
+    # This is the size of an update's numbers, which for a network is also that of the model that clients read.
     model_bytes = facts.model_bytes
     sum_bytes = 2 * facts.model_bytes  # eight bytes for each number, where a model has four
     if facts.spec.learner is not None:
         # A learner's clients send sums, so the size of what is summed is not the size of the model.
         model_bytes = facts.spec.model_bytes
     updates = bytes_out_of_clients(rounds)
+    # Each tile writes one partial sum. A strategy's state, such as a momentum, has `state_arrays` arrays of that size.
     all_sums = sum(round_.tiles for round_ in rounds) * sum_bytes
     all_states = sum(round_.state_arrays for round_ in rounds) * sum_bytes
     rows = [
@@ -97,6 +103,7 @@ def steps(facts: RunFacts) -> Markup:
         ),
         element("div", draw(chart, "chart-seconds"), draw(sizes, "chart-bytes"), class_="charts"),
         table("Steps of a round", columns, rows, numbers=range(1, 5)),
+        # A *standalone* model is a learner's own, such as a forest, and may grow from round to round.
         element("p", "The model is counted with its first size.", class_="note") if facts.spec.is_standalone else None,
         element(
             "p",
@@ -169,8 +176,10 @@ def cost_table(cost: Cost) -> Markup:
 def settings(facts: RunFacts) -> Markup:
     """Build the section with the run's input, all defaults, and the clients' training settings."""
     run_input = facts.record.input.model_dump(mode="json")
+    # For a trainer or a learner, these are the settings that have an effect. For a Keras model it is None.
     used = facts.spec.select_trainer_settings(facts.record.client)
     trained = facts.record.client.model_dump(mode="json") if used is None else used
+    # The input has only the client settings that the user gave. The complete ones are listed instead, at the end.
     del run_input["client"]
     if facts.spec.learner is not None:
         # A learner does not use these settings, and `pairs` leaves out what is None.
@@ -198,6 +207,7 @@ def pairs(document: Mapping[str, Any]) -> Iterable[tuple[str, str]]:
 
 
 def _spelled(value: Any) -> str:
+    """Return a setting's value as text. Numbers keep all their digits."""
     if isinstance(value, str):
         return value
     if isinstance(value, int | float) and not isinstance(value, bool):
@@ -244,6 +254,7 @@ def _describe_clients(facts: RunFacts) -> str:
     data = facts.data
     if facts.record.input.sites:
         return ", ".join(facts.record.input.sites)
+    # No clients were imported, so all examples were on devices or in browsers.
     if not data.clients:
         return "devices and browsers"
     if facts.is_private:
@@ -252,12 +263,18 @@ def _describe_clients(facts: RunFacts) -> str:
 
 
 def _describe_test_set(facts: RunFacts) -> str | None:
+    """Return the size of the test set; None if it is private or empty, or if only a trainer counts the examples."""
     if facts.is_private or not facts.data.test_examples or not facts.data.is_counted:
         return None
     return numbers.counted(facts.data.test_examples, "example")
 
 
 def _masks(facts: RunFacts) -> str | None:
+    """Describe the run's secure aggregation, or return None if it had none.
+
+    Sites that are *peers* mask their updates among themselves. Otherwise the *mask keeper* helps to unmask a sum, but
+    only one of at least `fewest` updates.
+    """
     masks = facts.record.masks
     if isinstance(masks, PeerMasks):
         return f"among all {masks.fewest} sites, with keys that their owners have pinned, and without a keeper"
@@ -265,6 +282,7 @@ def _masks(facts: RunFacts) -> str | None:
 
 
 def _kind(facts: RunFacts) -> str:
+    """Say where the run's data came from."""
     if facts.is_generated:
         return "generated"
     if facts.record.dataset_id == AT_SITES:
@@ -294,6 +312,7 @@ def again(facts: RunFacts) -> Markup:
         commands = [simulate_command(record.input, record.defaults, facts.data, trainer.file)]
     else:
         defaults = record.defaults if record.learner is None else None  # a learner has no strategy to name
+        # A learner's run has a `masks_note`. It may get masks by default, so the command has to say if it had none.
         start = federate_command(record.input, defaults, states_masks=record.masks_note is not None)
         commands = [*import_commands(facts.data, facts.spec.model), start]
     return section(
@@ -328,4 +347,5 @@ def _describe_repeatability(facts: RunFacts) -> str:
 
 def command(text: str) -> Markup:
     """Build a code block with a command."""
+    # `tabindex` lets keyboard users scroll a long line.
     return element("pre", element("code", text), tabindex=0)

@@ -1,4 +1,13 @@
-"""Complete a task with what its model was compiled with. What the task states itself has priority."""
+"""Complete a task with what its model was compiled with. What the task states itself has priority.
+
+"Compiled" refers to Keras's `compile`, which gives a model its loss, metrics and optimiser. The functions return a
+task's class attributes, of which `Task.changed` makes a copy of the task with other values.
+
+- `client` has the training settings of the task's clients.
+- `origins` records where each setting comes from that the task does not state, here always `COMPILE`.
+- A model's `ending` is its final softmax or sigmoid, if it has one.
+- *Heads* are the outputs of a model that has several.
+"""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -22,7 +31,7 @@ from edgetrain.tasks.models import find_output_activations
 
 
 def outputs_of(model: Any, kind: Kind = "regression") -> Outputs:
-    """Return the outputs of a functional model."""
+    """Describe the outputs of a functional model, for a task of this `kind`. Heads are added later, with the loss."""
     structure = declared_outputs(model)
     names = name_outputs(model)
     shapes = tuple(tuple(output.shape[1:]) for output in model.outputs)
@@ -47,6 +56,7 @@ def compiled_attributes(
         attributes |= complete_head_metrics(task, outputs, compiled_metrics(model, outputs, ending))
         used.append("metrics")
     elif "metrics" not in stated and (metrics := compiled_metrics(model, replace(outputs, kind=task.kind), ending)):
+        # A metric that Edgetrain lacks has a function, which becomes an attribute of the metric's name.
         attributes |= {"metrics": tuple(metrics), **{name: call for name, call in metrics.items() if call is not None}}
         used.append("metrics")
     optimizer = getattr(model, "optimizer", None)
@@ -61,6 +71,7 @@ def compiled_attributes(
         stated_settings = {
             name: getattr(task.client, name) for name in ClientSettings.model_fields.keys() & set(stated)
         }
+        # `changed` removes earlier settings that contradict the new ones, so the stated ones are passed again to stay.
         attributes["client"] = task.client.changed(settings | stated_settings)
         used += settings
     return attributes | {"origins": {**task.origins, **dict.fromkeys(used, COMPILE)}}
@@ -85,6 +96,8 @@ def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
     stated = {*task.client.model_fields_set, *(name for name in ("loss", "metrics") if is_stated(task_class, name))}
     compiled = None if "loss" in stated else compiled_loss(model, outputs, ending, task.kind)
     if compiled is not None:
+        # A text names one of Edgetrain's losses, whose kind of task is in `LOSSES`. Only a mix-up of regression and
+        # classes is refused.
         if isinstance(compiled.loss, str) and (LOSSES[compiled.loss] == "regression") != (task.kind == "regression"):
             raise TaskInvalid(
                 f"the model is compiled with {compiled.loss}, and the task's kind is {task.kind}: "
@@ -93,10 +106,13 @@ def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
         task = task.changed(**loss_attributes(compiled), origins={"loss": COMPILE})
         outputs = compiled.outputs
         if outputs.heads:  # the task's data may already be imported under its `labels`, so these stay
+            # This gives the heads the task's names for their classes. Of the resulting attributes, only the heads are
+            # used.
             named = apply_labels(outputs.heads, task.labels, name_numbers(outputs.names, outputs.shapes))
             task = task.changed(output_heads=named.get("output_heads", outputs.heads))
     attributes = compiled_attributes(type(task), model, outputs, ending, stated)
     added = attributes.get("metrics", ())
-    # With heads, the total loss has to be the score.
+    # The first suitable metric is the score by which models are compared. With heads that has to be the total loss,
+    # which is the first of `added`. Otherwise the task's own metrics come first.
     metrics = (*added, *task.metrics) if outputs.heads else (*task.metrics, *added)
     return task.changed(**{**attributes, "metrics": tuple(dict.fromkeys(metrics))})

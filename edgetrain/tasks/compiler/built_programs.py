@@ -1,8 +1,11 @@
 """The result of building a task's program, and the cache in which such results are kept.
 
-A program has two hashes. Its id (`program_id_of`) is a hash of its files; sites approve a program by its hash, so an
-unchanged task has to keep its id. Its key (`entry_key`) is a hash of what went into the build, and names its entry in
-the cache. An entry is a folder with the program's files and `build.json`.
+A *program* is a task's model, compiled for training. This module gives it two hashes:
+
+- Its *id* (`program_id_of`) is a hash of its files. An unchanged task has to give the same files, because sites approve
+  a program by a hash of its program file and its `task.json` (`edgetrain.contracts.program_hash`).
+- Its *key* (`entry_key`) is a hash of what went into the build, and names its entry in the cache. An entry is a folder
+  with the program's files and `build.json`.
 """
 
 import hashlib
@@ -29,11 +32,12 @@ from edgetrain.models.inference.raw_inputs import add_column_names, make_from_ar
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import SOURCE_SHA256
 
-#: Hex digits of the SHA-256 that is used as a program's id.
+#: The hex digits of a SHA-256 that are kept in an id or a key.
 ID_DIGITS: Final = 32
 #: Packages whose version affects a program; TensorFlow has two names.
 PACKAGES: Final = ("tensorflow", "tensorflow-cpu", "keras", "numpy")
-#: Attributes that imports and programs may change in one of Edgetrain's tasks.
+#: The attributes of a built-in task that a data import or a user's code may change. They are part of the key, because
+#: the task's source does not show them.
 SETTINGS: Final = (
     "labels",
     "x",
@@ -69,7 +73,10 @@ class BuiltProgram:
 
     `files` has their bytes by the names in `edgetrain.keys`. It also has the template for freezing the model with
     trained weights, unless the model cannot be frozen; for a detector `detector.json`; and for a pretrained backbone
-    its `LICENSE`. `key` is the program's name in the cache. `ids` are known only for the tasks of users.
+    its `LICENSE`. `task` and `model` are names, and `spec` is the parsed `task.json`.
+
+    `key` is the program's name in the cache, or None if that is not known or the files were changed after the build.
+    `ids` are the inputs of its embeddings, and are known only for the tasks of users.
     """
 
     task: str
@@ -79,9 +86,9 @@ class BuiltProgram:
     files: Mapping[str, bytes]
     key: str | None = field(default=None, compare=False)
     ids: tuple[Ids, ...] = field(default=(), compare=False)
-    #: What the conversion of a user's model had to say.
+    #: Notes for the user from the conversion of their model.
     remarks: tuple[str, ...] = field(default=(), compare=False)
-    #: Has the files that a trainer names, which are not among `files`.
+    #: The further files that a task's own training code names. They are not among `files`.
     delivery: Delivery = field(default=NO_FILES, compare=False)
     #: The names of the pretrained backbones in the model.
     backbones: tuple[str, ...] = field(default=(), compare=False)
@@ -104,6 +111,7 @@ class BuiltProgram:
         """
         preprocessing = self.spec.preprocessing | make_from_arrays_entry(self.spec, index)
         if TABLE_COLUMNS not in preprocessing:
+            # The entry is left out for the default name, which `Task` has.
             if task.kind == "classification" and task.label_column != Task.label_column:
                 preprocessing[LABEL_COLUMN] = task.label_column
             preprocessing |= make_input_names_entry(task)
@@ -121,10 +129,11 @@ class BuiltProgram:
         """Check that embeddings have a row for each id in these examples.
 
         Raises:
-            DataFileInvalid: one has not.
+            DataFileInvalid: an id has no row. The message calls the examples `where`.
         """
         for ids in self.ids:
             # `values` is [examples, places]: the numbers that this embedding looks up.
+            # `x` may be a lazy array, which `x[:]` reads.
             values = x[:].reshape(len(x), -1)[:, ids.places]
             wrong = values[(values < 0) | (values >= ids.rows) | (values % 1 != 0)]
             if wrong.size:
@@ -172,6 +181,7 @@ def entry_key(task: Task, model: str, fingerprint: str | None = None) -> str:
 
 
 def _versions() -> dict[str, str]:
+    """Return the installed version of each of `PACKAGES`, or `none`."""
     versions = {}
     for package in PACKAGES:
         try:
@@ -207,6 +217,8 @@ def write_entry(entry: Path, built: BuiltProgram) -> None:
         write_files(unfinished, {**built.files, RECORD: json.dumps(record).encode()})
         if built.architecture is not None:
             write_files(unfinished, {keys.ARCHITECTURE_FILE: built.architecture})
+        # At the end of the block, the folder is renamed to `entry` unless that exists. So a damaged one is removed
+        # first.
         if entry.exists() and read_entry(entry, built.task, built.model) is None:
             shutil.rmtree(entry, ignore_errors=True)
 
@@ -216,6 +228,7 @@ def make_input_names_entry(task: Task) -> dict[str, list[str]]:
 
     It is empty unless each input is one number and the task has no `columns`.
     """
+    # Only a task that was made from a model's file has `shapes`. It has names if the model has several inputs.
     names = getattr(getattr(task, "shapes", None), "inputs", ())
     return {INPUT_NAMES: [*names]} if len(names) == task.x.size and TABLE_COLUMNS not in task.preprocessing else {}
 
@@ -223,7 +236,7 @@ def make_input_names_entry(task: Task) -> dict[str, list[str]]:
 def program_id_of(files: Mapping[str, bytes]) -> str:
     """Return the id of the program with these files, which is a hash of their bytes.
 
-    `NOTICES` is left out, so that adding a notice does not change the id of a stored program.
+    The file with licence notices is left out, so that adding a notice does not change the id of a stored program.
     """
     return _digest(
         {name: hashlib.sha256(body).hexdigest() for name, body in files.items() if name != keys.NOTICES_FILE}

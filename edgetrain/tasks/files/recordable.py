@@ -2,14 +2,17 @@
 
 A recording gives up if the code imports an installed module that is not in `MODULES`, uses one of `NAMES`, or causes
 one of `EVENTS` or `CHANGES`. The task still works then, but every run builds its model again.
+
+A *recording* notes the files and environment variables that a task's file reads while it runs. As long as these are
+unchanged, a later command reuses the result without running the file.
 """
 
 from collections.abc import Iterator
 from types import CodeType
 from typing import Final
 
-#: Installed packages and modules of Python that read files and variables only in ways that are recorded,
-#: or that `NAMES` has.
+#: The modules that a task may import. They read files and variables only in ways that are recorded, or through the
+#: functions in `NAMES`. The division into several sets has no meaning.
 MODULES: Final = frozenset(
     {"edgetrain", "keras", "tensorflow", "numpy", "h5py", "safetensors", "pandas", "scipy", "sklearn", "PIL", "yaml"}
     | {
@@ -68,6 +71,7 @@ MODULES: Final = frozenset(
     | {"_codecs", "_io", "_strptime"}  # which functions in C import for their caller
 )
 #: Functions and variables of these modules that give the time or the state of the process, or that read files in C.
+#: They are matched by their bare names, so a user's own attribute of such a name also counts.
 NAMES: Final = frozenset(
     {
         "now",
@@ -95,7 +99,8 @@ NAMES: Final = frozenset(
         "read_sql_table",
     }
 )
-#: Python's audit events that have effects outside the process, or results that cannot be observed again.
+#: Python's audit events that have effects outside the process, or results that cannot be observed again. Each has the
+#: words that report why the recording gave up.
 EVENTS: Final = {
     **dict.fromkeys(("subprocess.Popen", "os.system", "os.exec", "os.fork", "os.posix_spawn"), "starts a process"),
     **dict.fromkeys(("socket.connect", "socket.bind", "socket.sendto", "socket.getaddrinfo"), "uses the network"),
@@ -103,7 +108,8 @@ EVENTS: Final = {
     "builtins.input": "asks for input",
     "os.chdir": "changes the current folder",
 }
-#: The events that change the file which is their first argument.
+#: The audit events that change the file which is their first argument. They count as writing to it, which is allowed
+#: only for the paths that a recording ignores, such as the code's own temporary files.
 CHANGES: Final = ("os.remove", "os.rename", "os.rmdir", "os.link", "os.symlink", "os.truncate", "shutil.rmtree")
 
 

@@ -3,7 +3,8 @@
 Either the file's `evaluate` function returns them, or Edgetrain computes them exactly from the outputs of its
 `predict` function.
 Throughout, `defined` holds the file's variables and functions by name,
-and `mentions` the names and strings that its code uses.
+and `mentions` what its code uses: `names` are the global names that it reads, and `words` its strings and the names of
+its keyword arguments. A *built-in* metric is one that Edgetrain can compute itself.
 """
 
 from collections.abc import Iterator, Mapping, Sized
@@ -56,11 +57,14 @@ def build_metric_attributes(defined: Mapping[str, Any], labels: Any, path: Path,
     kind = defined.get("kind", "classification")
     attributes: dict[str, Any] = {}
     if callable(evaluate):
+        # The attributes go into a class, where a plain function would become a method.
         attributes["loss"] = staticmethod(evaluate)
     if not predicts:
         return attributes
+    # The user's value may be unhashable, so it is not looked up in the dictionary.
     if kind not in tuple(LOSS_OF_KIND):
         raise TaskInvalid(f"{path}: kind is {kind!r}: expected classification, multilabel, regression or detection")
+    # `labels` are the names of the classes, as the file gives them. Only their absence is checked here.
     if isinstance(labels, Sized) and not len(labels):
         raise TaskInvalid(
             f'{path} has predict and no labels: expected the names of the classes, such as labels = ["no", "yes"], '
@@ -71,12 +75,14 @@ def build_metric_attributes(defined: Mapping[str, Any], labels: Any, path: Path,
         _check_metrics(metrics, kind, path, has_evaluate=callable(evaluate))
     elif metrics != METRICS_OF_KIND["detection"]:
         raise TaskInvalid(f"{path}: metrics is set: expected none for a detector, which gets ap50 and ap")
+    # `attributes` comes last, so `evaluate` takes the place of the kind's usual loss.
     return {"predicts": True, "metrics": metrics, "loss": LOSS_OF_KIND[kind], **attributes}
 
 
 def _check_metrics(metrics: tuple[Any, ...], kind: Kind, path: Path, *, has_evaluate: bool) -> None:
     """Refuse a built-in metric that does not suit the kind of task, and a custom one if there is no `evaluate`."""
     for name in metrics:
+        # `ENDINGS`, such as `_score`, are the endings that the name of a custom metric may have.
         if _is_built_in_metric(name) and not can_measure(kind, name):
             raise TaskInvalid(
                 f"{path}: metrics has {name}, which does not follow from the answers of a {kind}: expected one of "

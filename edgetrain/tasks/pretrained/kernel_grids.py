@@ -1,7 +1,9 @@
 """Round kernels so that both int8 and float16 hold them exactly, and recognise such kernels in a file (ADR 52).
 
-All weights of an output channel are multiples of one step.
-A level has 7 bits and a step 4, which together are the 11 of float16.
+A *kernel* is a layer's array of weights, here as a matrix [output channels, weights] with one row for each channel.
+Each rounded weight is a *level*, a whole number from -127 to 127, times the *step* of its row. A level has 7
+significant bits and a step 4, so their product fits into the 11 of float16. Exporters can then store the kernel in
+either type without changing a number.
 """
 
 from typing import Final
@@ -12,6 +14,7 @@ import numpy.typing as npt
 from edgetrain.common.array_types import Array, Float32
 
 MAX_LEVEL: Final = 127
+#: The significant bits of a step.
 STEP_BITS: Final = 4
 #: Every float16 is a multiple of this.
 MIN_STEP: Final = 2.0**-24
@@ -28,23 +31,26 @@ def fits_half(values: Array) -> bool:
     """
     if values.dtype != np.float32 or values.nbytes < MIN_BYTES:
         return False
-    parts = np.split(values.reshape(-1), [MIN_BYTES // values.itemsize])  # the first usually decides
+    # A small first part is tested separately. An ordinary kernel already fails there, so the rest is not converted.
+    parts = np.split(values.reshape(-1), [MIN_BYTES // values.itemsize])
     return bool(0 < np.abs(values).max() <= MAX_FLOAT16) and all((one.astype(np.float16) == one).all() for one in parts)
 
 
 def round_to_grid(rows: Float32) -> Float32:
-    """Round each row of a matrix to one of 255 levels."""
+    """Round each number of a matrix to the nearest level times its row's step. The shape stays the same."""
+    # [rows, 1]: the smallest step with which `MAX_LEVEL` reaches the largest magnitude of the row.
     least = np.maximum(np.abs(rows).max(axis=1, keepdims=True) / MAX_LEVEL, MIN_STEP)
-    # A step is the smallest number with `STEP_BITS` significant bits that lets the levels reach the row's maximum.
+    # The step is `least`, rounded up to `STEP_BITS` significant bits. `unit` is the value of the last of these bits,
+    # and `frexp` gives the binary exponent.
     unit = np.maximum(np.ldexp(np.float32(1), np.frexp(least)[1] - STEP_BITS), MIN_STEP)
     steps = np.ceil(least / unit) * unit
     return np.asarray(np.rint(rows / steps) * steps, np.float32)
 
 
 def split_into_levels(rows: Float32) -> tuple[npt.NDArray[np.int8], Float32] | None:
-    """Return int8 levels and each row's step, whose products are exactly this matrix of float16 numbers.
+    """Return int8 levels [rows, weights] and steps [rows], whose products are exactly this matrix.
 
-    Return None if int8 is too narrow for that.
+    Its numbers must be exact in float16 (`fits_half`). Return None if int8 is too narrow for the levels.
     """
     # Each number is a whole multiple of `MIN_STEP`, so a row's greatest common divisor is the largest step that fits
     # all its numbers. A row of zeros gets the smallest step.

@@ -1,8 +1,8 @@
 """Convert a network's inputs into the features that trees split.
 
 A table is encoded for networks: a category is one-hot, and a column with gaps has a further input that marks them.
-Trees take the same inputs, so that hosts need no second encoding. Here the inputs of a category become one code, and a
-number and its mark become one value, which is NaN for a gap.
+A *gap* is a missing cell. Trees take the same inputs, so that no second encoding is needed. Here the inputs of a
+category become one code, and a number and its mark become one value, which is NaN for a gap.
 """
 
 from collections.abc import Sequence
@@ -16,11 +16,17 @@ from edgetrain.errors import TaskInvalid
 
 
 class Feature(NamedTuple):
-    """The number at `input`, or that many `categories` from there on. `mark` is the input that is 1 for a gap, or -1.
+    """One value that trees can split, and the inputs from which it comes.
 
-    A category's code is 0 for an unknown word, 1 for the first category, and `categories + 1` for a gap.
-    `mean` and `deviation` only speed up the search for bins.
-    If it `is_word`, it is a bucket of a text, and splits only ask whether it is 0.
+    Attributes:
+        column: The name of its column. A date or a text gives several features.
+        input: The position in an encoded example of its number, or of its first one-hot input.
+        categories: The number of its one-hot inputs, or 0 for a number. A category's code is 0 for an unknown word,
+            1 for the first category, and `categories + 1` for a gap.
+        mark: The position of the input that is 1 for a gap, or -1 if there is none.
+        mean: The centre of its values. It only speeds up the search for the bins into which trees divide them.
+        deviation: The spread of its values, for the same purpose.
+        is_word: Whether it is one of the buckets into which a text's words are hashed. Splits only ask whether it is 0.
     """
 
     column: str
@@ -38,6 +44,7 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
     Raises:
         TaskInvalid: the columns do not account for all inputs.
     """
+    # This is the JSON form of the task's columns. The positions below have to match those of `Columns.encode`.
     table = spec.preprocessing.get(TABLE_COLUMNS)
     if table is None:
         names = spec.preprocessing.get(INPUT_NAMES) or [f"input {index + 1}" for index in range(spec.x.size)]
@@ -56,6 +63,7 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
                 for part in column["parts"]
                 for part_scale in ([scale] if part == "year" else [(0.0, 1.0)] * 2)
             ]
+        # A category without known values has no one-hot inputs, and so gives no feature.
         elif column["kind"] == "category" and not categories:
             scales = []
         elif column["kind"] == "text":
@@ -78,7 +86,10 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
 
 
 def encode_features(features: Sequence[Feature], x: Float32) -> Float32:
-    """Return [examples, features] in C order, with NaN for a missing number."""
+    """Convert encoded examples into [examples, features] in C order, with NaN for a missing number.
+
+    If every input is a feature as it is, the result may share the memory of `x`.
+    """
     x = np.ascontiguousarray(x, np.float32).reshape(len(x), int(np.prod(x.shape[1:])))
     special = [(index, feature) for index, feature in enumerate(features) if feature.categories or feature.mark >= 0]
     if not special and len(features) == x.shape[1]:

@@ -2,6 +2,9 @@
 
 A naive answer needs no model. For a forecast it is an earlier reading, and for a table it is a copy of one input
 column. A slow series makes any model look good against a constant, but not against these.
+
+A task's *encoding settings* describe the examples of its kind of input, such as the windows of a log. A *verdict* is
+the judgement of a model that users read, and it shows the naive answers by their names.
 """
 
 import math
@@ -20,7 +23,11 @@ BEST_OF_EACH: Final = "one input for each number"
 
 
 def compute_naive_answers(spec: TaskSpec, x: Array) -> dict[str, Array]:
-    """Return a regression's naive answers [examples] by name. There are none if `x` is the output of frozen layers."""
+    """Return a regression's naive answers [examples] by name, for the inputs `x` [examples, ...].
+
+    There are none for other tasks, or if `x` lacks the shape that its kind of input prescribes, as the output of frozen
+    layers does.
+    """
     settings = find_encoding_settings(spec)
     if spec.kind != "regression" or settings.explain_misfit(x.shape[1:]) is not None:
         return {}
@@ -41,6 +48,7 @@ def name_naive_forecasts(spec: TaskSpec) -> list[str]:
     if not is_forecast(spec):
         return []
     settings = find_encoding_settings(spec)
+    # A forecast of an earlier version has a fixed list, because its tallies must keep the size that its clients know.
     if (names := settings.name_summed_answers()) is not None:
         return names
     shape = settings.shape or spec.x.shape
@@ -51,9 +59,15 @@ def name_naive_forecasts(spec: TaskSpec) -> list[str]:
 def score_naive_answers(
     spec: TaskSpec, metric: str, answers: Mapping[str, Array], labels: Array
 ) -> dict[str, dict[str, float]]:
-    """Return the errors of all naive answers of a forecast, or else of the best one. `metric` is the task's first."""
+    """Return errors by the naive answer's name: of all answers for a forecast, and otherwise of the best one.
+
+    `metric` is the one by which the model is judged. If it is the mean absolute error, that chooses the best answer,
+    and otherwise the root mean squared error does. Several predicted numbers get one entry, `BEST_OF_EACH`. The result
+    is empty if there is nothing to compare with.
+    """
     finite = {name: one for name, one in answers.items() if np.isfinite(one).all()}
-    if not finite or labels.ndim > 2:  # examples, steps, numbers
+    # Labels [examples, steps, numbers] are not compared, because a naive answer is one number for each example.
+    if not finite or labels.ndim > 2:
         return {}
     # [numbers, examples]: each predicted number gets the naive answer that is best for it.
     truths = labels.reshape(len(labels), -1).T
@@ -80,6 +94,7 @@ def _is_autoencoder(spec: TaskSpec, answers: Mapping[str, Array], truths: Array)
     """
     if not 1 < len(truths) == len(answers):
         return False
+    # These are the names that `_locate_numbers` gives to columns.
     if answers.keys() == {f"the column {label}" for label in spec.labels}:
         return True
     return {one.astype(np.float32).tobytes() for one in answers.values()} == {
@@ -92,7 +107,10 @@ def _choose_best(answers: Mapping[str, Array], truth: Array, metric: str) -> str
 
 
 def _locate_numbers(spec: TaskSpec) -> dict[str, int]:
-    """Return the position of each input that is a number of a row, by its name in a verdict."""
+    """Return the position in a flattened example of each input that is a plain number, by its naive answer's name.
+
+    There are none for unnamed inputs with several axes, such as an image.
+    """
     if TABLE_COLUMNS in spec.preprocessing:
         # Imported here, so that the functions of other runs start without the readers of tables.
         from edgetrain.inputs.tables.columns import Columns

@@ -1,6 +1,7 @@
 """Secret discrete Gaussian noise for DP-SGD, drawn by `noise.c` from ChaCha20. Drawing uses only whole numbers.
 
 Method: rectangles, wedges and tail (Marsaglia, MacLaren, Bray, CACM 1964).
+The *curve* is exp(-x^2 / (2 sigma^2)). The whole numbers x are divided into *strips* of the width w.
 Strip k holds the numbers k w + j and -(k w + j + 1), for 0 <= j < w.
 The width w is a power of two, and sigma is 128 to 256 widths. The distribution is split into two parts:
 
@@ -40,6 +41,7 @@ from edgetrain.common.array_types import Int64
 from edgetrain.federated.privacy.noise import BLOCK, MAX_SIGMA, discrete_gaussian
 from edgetrain.models.runtime.native.library import load_library
 
+#: The size of a key of ChaCha20.
 KEY_BYTES: Final = 32
 #: Sigma is at least this many widths of a strip, and less than twice as many.
 STRIPS_IN_SIGMA: Final = 128
@@ -47,6 +49,8 @@ STRIPS_IN_SIGMA: Final = 128
 TOO_WIDE: Final = 2.0**50
 #: The strips end after this many sigma.
 MAX_SIGMAS: Final = 9
+#: The length of the arrays for strips. It has to equal `MOST_STRIPS` in `noise.c`, whose binary search needs a power of
+#: two. `COLUMNS` and `HEIGHT` have to match that file, too.
 MAX_STRIPS: Final = 4096
 #: The alias table has this many columns, each of HEIGHT equally likely cells.
 COLUMNS: Final = 1 << 10
@@ -71,12 +75,14 @@ class SecretNoise:
         library = load_library() if STRIPS_IN_SIGMA <= sigma < TOO_WIDE else None
         self._in_c = None if library is None else (library.noise_fill, tables_of(sigma))
         self._sigma = sigma
+        # Noise that NumPy has drawn, and that no call has used yet.
         self._unused = np.empty(0, np.int64)
 
     def fill(self, out: Int64, key: bytes | None = None, threads: int = 1) -> None:
         """Overwrite `out` with new noise.
 
-        Every call takes a new key from the operating system; `key` replaces it in tests.
+        Keys come from the operating system: in C one for each call, and in NumPy one for each refill of the unused
+        noise. `key` replaces that in tests.
 
         The noise of a key does not depend on the number of `threads`.
 
@@ -91,7 +97,9 @@ class SecretNoise:
             noise_fill, tables = self._in_c
             noise_fill(ctypes.byref(tables), key or secrets.token_bytes(KEY_BYTES), out.ctypes.data, out.size, threads)
             return
-        if key is not None or len(self._unused) < out.size:  # a block lasts a small model for many steps
+        # NumPy draws at least `BLOCK` numbers at once, so the rest is kept, and lasts a small model for many steps. The
+        # rest of a test's key is never kept, because it is not secret.
+        if key is not None or len(self._unused) < out.size:
             self._unused = discrete_gaussian(
                 key or secrets.token_bytes(KEY_BYTES), 0, max(out.size, BLOCK), self._sigma
             )
@@ -134,6 +142,7 @@ def tables_of(sigma: float) -> Tables:
     np.frombuffer(tables.starts, np.uint64)[:] = 2**64 - 1
     tables.starts[: len(caps)] = [start // unit for start in starts]
     tables.tops[: len(caps)] = [top // unit for top in curve[:-1]]
+    # Outcome k is the rectangle of strip k, and the last outcome is the rest, which gets all remaining cells.
     tables.columns[:] = _alias_table([*rectangles, COLUMNS * HEIGHT - sum(rectangles)])
     return tables
 

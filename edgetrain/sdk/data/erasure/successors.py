@@ -2,6 +2,11 @@
 
 The other clients' objects are only listed again in the new index. The common test set, the validation sample and the
 lists of images mix clients, so they are stored again without this client's rows.
+
+An *index* (`DataIndex`) lists a data set's objects, and its `source` records how it was made. `client_tests` are the
+test sets of single clients, and the *common test set*, `test`, is usually a sample of them. A detector's data set may
+also have images, listed in one COCO file for each *part*: train, validation and test. The *validation sample* is an
+encoded sample of its validation images. Examples are stored as named arrays, which `weights` encodes and decodes.
 """
 
 import json
@@ -34,9 +39,11 @@ def has_client(data: ObjectStore, index: DataIndex, client: str) -> bool:
     """Return whether a data set has examples of the client, who may have only validation images."""
     if any(member.client == client for member in (*index.clients, *index.client_tests)):
         return True
-    # A deleted data set has left only an object with each client's sides.
+    # Of a deleted data set, only one object for each client is left. It records the *sides* of the client's examples:
+    # whether each was for training, validation or testing.
     if index.deleted_at is not None:
         return data.find(keys.dataset_sides(index.task, index.dataset_id, client)) is not None
+    # After an erasure from this data set, its COCO files may be missing, so they are not read.
     return not index.erased and client in _owners(_coco(data, index, VALIDATION))
 
 
@@ -62,6 +69,7 @@ def store_successor(federation: Federation, index: DataIndex, client: str) -> Da
         "client_tests": tuple(member for member in index.client_tests if member.client != client),
         "test": index.test if tested.all() else _store_rows(data, keys.test_data(task, dataset_id), test, tested),
         "test_examples": int(tested.sum()),
+        # Both have an entry for each row of the test set, or are empty: its client's number, and its name.
         "test_row_clients": tuple(compress(index.test_row_clients, tested)),
         "test_row_owners": tuple(compress(index.test_row_owners, tested)),
         "labels_by_client": {name: counts for name, counts in index.labels_by_client.items() if name != client},
@@ -80,7 +88,8 @@ def store_successor(federation: Federation, index: DataIndex, client: str) -> Da
 def _other_test_rows(data: ObjectStore, index: DataIndex, client: str, test: Tensors) -> npt.NDArray[np.bool_]:
     """Return which rows of the common test set are not among the client's test examples.
 
-    `data hold-out` adds none to it.
+    The client has no rows in it if the test set belongs to no client. The same holds if `data hold-out` has made the
+    clients' test sets, because that command adds nothing to the common one.
     """
     client_test = next((member for member in index.client_tests if member.client == client), None)
     kept = np.ones(index.test_examples, np.bool_)
@@ -105,16 +114,19 @@ def _other_test_rows(data: ObjectStore, index: DataIndex, client: str, test: Ten
 def _other_validation_rows(data: ObjectStore, index: DataIndex, client: str) -> npt.NDArray[np.bool_]:
     """Return which rows of the validation sample are not the client's.
 
-    The sample is drawn again, with owners in place of images.
+    The index does not name their owners. But the sample follows from the seed and from each owner's name and number of
+    images. So it is drawn again, with a flag in place of each image, which is true if another client owns it.
     """
     sample = HeldOutSample(index.validation_examples, index.source["seed"])
     for owner, count in _owners(_coco(data, index, VALIDATION)).items():
         is_other = np.full(count, owner != client)
+        # `add` takes inputs and labels, and only the inputs are used.
         sample.add(owner, is_other, is_other)
     return sample.arrays()[0]
 
 
 def _subtract_labels(data: ObjectStore, index: DataIndex, client: str) -> tuple[int, ...]:
+    """Return the counts of training examples by label without the client's. Data sets without counts keep none."""
     entry = next((member for member in index.clients if member.client == client), None)
     if entry is None or index.encoding is None or not index.examples_per_label:
         return index.examples_per_label
@@ -123,13 +135,14 @@ def _subtract_labels(data: ObjectStore, index: DataIndex, client: str) -> tuple[
 
 
 def _store_remaining_images(federation: Federation, index: DataIndex, client: str, dataset_id: str) -> PictureData:
-    """Store the COCO files and manifests without the client's images."""
+    """Store each part's COCO file, and its manifest for SageMaker, without the client's images."""
     data = federation.data
     bucket = federation.outputs.data_bucket
     files = {}
     for part in PARTS:
         coco = _coco(data, index, part)
         images = [image for image in coco["images"] if _owner(image) != client]
+        # Only the validation part is optional, so the others are written even if they are empty.
         if images or part != VALIDATION:
             kept = {image["id"] for image in images}
             coco |= {"images": images, "annotations": [one for one in coco["annotations"] if one["image_id"] in kept]}
@@ -145,11 +158,12 @@ def _coco(data: ObjectStore, index: DataIndex, part: str) -> Coco:
 
 
 def _owner(image: Mapping[str, Any]) -> str:
-    """Return the client of an image. Images from feedback have none."""
+    """Return the client of an image, which a COCO file has as `camera`. Images from feedback have none."""
     return "" if "feedback" in image else str(image["camera"])
 
 
 def _owners(coco: Coco) -> Counter[str]:
+    """Return the number of images of each client."""
     return Counter(map(_owner, coco["images"]))
 
 
@@ -158,6 +172,7 @@ def _tensors(data: ObjectStore, file: FileEntry) -> Tensors:
 
 
 def _store_rows(data: ObjectStore, key: str, tensors: Tensors, rows: npt.NDArray[np.bool_]) -> FileEntry:
+    """Store the selected rows of all arrays as a new object, and return its entry for the index."""
     body = weights.encode({name: values[rows] for name, values in tensors.items()})
     store(data, key, body)
     return FileEntry(name=key.rsplit("/", 1)[-1], key=key, sha256=compute_sha256(body), size=len(body))

@@ -1,4 +1,8 @@
-"""`POST /device/feedback`: store a device's image with the objects that it detected, for review and training."""
+"""`POST /device/feedback`: store a device's image with the objects that it detected, for review and training.
+
+*Feedback* is an image with proposed or corrected boxes, from which a detector can be trained again. The `catalogue` of
+published versions has the labels against which the boxes are checked.
+"""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -14,6 +18,7 @@ from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.state.central.feedback import FeedbackStore
 from edgetrain.server.state.fleet.devices import DeviceStore
 
+#: The expected body, as error messages quote it.
 EXPECTED: Final = (
     '{"file": "<data URL or base64>", "task": "objects", "version": "1", "objects": '
     "[[class, xmin, ymin, xmax, ymax], ...]}"
@@ -32,9 +37,11 @@ def add_device_feedback(
             or the device is suspended.
         PictureInvalid: the bytes are not an accepted image.
     """
+    # The route has no query parameters, and this refuses any that were sent.
     parameters(request)
     check_not_suspended(request)
     body = json_object(request.body, EXPECTED)
+    # `correction_of`, which parses the fields, would also accept the id of a stored image.
     if "file" not in body:
         raise RequestRefused(f'the body has no "file": expected {EXPECTED}', code="file_missing")
     correction = correction_of(body, EXPECTED)

@@ -1,6 +1,9 @@
 """`POST /device/site/declaration`: store what a site requires of runs, such as masks or noise.
 
 The site enforces its policy itself. The declaration lets new runs meet it (`server/validation/site_needs.py`).
+
+A site signs its requests with a key, as a device does, so it also has a device id. Its row is stored under its name,
+and has the id of the key with which the name has last joined.
 """
 
 from edgetrain import limits
@@ -17,9 +20,11 @@ def declare_site(sites: SiteStore, devices: DeviceStore, request: Request) -> Re
     Raises:
         RequestRefused: the caller is not a site, or the body is not a declaration.
     """
+    # The route has no query parameters, and this refuses any that were sent.
     parameters(request)
     site = site_of(request)
     declared = read_body(request, SiteDeclaration, limits.SITE_DECLARATION_BYTES)
+    # This uses up the request's token, which is valid for one change, and returns the caller's device id.
     device = changing(devices, request)
 
     def with_it(row: SiteRow | None) -> SiteRow:

@@ -1,4 +1,8 @@
-"""`POST /feedback/{task}/{id}/review`: store a reviewer's decision, which is final."""
+"""`POST /feedback/{task}/{id}/review`: store a reviewer's decision, which is final.
+
+*Feedback* is an image with proposed or corrected boxes, from which a detector can be trained again. It is pending until
+a reviewer accepts or rejects it. Its *objects* are rows `[class, xmin, ymin, xmax, ymax]`.
+"""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -14,7 +18,9 @@ from edgetrain.server.api.images.sent_images import body_invalid, json_object
 from edgetrain.server.api.messages import FeedbackReceipt
 from edgetrain.server.state.central.feedback import FeedbackStore
 
+#: The expected body, as error messages quote it.
 EXPECTED: Final = '{"decision": "accept"}, or "reject", optionally with corrected "objects"'
+#: The word in a request -> the status that is stored.
 DECISIONS: Final[dict[str, Decision]] = {"accept": "ACCEPTED", "reject": "REJECTED"}
 
 
@@ -28,6 +34,7 @@ def review_feedback(store: FeedbackStore, now: Callable[[], datetime], request: 
             or another decision was stored before.
     """
     check_reviewer(request)
+    # The route has no query parameters, and this refuses any that were sent.
     parameters(request)
     check_size(request.body)
     body = json_object(request.body, EXPECTED)
@@ -36,6 +43,7 @@ def review_feedback(store: FeedbackStore, now: Callable[[], datetime], request: 
     decision = body.get("decision")
     if not isinstance(decision, str) or decision not in DECISIONS:
         raise RequestRefused(f"decision is neither accept nor reject: expected {EXPECTED}", code="decision_invalid")
+    # This reads the row that the path names. The classes of corrected objects are indexes into its `labels`.
     row = found_feedback(store, request)
     objects = checked_objects(body["objects"], row.labels) if "objects" in body else None
     try:
@@ -47,6 +55,7 @@ def review_feedback(store: FeedbackStore, now: Callable[[], datetime], request: 
             reviewed_at=now().isoformat(timespec="seconds"),
         )
     except FeedbackReviewed as error:
+        # The store's error becomes a refusal, with a code that the API's callers can test for.
         raise RequestRefused(str(error), code="already_reviewed") from error
     reply = FeedbackReceipt(id=decided.id, task=decided.task, status=decided.status)
     return Response(200, reply, {"Cache-Control": NO_STORE})

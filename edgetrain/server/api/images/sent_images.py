@@ -1,4 +1,7 @@
-"""Read the image of a request: base64 in a JSON body, or the body itself. This module decodes no pixels."""
+"""Read the image of a request: base64 in a JSON body, or the body itself. This module decodes no pixels.
+
+Routes without images also use `json_object` and `body_invalid`, with their own `expected` text.
+"""
 
 import binascii
 import re
@@ -15,6 +18,7 @@ JSON: Final = "application/json"
 IMAGES: Final = ("image/jpeg", "image/png")
 #: Wrong media types that programs use for JPEG.
 OTHER_NAMES: Final = ("image/jpg", "image/pjpeg")
+#: The fields that a JSON body may have.
 FIELDS: Final = ("name", "file")
 #: The expected body, as error messages quote it.
 EXPECTED: Final = '{"name": "x.jpg", "file": "<data URL or base64>"}'
@@ -63,6 +67,7 @@ def json_object(body: bytes, expected: str = EXPECTED) -> dict[str, Any]:
         RequestRefused: it is not one.
     """
     try:
+        # `utf-8-sig` also accepts a leading byte order mark.
         value = parse_json(body.decode("utf-8-sig"))
     except UnicodeDecodeError as error:
         raise body_invalid("the body is not UTF-8", expected) from error
@@ -92,6 +97,7 @@ def metadata_name(name: str) -> str:
             break
         encoded.append(piece)
         room -= len(piece)
+    # Metadata travel in HTTP headers, which do not keep spaces at their ends.
     return "".join(encoded).strip()
 
 
@@ -138,6 +144,7 @@ def decode_base64(text: str) -> bytes:
 
 
 def _from_object(document: dict[str, Any]) -> SentImage:
+    """Return the image in a parsed JSON body, after checking its fields."""
     unknown = [field for field in document if field not in FIELDS]
     if unknown:
         raise body_invalid(f"the body has the unknown field {shown(unknown[0])}")

@@ -3,6 +3,11 @@
 A device *declines* a round if it has refused its ticket, which it reports in the header `X-Declined`, or if it lacks a
 feature that the round needs. Without this knowledge the round would wait for that device until its deadline. `GET
 /tasks/next` calls this module for each poll of a device.
+
+A *feature* is a named ability of a client (`edgetrain.federated.protocol.features`). A *cause* is a key of
+`DECLINE_CAUSES`. An `Opened` is an open round's row, `round`, with its counters. A `CheckIn` is the row of a client
+that asks for work. A resumed run opens a round again, with the same tickets but another deadline and `opened_at`, and
+earlier declines then no longer count.
 """
 
 from collections.abc import Mapping, Sequence
@@ -63,6 +68,7 @@ def record_declines(
 
     A large fleet skips both, because the check has to read the rows of all clients.
     """
+    # The size is an estimate. With no declines, those that were stored earlier are removed, and the loop does nothing.
     if rounds.pace.count_clients(now) > limits.MAX_AWAITED_CLIENTS:
         declines = {}
     if known.declines != declines:
@@ -70,6 +76,7 @@ def record_declines(
             task, known.client, lambda row: (row or known).model_copy(update={"declines": declines})
         )
     for opened in openings:
+        # The check is part of a sweep, so it has to wait for the next one. `waits` is true while an update would count.
         is_due = now >= opened.swept_at + compute_sweep_interval(opened.round)
         if opened.round.run_id in declines and opened.waits(now) and is_due:
             _end_wait_if_answered(rounds, opened, now)
@@ -84,6 +91,7 @@ def _end_wait_if_answered(rounds: Rounds, opened: Opened, now: float) -> None:
 
     def check_and_count(tickets: list[TicketRow]) -> int:
         if _have_all_answered(rounds, opened.round, tickets, now):
+            # The state machine waits for this callback, and then seals the round.
             rounds.waiting.succeed(opened.round.task_token)
         return count_free_seats(opened.round, tickets, now)
 
@@ -103,6 +111,7 @@ def _have_all_answered(rounds: Rounds, row: OpenRound, tickets: Sequence[TicketR
         decline = check_in.declines.get(row.run_id)
         if decline is not None and decline.opened_at == row.opened_at:
             answered.add(check_in.client)
+    # `set_aside_at` is set for a suspended client.
     present = [
         check_in.client
         for check_in in clients
@@ -115,7 +124,11 @@ def _have_all_answered(rounds: Rounds, row: OpenRound, tickets: Sequence[TicketR
 
 
 def find_lack(row: OpenRound, features: frozenset[str]) -> str | None:
-    """Return the cause for which a client with these features gets no ticket for a round, or None."""
+    """Return the cause for which a client with these features gets no ticket for a round, or None.
+
+    The cause is `metrics` if the round only measures and the owner shares none, `code` if the owner only has not
+    allowed the run's Python code, and otherwise `upgrade`.
+    """
     if row.is_evaluation and METRICS not in features:
         return "metrics"
     lacking = [name for name in list_required_features(row) if name not in features]
@@ -134,5 +147,6 @@ def _read_header(request: Request) -> dict[OfferedTicket, str]:
             raise RequestRefused(
                 f"X-Declined has {shown(entry)}: expected a ticket, its deadline and a cause", code="parameter_invalid"
             ) from error
+        # An unknown cause is not an error, because the device may be of a later release.
         refused[OfferedTicket(ticket, deadline)] = cause if cause in DECLINE_CAUSES else OTHER_CAUSE
     return refused

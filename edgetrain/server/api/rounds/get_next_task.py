@@ -6,6 +6,10 @@ Devices and browsers poll this route (ADR 19; `contributions.py` explains ticket
 2. selects the task's open rounds that the client has the features for, and has not declined;
 3. returns a ticket for the oldest of them that has a seat for the client;
 4. or else answers 204 with a pause, which is longer in a large or an idle fleet (`pacing.py`).
+
+A round has a limited number of *seats*, one for each ticket. A *feature* is a named ability of a client. An
+*evaluation* is a round in which clients only measure its model. An `Opened` is an open round's row, `round`, with its
+counters. `rounds.pace` counts the clients that poll, and computes the pauses from their number.
 """
 
 import json
@@ -65,7 +69,8 @@ def get_next_task(rounds: Rounds, request: Request) -> Response:
     try:
         return _next_task(rounds, request)
     except RequestRefused as error:
-        if error.code == "client_set_aside":  # a suspended device keeps asking
+        # A suspended device keeps asking, but gets no pause, so its requests are counted separately.
+        if error.code == "client_set_aside":
             rounds.pace.count_unpaced(request.caller.get("device", ""), rounds.now())
         raise
 
@@ -79,8 +84,11 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     features = _features(request, query)
     now = rounds.now()
     if sender.kind == "browser":
-        # Any user may claim features, and a learner's global model shows more than its published version does.
+        # Any user may claim features, so a browser gets neither evaluations nor the rounds of a learner, such as
+        # boosted trees. A learner's global model shows more than its published version does.
         features = frozenset(name for name in features if name != METRICS and not name.startswith(LEARNER))
+    # `seen` is what this request reports, such as the client's software and the time at which its examples last
+    # changed. `known` is the stored row, which also has the client's history.
     software = software_of(request.headers)
     poll_seconds = read_poll_seconds(request) if sender.kind == "device" else None
     seen = CheckIn(
@@ -109,7 +117,8 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
         ticket = _ticket(rounds, opened, known, now)
         # `GIVEN` is the state of a ticket that is still unused. In any other state the client has done its part.
         has_answered = has_answered or (ticket is not None and ticket.state != "GIVEN")
-        # An aborted execution leaves its round open, but no longer waits for updates.
+        # An aborted execution leaves its round open, but no longer waits for updates. `beat` sends it a heartbeat, and
+        # returns False in that case.
         if ticket is not None and ticket.state == "GIVEN" and rounds.waiting.beat(opened.round.task_token):
             work = ticket_of(
                 rounds,
@@ -121,7 +130,9 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
                 names_features="features" in query,
             )
             # `_pause` is called only to count the client among those that poll: an answer with work has no pause.
-            if known.seen_at == now:  # otherwise an earlier request has counted it
+            # The times are equal if this request has written the check-in. Otherwise an earlier one has counted the
+            # client.
+            if known.seen_at == now:
                 _pause(rounds, task, seen, openings, poll_seconds)
             return Response(200, work, {"Cache-Control": NO_STORE})
     is_task_known = bool(openings) or rounds.trains(task)
@@ -136,7 +147,11 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
 
 
 def _explain_inability(sender: Sender, features: frozenset[str], openings: list[Opened]) -> str:
-    """Return the `X-Waits-For` of a client that lacks a feature for each of these rounds."""
+    """Return the `X-Waits-For` of a client that lacks a feature for each of these rounds.
+
+    `trainer` and `learner` tell a browser that the rounds need a task's own Python code or a learner. `code` means that
+    the owner has not allowed a run's code, and `upgrade` that the client is too old.
+    """
     if sender.kind == "browser" and all(opened.round.trainer for opened in openings):
         return "trainer"
     if sender.kind == "browser" and all(opened.round.learner for opened in openings):
@@ -213,6 +228,7 @@ def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> Check
             "the federation's operator can lift the suspension",
             code="client_set_aside",
         )
+    # A client is *absent* if a round has waited for it in vain. That ends as soon as it is ready to train again.
     if (
         row is None
         or row.seen_at < now - limits.CHECK_IN_KEPT_SECONDS
@@ -259,12 +275,16 @@ def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> Ticke
         if row.privacy is not None:
             _charge(rounds, opened, known)
         fresh = TicketRow(client=client, kind=known.kind, given_at=now, is_evaluation=row.is_evaluation)
+        # If a concurrent request of this client has stored the ticket meanwhile, that one is kept.
         issued = rounds.tickets.change_ticket(row.run_id, row.round, ticket, lambda current: current or fresh)
     return issued
 
 
 def _charge(rounds: Rounds, opened: Opened, known: CheckIn) -> None:
-    """Charge a client for a private round, in its own row and in the task's index."""
+    """Charge a client for a private round, in its own row and in the task's index.
+
+    The index has the clients with the most private rounds, from which the task's spent budget is computed.
+    """
     row = opened.round
     tickets = rounds.tickets
     charged = tickets.check_in(row.task, known.client, lambda stored: (stored or known).charged(row.run_id, row.round))
@@ -303,7 +323,9 @@ def ticket_of(
         names_features: Whether the client has named its features. Only such a client knows the field `requires`.
     """
     measuring = row.measuring if METRICS in features else None
-    if measuring is not None and would_count_otherwise(row, features):  # it still holds its test examples out
+    # A client that would ignore the model's thresholds is asked for no metrics. It still gets `measuring`, so that it
+    # keeps its test examples out of training.
+    if measuring is not None and would_count_otherwise(row, features):
         measuring = measuring.model_copy(update={"wants_metrics": False})
     return Ticket(
         **adapt_terms(row, features),
@@ -364,8 +386,10 @@ def _pause(
     if done and paced > limits.LIVE_PAUSE_SECONDS:
         paced *= 2
     pause = max(least, paced)
-    # Bounded, so that no device can hold up runs by naming a long interval.
+    # A new round waits for idle devices as long as their `sleep`. It is bounded, so that no device can hold up runs by
+    # naming a long interval.
     sleep = min(least, limits.MAX_SLEEP_SECONDS) if least > limits.IDLE_PAUSE_SECONDS else None
+    # Here `every` is the interval at which the client would ask during a run in a small fleet, and not the owner's.
     rounds.pace.count(group, seen.client, now, pause=pause, every=limits.LIVE_PAUSE_SECONDS, sleep=sleep)
     return pause
 

@@ -39,15 +39,21 @@ def plan_run(
         RequestRefused: the caller is not an administrator, or the body is not a JSON object.
     """
     check_admin(request)
+    # The route has no query parameters, and this refuses any that were sent.
     parameters(request)
+    # A run's input has to fit into the payload of a Step Functions execution.
     check_size(request.body, limits.STATE_PAYLOAD_BYTES)
     raw_input = json_object(request.body, EXPECTED)
+    # This is checked on the raw input, because it is also reported with a refusal. A taken name is not itself a
+    # refusal, but no new run would start under it.
     name = raw_input.get("run_id")
     is_taken = isinstance(name, str) and is_id(name) and context.stored_run(name) is not None
     try:
         planned = check_plan(context, raw_input)
     except PermanentError as error:
+        # `fresh` makes a response with status 200 that must not be cached.
         return fresh(RunPlan(refusal=_text(error), is_name_taken=is_taken))
+    # Exactly one of these is set below: the estimate, or the reason why there is none.
     estimated = no_estimate = None
     try:
         # `functions` is the number of clients that train in Lambda functions.
@@ -60,6 +66,7 @@ def plan_run(
         elif plan is None:
             no_estimate = "time and cost depend on the devices or sites, and are only estimated for Lambda clients"
         else:
+            # The response has only some fields of the plan. Without recorded runs to go by, its time is a guess.
             estimated = Estimate(**plan.model_dump(include=set(Estimate.model_fields)), is_rough=not plan.recorded_runs)
     return fresh(
         RunPlan(
@@ -70,10 +77,13 @@ def plan_run(
             estimate=estimated,
             no_estimate=no_estimate,
             too_few_devices=lack(planned.run.input, planned.run.spec),
+            # A change matters to the live version's callers only if the run would promote its result.
             interface_change=find_change(planned.run.spec) if planned.run.input.promote else None,
             privacy=planned.privacy,
             example_privacy=planned.example_privacy,
             notes=planned.run.notes,
+            # These are sentences for the user: what is kept of the base version if the task has changed since, and
+            # which masks and noise the run gets because of its sites or its learner.
             carried=planned.run.carried,
             site_needs=planned.run.describe_choices(),
         )

@@ -1,4 +1,9 @@
-"""Take devices and sites out of the federation: their keys, their unused codes, and their part in rounds that wait."""
+"""Take devices and sites out of the federation: their keys, their unused codes, and their part in rounds that wait.
+
+A *code* is the secret with which a device enrols under a name; that of a site is in its invitation. A *fleet* is the
+set of devices that have enrolled with one shared code. A site's key is stored like a device's, and `SiteRow.device` is
+its id. `waiting` sends the callbacks that let waiting rounds continue. `now` is in seconds since 1970.
+"""
 
 from datetime import UTC, datetime
 
@@ -12,7 +17,7 @@ from edgetrain.server.state.waiting import WaitingTasks
 def revoke_device(devices: DeviceStore, device: DeviceRow, now: float) -> DeviceRow:
     """Revoke a device's key, and cancel the codes of its name and of its fleet, with which it could return.
 
-    If it was revoked before, the codes are kept, because they are meant for its successors.
+    If it was revoked before, the codes are kept, because they may have been issued since, for a replacement.
     """
     if device.revoked_at is None:
         for name in filter(None, (device.name, device.fleet)):
@@ -21,7 +26,7 @@ def revoke_device(devices: DeviceStore, device: DeviceRow, now: float) -> Device
 
 
 def revoke_key(devices: DeviceStore, device: DeviceRow, now: float) -> DeviceRow:
-    """Revoke a device's key, and take it out of the record of its tasks."""
+    """Revoke a device's key, and remove it from the index of the devices that report on each task."""
     revoked = devices.revoke(device.device, format_time(now))
     devices.task_devices.remove(device.device)
     return revoked
@@ -35,6 +40,7 @@ def revoke_site(sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, s
     """
     devices.codes.cancel(site.name, now, is_site=True)
     devices.revoke(site.device, format_time(now))
+    # This revokes the key once more, which changes nothing.
     let_leave(sites, devices, waiting, site.name, site.device, now)
 
 

@@ -5,6 +5,12 @@
   seat is freed if its ticket is handed back, refused, or lost for lack of heartbeats.
 - An update *counts* when one transaction gives its ticket a receipt and adds one to the round's updates. So a round
   never gets more than its goal, and none after it is closed.
+- A *sweep* recounts a round's freed seats from its tickets.
+- A round's *secret* is the key from which its tickets' ids are derived, so one client always gets the same id.
+- A round may be opened a second time, for the evaluation of its model. An opening's *place* is the round's number, plus
+  a half for an evaluation.
+
+The *registry* is a task's check-ins. A row's *body* is its record as JSON. Times are in seconds since 1970.
 
 Many requests change a round at once. Its numbers are therefore attributes next to the row's body, which DynamoDB
 changes atomically. Each such change names the round in its condition, because a run's next round replaces the row.
@@ -31,7 +37,8 @@ if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient
 
 Result = TypeVar("Result")
-#: Attributes next to a round in its row. `closed`: the round takes no more updates, whatever its numbers are.
+#: Attributes next to a round in its row: its place, the tickets given out, and the updates that count. `closed` exists
+#: once the round takes no more updates, whatever its numbers are.
 ROUND = "round"
 GIVEN = "given"
 RECEIVED = "received"
@@ -88,18 +95,21 @@ class TicketStore(Protocol):
 
     @property
     def pollers(self) -> Pollers:
-        """Return the sample of the clients that poll the API."""
+        """Return the sample of the clients that poll the API, from which the fleet's size is estimated."""
         ...
 
     @property
     def private_rounds(self) -> PrivateRounds:
-        """Return the index of the private rounds that the clients were charged for."""
+        """Return the index of the clients that have taken part in the most private rounds, for privacy budgets."""
         ...
 
     # --- the registry
 
     def check_in(self, task: str, client: str, change: Callable[[CheckIn | None], CheckIn]) -> CheckIn:
-        """Replace a client's row by the result of `change` (`TableRows.change`). A row without a history expires."""
+        """Replace a client's row by the result of `change`, which gets the stored row or None (`TableRows.change`).
+
+        The row expires unless it records updates, a suspension or spent privacy.
+        """
         ...
 
     def checked_in(self, task: str, client: str) -> CheckIn | None:
@@ -163,11 +173,11 @@ class TicketStore(Protocol):
     # --- tickets
 
     def ticket(self, run_id: str, round_number: int, ticket: str) -> TicketRow | None:
-        """Return a ticket's row, or None."""
+        """Return a ticket's row, or None. It lacks `seen_at`, which only `tickets` reads."""
         ...
 
     def tickets(self, run_id: str, round_number: int) -> list[TicketRow]:
-        """Return all tickets of a round, by client."""
+        """Return all tickets of a round and of its evaluation, sorted by client."""
         ...
 
     def add_ticket(self, run_id: str, round_number: int, ticket: str, row: TicketRow) -> TicketRow:
@@ -183,7 +193,7 @@ class TicketStore(Protocol):
     def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
         """Store `TicketRow.seen_at`, and return whether that has changed it.
 
-        The row stays as it is, so that `count` is not disturbed.
+        It is stored next to the row's body, so a heartbeat does not fail `count`, which compares the body.
         """
         ...
 
@@ -241,6 +251,7 @@ class DynamoTickets:
     def add_browser(self, person: str, client: str, now: float, until: float) -> int:
         """See `TicketStore`. DynamoDB deletes expired rows up to two days late, so they are filtered out here."""
         partition = row_keys.dynamo_person(person)
+        # A browser that is recorded already is not added again.
         self._rows.add(partition, client, _Browser(), expires_at=until)
         return sum(1 for item in self._rows.items(partition) if float(item[EXPIRES]["N"]) > now)
 
@@ -303,7 +314,8 @@ class DynamoTickets:
         The query is not strongly consistent, which halves its price. A client that misses a round asks again.
         """
         items = self._rows.items(row_keys.dynamo_open(task), is_consistent=False)
-        # Earlier releases stored the fleet's size in this partition, under the key `DYNAMO_FLEET`.
+        # Earlier releases stored the fleet's size in this partition, under the key `DYNAMO_FLEET`. Such a row may
+        # still exist, and is not a round.
         return tuple(_opened(item) for item in items if item["SK"]["S"] != row_keys.DYNAMO_FLEET)
 
     def opened(self, task: str, run_id: str) -> Opened | None:
@@ -334,6 +346,7 @@ class DynamoTickets:
         """
         row = opened.round
         times = {":now": {"N": repr(now)}, ":round": {"N": str(row.place)}}
+        # Of all requests that have read the same time of the last sweep, only one can replace it, and that one counts.
         has_claimed_sweep = self._update(
             row.task,
             row.run_id,
@@ -345,6 +358,7 @@ class DynamoTickets:
             return opened
         freed = count(self.tickets(row.run_id, row.round))
         if freed != opened.freed:
+            # The condition keeps this count from overwriting that of a later sweep.
             values = {**times, ":freed": {"N": str(freed)}}
             self._update(
                 row.task, row.run_id, "SET #freed = :freed", values, condition="#round = :round AND #swept = :now"
@@ -401,6 +415,7 @@ class DynamoTickets:
 
     def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
         """See `TicketStore`."""
+        # Without `attribute_exists`, the update would create a row for an unknown ticket.
         return self._despite_conflicts(
             lambda: self._rows.update_item(
                 row_keys.dynamo_tickets(run_id, round_number),
@@ -417,6 +432,7 @@ class DynamoTickets:
         items = self._counting(opened, ticket, checked, receipt)
 
         def transact() -> None:
+            # Conflicts and throttling become `TransientError`. A failed condition stays a `ClientError`.
             with translated(f"receipt of {receipt.client}"):
                 self._client.transact_write_items(TransactItems=items)
 
@@ -435,6 +451,7 @@ class DynamoTickets:
 
     def _despite_conflicts(self, write: Callable[[], Result]) -> Result:
         """Write to a round's or a ticket's row, and retry with jitter while the transaction of `count` holds it."""
+        # There are `CHANGES` attempts in all. The last one follows the loop, and its error is passed on.
         for attempt in range(1, CHANGES):
             try:
                 return write()
@@ -487,6 +504,7 @@ def _expiry(row: CheckIn) -> float | None:
 
 
 def _opened(item: Any) -> Opened:
+    """Convert the DynamoDB item of a round. `FREED` and `SWEPT` are missing until they are first written."""
     return Opened(
         OpenRound.model_validate_json(item[BODY]["S"]),
         int(item[GIVEN]["N"]),
@@ -498,6 +516,7 @@ def _opened(item: Any) -> Opened:
 
 
 def _ticket(item: Any) -> TicketRow:
+    """Convert the DynamoDB item of a ticket, with the time of its last heartbeat if it has had one."""
     row = TicketRow.model_validate_json(item[BODY]["S"])
     return row.model_copy(update={"seen_at": float(item[SEEN]["N"])}) if SEEN in item else row
 

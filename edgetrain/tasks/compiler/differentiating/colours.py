@@ -1,6 +1,9 @@
 """Replace TensorFlow's conversions between RGB and hue, saturation and value, for which LiteRT has no operators.
 
 A. R. Smith: "Color Gamut Transform Pairs" (1978).
+
+While a graph is copied (`copying`), a *replacement* gets an operator and its inputs, and returns the outputs that take
+its place. Colours are [..., 3], with channels from 0 to 1.
 """
 
 from collections.abc import Mapping, Sequence
@@ -10,11 +13,12 @@ import tensorflow as tf
 
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor
 
-#: Added to divisors, so that a quotient stays finite if they are 0.
+#: Smaller divisors are raised to this, so that a quotient stays finite if they are 0.
 MIN_DIVISOR: Final = 1e-30
 
 
 def _hsv(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
+    """Convert red, green and blue into hue, saturation and value, as `tf.image.rgb_to_hsv` does."""
     (colours,) = inputs
     red, green, blue = tf.unstack(colours, axis=-1)
     value = tf.reduce_max(colours, -1)
@@ -33,6 +37,7 @@ def _hsv(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  #
 
 
 def _rgb(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
+    """Convert hue, saturation and value into red, green and blue, as `tf.image.hsv_to_rgb` does."""
     hue, saturation, value = tf.unstack(inputs[0], axis=-1)
     sixth = 6.0 * hue
     # Clipped to [0, 1], these are red, green and blue of the pure hue. Less saturation mixes them with white.
@@ -42,4 +47,5 @@ def _rgb(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  #
     ]
 
 
+#: By the type of TensorFlow's operator.
 REPLACEMENTS: Final[Mapping[str, Replacement]] = {"RGBToHSV": _hsv, "HSVToRGB": _rgb}

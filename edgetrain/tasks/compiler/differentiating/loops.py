@@ -4,8 +4,20 @@ Before the loops come all work on weights alone, and the products of weights wit
 gradients of large weights. See J. Appleyard, T. Kočiský, P. Blunsom: "Optimizing Performance of Recurrent Neural
 Networks on GPUs" (2016).
 
+A *scan* is one placeholder operator for a recurrent layer, or for its gradient. It carries the graph of a single *step*
+(`ScanStep`), which has these tensors:
+
+- `states` come from the previous step, and `new_states` go to the next.
+- `rows` are the step's entries of the sequences, which are [steps, ...].
+- `shared` are pairs of a tensor that all steps use, such as a weight, and its placeholder in the step.
+- `outputs` are stacked over the steps, and `terms`, such as the gradients of weights, are summed over them.
+
 A tensor of the step is *fixed* if it is the same in each step, as a weight is, and *changing* if it depends on a state
 or on a row of a sequence.
+
+The loops are made while a graph is copied (`copying`). A *replacement* is a function that builds other operators in
+place of one type of operator. `again` adds one operator unchanged, with new inputs, and `copied` adds all that some
+tensors need. `parts` cuts a flat list into lists that are as long as its further arguments.
 """
 
 from collections import Counter
@@ -32,13 +44,17 @@ KEEPING: Final = 16
 
 
 def with_loops(replacements: Mapping[str, Replacement]) -> Mapping[str, Replacement]:
-    """Add the replacement of scans, which also makes the other replacements in their steps."""
+    """Return these replacements, by type of operator, and one that turns scans into loops.
+
+    All of them also apply inside a scan's step.
+    """
 
     def looped(operation: Operation, inputs: Tensors) -> Sequence[Tensor | None]:
         step = step_of(operation)
         if step is None:
             return again(operation, inputs)
-        # These are flags: outputs and terms that nothing reads are not computed.
+        # The operator returns the last states, the outputs and the terms. Here each gets a flag for whether it is read,
+        # because unread outputs and terms are not computed.
         _, outputs, terms = parts(map(_is_used, operation.outputs), step.states, step.outputs, step.terms)
         loop = _Loop(step, inputs, {**all_replacements, "AddN": _added})
         return loop.results([*compress(step.outputs, outputs)], [*compress(step.terms, terms)])
@@ -53,6 +69,7 @@ class _Loop:
     def __init__(self, step: ScanStep, inputs: Tensors, replacements: Mapping[str, Replacement]) -> None:
         self._step = step
         self._replacements = replacements
+        # The operator's inputs are the initial states, the sequences, and the shared tensors.
         self._first, sequences, shared = parts(inputs, step.states, step.rows, step.shared)
         self._steps = sequences[0].shape[0]
         self._zero = _computed_zero(sequences[0])
@@ -80,6 +97,8 @@ class _Loop:
         # sum of a^T b over the steps is one product of the stacked a and the stacked b.
         later = self._summed_later(terms)
         factors = [self._source(factor) for term in later for factor in term.op.inputs]
+        # An output needs no place in the loops if its source is known for all steps anyway, because `_for_all_steps`
+        # computes it from that afterwards.
         kept = {*self._whole, *(factor.name for factor in factors)}
         last, sums = self._run(
             [term for term in terms if not any(term is one for one in later)],
@@ -103,6 +122,7 @@ class _Loop:
         pairs = zip(step.states, step.new_states, self._first, strict=True)
         shifted = {old.name: (new, first) for old, new, first in pairs if new.name in names - _names(step.states)}
         written = _distinct(tensor for tensor in wanted if tensor.name in names - shifted.keys())
+        # `ends` are what one pass computes, and `read` the names of all tensors that it needs for that.
         ends = [*step.new_states, *terms, *written]
         inside = operations_for(ends, {*self._whole, *self._fixed})
         read = _names([*ends, *(tensor for operation in inside for tensor in operation.inputs)])
@@ -135,7 +155,11 @@ class _Loop:
         return states, _named(terms, sums)
 
     def _may_be_a_state(self, tensor: Tensor) -> bool:
-        """Return whether a tensor depends on no more than one state or row."""
+        """Return whether a tensor depends on exactly one state or row.
+
+        Only such a tensor can be an old state that is passed on unchanged. The test errs on the safe side: a needless
+        True only costs the addition of a zero.
+        """
         sources = _names([*self._step.states, *self._step.rows])
         return sum(operation.outputs[0].name in sources for operation in operations_for([tensor])) == 1
 
@@ -160,7 +184,11 @@ class _Loop:
         ]
 
     def _source(self, tensor: Tensor) -> Tensor:
-        """Return the changing tensor from which products with fixed ones lead to `tensor`."""
+        """Return the changing tensor from which products with fixed ones lead to `tensor`.
+
+        If there is no such product, that is `tensor` itself. So the loops only have to keep the source, and the
+        products can be made for all steps at once.
+        """
         operation = tensor.op
         if operation.type not in ("MatMul", "Mul"):
             return tensor
@@ -180,9 +208,11 @@ class _Loop:
         return self._whole[tensor.name]
 
     def _product(self, operation: Operation, left: Tensor, right: Tensor) -> Tensor:
+        """Return a `MatMul` of the step for other operands, through its replacement if it has one."""
         return self._replacements.get(operation.type, again)(operation, [left, right])[0]
 
     def _copied(self, tensors: Tensors, known: Mapping[str, Tensor]) -> list[Tensor]:
+        """Add the operators for some of the step's tensors to the current graph, starting from the `known` values."""
         return copied(tensors, {}, self._replacements, known) if tensors else []
 
 
@@ -192,6 +222,7 @@ def _added(operation: Operation, inputs: Tensors) -> Tensors:  # noqa: ARG001
 
 
 def _is_used(output: Tensor) -> bool:
+    """Return whether a scan's result is read, other than to make the zero gradient of an unused output."""
     return any(consumer.type != NO_GRADIENT for consumer in output.consumers())
 
 
@@ -200,6 +231,7 @@ def _names(tensors: Iterable[Tensor]) -> set[str]:
 
 
 def _named(tensors: Tensors, values: Tensors) -> dict[str, Tensor]:
+    """Return the values by the names of the step's tensors that they stand for."""
     return {tensor.name: value for tensor, value in zip(tensors, values, strict=True)}
 
 
@@ -233,4 +265,5 @@ def _inside(value: Tensor) -> Tensor:
 
 
 def _as_rows(whole: Tensor) -> Tensor:
+    """Merge all axes but the last: [steps, batch, n] becomes [steps * batch, n]."""
     return tf.reshape(whole, [-1, whole.shape[-1]])

@@ -1,4 +1,15 @@
-"""The blocks for dense layers, for flattening, and for a relu that is a layer of its own (see `blocks`)."""
+"""The blocks for dense layers, for flattening, and for a relu that is a layer of its own (see `blocks`).
+
+To *lower* a model is to rewrite it, with its gradients, in operators that XNNPACK, LiteRT's fast backend, supports. A
+*block* stands for one layer or a few. Its `forward` returns the activation, and keeps in `saved` what `backward` needs.
+`backward` gets `d`, the gradient of the activation, and returns those of the input and of the `weights`. The input's
+gradient may be None unless `need_input` is set.
+
+A batch of images is stored in the *layout of rows*, [height, width * batch, channels] (`ImageShape.rows`).
+
+The functions of `ops` are written so that the converter emits fast operators. `matmul` and `matmul_apart` give the same
+product, `matmul_transposed(a, b)` is a b^T, and `positive` is 1 where a number is above 0, and otherwise 0.
+"""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -15,7 +26,8 @@ class DenseBlock:
 
     weight_names: tuple[str, ...]
     relu: bool
-    #: Whether x was one pixel of an image (see `matmul_apart`).
+    #: Whether x was flattened from an image of one pixel. A plain `matmul` of it would become an operator that XNNPACK
+    #: lacks, so `matmul_apart` is used.
     pixel: bool = False
     saved: dict[str, Tensor] = field(default_factory=dict)
 
@@ -24,6 +36,7 @@ class DenseBlock:
         a = (matmul_apart if self.pixel else matmul)(x, weights[0])
         if len(weights) > 1:
             a = a + weights[1]
+        # The converter can fuse a relu into the addition of the bias. After a bare product, `relu` has to prevent that.
         a = relu(a, of_sum=len(weights) > 1) if self.relu else a
         self.saved = {"x": x, "a": a}
         return a
@@ -39,6 +52,7 @@ class DenseBlock:
 
     def gradients(self, d: Tensor, weights: list[Tensor]) -> list[Tensor]:
         """Return the gradients of W and b, given that of x W + b."""
+        # The slice drops the bias's gradient if the layer has no bias.
         return [matmul(self.saved["x"], d, adjoint_a=True), tf.reduce_sum(d, 0)][: len(weights)]
 
 
@@ -83,8 +97,8 @@ class FlattenBlock:
 class FlattenDenseBlock:
     """A Flatten and the Dense layer behind it, as one block.
 
-    Together they can compute the gradient of the large input as W d^T. That has the large matrix on the left, where it
-    is not repacked.
+    Together they can compute the gradient of the large input as W d^T. That has the large matrix on the left, and
+    XNNPACK copies only the right operand of a product into its own layout.
     """
 
     shape: ImageShape

@@ -1,4 +1,14 @@
-"""Read a table's columns in an ONNX graph, as the inputs of a network or as the features of trees."""
+"""Read a table's columns in an ONNX graph, as the inputs of a network or as the features of trees.
+
+The graph repeats Edgetrain's own encoding, so that an exported model takes raw columns. A `Tensor` is the name of a
+tensor in the graph. `graph.apply` adds an operator, and `graph.store` a constant.
+
+- A *gap* is a missing cell. An encoded column may have a further input, its *mark*, which is 1 for a gap.
+- A category's *code* is 0 for an unknown word, 1 for the first category, and one more than the last for a gap.
+- A network takes *encoded examples* [rows, width], in which categories are one-hot. A column has `width` of these
+  inputs, from `begin` on (`ColumnInput`).
+- Trees take *features* (`Feature`): a code for a category, or a number that is NaN for a marked gap.
+"""
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
@@ -23,12 +33,12 @@ class ReadColumn:
     """A table's column after the graph has read it.
 
     For a number, `values` are float32 [rows] with the gaps filled. For a category, they are the codes of `read_codes`.
-    Any other column arrives already encoded, and `values` is that input.
+    A graph cannot read dates and text, so the caller encodes them, and `values` is that input [rows, width].
     """
 
     input: ColumnInput
     values: Tensor
-    #: Only a number has it.
+    #: Booleans [rows]. Only a number has them; for other columns the name is empty.
     is_gap: Tensor = ""
 
 
@@ -41,8 +51,10 @@ def read_column(graph: GraphWriter, wanted: ColumnInput, missing: Collection[str
     if not isinstance(column, Number):
         return ReadColumn(wanted, cells)
     is_gap = graph.apply("IsNaN", cells)
+    # Texts for gaps that are numbers, such as -999, arrive as numbers. The cells are float64, so they compare exactly.
     for code in gap_numbers(missing):
         is_gap = graph.apply("Or", is_gap, graph.apply("Equal", cells, graph.store(code, np.float64)))
+    # A gap is filled with the column's mean. Without one it stays NaN, which `blank_refused_rows` passes on.
     filling = graph.store(np.nan if column.mean is None else column.mean, FLOAT)
     return ReadColumn(wanted, graph.apply("Where", is_gap, filling, graph.cast(cells, FLOAT)), is_gap)
 
@@ -65,7 +77,8 @@ def encode_examples(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor
     for read in columns:
         column = read.input.column
         if isinstance(column, Category):
-            # The mark of gaps follows the categories, as the code of gaps follows theirs.
+            # Input k, counted from 1, is set for the code k. If the column has a mark, that is its last input, and so
+            # matches the code of gaps. Any other code sets no input.
             codes = graph.store(np.arange(1, read.input.width + 1), np.int64)
             parts.append(graph.cast(graph.apply("Equal", graph.reshape(read.values, -1, 1), codes), FLOAT))
         elif isinstance(column, Number):
@@ -84,6 +97,7 @@ def read_column_feature(graph: GraphWriter, columns: Sequence[ReadColumn], featu
     if isinstance(read.input.column, Category):
         # `mark` is the input that marks gaps, or -1 if there is none. Without it, a gap counts as an unknown word.
         gap = feature.categories + 1 if feature.mark >= 0 else UNKNOWN
+        # The table maps each code to itself, except that of gaps, which is the last.
         return graph.look_up([*range(feature.categories + 1), gap], FLOAT, read.values)
     if not isinstance(read.input.column, Number):
         return read_encoded_feature(graph, read.values, feature, read.input.begin)
