@@ -23,6 +23,7 @@ class Refused(Exception):
 
     def reply(self, media_type: str = JSON_1_1) -> Reply:
         """Build the response. Some clients read the code from the body, others from the header."""
+        # AWS's services differ in whether they spell the member `message` or `Message`, so both are sent.
         body = {"__type": self.code, "message": self.message, "Message": self.message, **self.more}
         return json_reply(body, media_type, self.status, {"x-amzn-ErrorType": self.code})
 

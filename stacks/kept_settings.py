@@ -3,6 +3,9 @@
 Without them, a plain `cdk deploy` would return to the defaults, which could switch off encryption or the second factor.
 `edgetrain.deployment.kept_settings` writes the entries, one for each account, region, prefix and target
 (docs/adr/0011).
+
+Such a combination is a `Destination`. The *prefix* begins the names of a deployment's stacks, and the *target* says
+whether it is for AWS or for the embedded cloud.
 """
 
 import os
@@ -33,7 +36,8 @@ def apply_kept_settings(node: Node, *, target: str, prefix: str) -> None:
     Raises:
         UsageError: the entry is damaged, or there are no credentials to choose among several.
     """
-    if DEPLOYING_VARIABLE in os.environ:  # it passes all settings, and knows them from the deployment itself
+    # `edgetrain deploy` sets this. It passes all settings itself, and knows them from the deployment.
+    if DEPLOYING_VARIABLE in os.environ:
         return
     context = node.get_all_context()
     # Without the CDK's command line, nothing has passed the file's entries in the context, so they are read here.

@@ -10,7 +10,9 @@ from edgetrain.deployment.constructs.storage import StorageResources
 
 class StorageStack(Stack):
     """The buckets, the state table and the publisher's key.
-    With `own_key` the data are encrypted with a customer-managed key.
+
+    With `own_key` the data are encrypted with a customer-managed key. With `recovery_days`, DataBucket and ModelsBucket
+    keep replaced and deleted objects for that many days. "The ledger" in the description is the state table.
     """
 
     def __init__(
@@ -18,7 +20,8 @@ class StorageStack(Stack):
     ) -> None:
         super().__init__(scope, construct_id, description="Edgetrain: data, runs, models and the ledger")
         key = EncryptionKey(self, "Encryption").key if own_key else None
-        # The id `Default` does not become part of logical ids.
+        # The id `Default` does not become part of logical ids, so the resources are named as if they were the stack's
+        # own. A changed logical id would make CloudFormation replace its resource.
         self.storage = StorageResources(self, "Default", key=key, recovery_days=recovery_days).storage
         #: Signs published versions and roll-outs. Devices store its public key permanently:
         #: with a new key they would have to enrol again.
@@ -30,5 +33,7 @@ class StorageStack(Stack):
             key_usage=kms.KeyUsage.SIGN_VERIFY,
             removal_policy=RemovalPolicy.RETAIN,
         )
+        # An output has to be called exactly `name`. Its construct gets a suffix, because a resource such as a bucket
+        # may have that id.
         for name, value in {**self.storage.outputs(), "PublisherKeyId": self.publisher.key_id}.items():
             CfnOutput(self, f"{name}Name", value=value).override_logical_id(name)

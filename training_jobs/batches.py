@@ -24,7 +24,7 @@ MAX_TOTAL_VIEWS: Final = 3_000
 
 
 def shuffle_into_batches(rows: Array, size: int, rng: np.random.Generator) -> Array:
-    """Return the rows in a random order, as batches [n, size]; the last one is filled up with other rows."""
+    """Return the rows in a random order, as batches [n, size]. Some rows are repeated to fill the last batch."""
     # `-(-a // b)` divides and rounds up. Several permutations are joined, so that even fewer rows than `size` fill a
     # batch.
     padded_count = -(-len(rows) // size) * size
@@ -87,8 +87,8 @@ def add_fixed_views(
     instead draws one of these fixed views of each image.
 
     Args:
-        images: the training images.
-        objects: their boxes.
+        images: the training images, [n, height, width, channels].
+        objects: their classes and boxes, [n, rows, 6].
         seed: seeds the default views.
         mirror: whether views may also be used flipped horizontally.
         wanted: the task's own views. Each depends only on its image, so that later trainings find its features in the
@@ -100,6 +100,7 @@ def add_fixed_views(
     """
     # `room` is the number of copies that fit next to the originals, by count and by bytes.
     room = max(0, min(MAX_TOTAL_VIEWS // len(images), limits.FIXED_VIEWS_BYTES // images.nbytes) - 1)
+    # A view's `strength` says how an image is cropped and recoloured, and `GENTLE` is a mild one.
     planned = [FixedView(GENTLE)] * (MAX_FIXED_VIEWS - 1) if wanted is None else wanted
     # Only views with a strength need a copy. The others use the original images, which start at row 0.
     strengths = [(number, view.strength) for number, view in enumerate(planned) if view.strength][:room]

@@ -2,6 +2,11 @@
 
 `train.py` reads a job's channels and calls `fit`. This module decides what is trained and for how long: the validation
 split, early stopping, checkpoints, the time limit and the final evaluation. `learner.py` runs the epochs.
+
+A `Learner` is the Keras model with its optimiser, and has nothing to do with the learners of federated runs. A *spec*
+(`TaskSpec`) describes a model's inputs, labels and weights. The *backbone* is its pretrained layers, which are frozen
+unless they are *tuned*, and the *head* is the rest. `quiet` suppresses what TensorFlow writes to standard error.
+Modules that need TensorFlow are imported inside functions, so that importing this module does not load it.
 """
 
 import math
@@ -36,8 +41,9 @@ from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import Learner
 from training_jobs.time_limit import TimeIsUp, TimeLimit
 
-#: The same in all trainings, so that none validates on what another has trained on.
-#: An import's seed would leave nothing to draw.
+#: The seed of the validation split. It is the same in all trainings, so that none validates on what another has trained
+#: on. It must differ from the seed with which an import drew the test set: examples are drawn by their content, so the
+#: same seed would choose those that the import has already removed.
 VALIDATION_SEED: Final = 2**63
 #: The prefixes of the metrics' names, for each evaluated part of the data.
 VALIDATION = "validation"
@@ -54,7 +60,8 @@ class FitResult:
 
     For a detector, `min_score` is the threshold for reporting an object,
     and detections below `doubt_score` are doubtful. `quality` describes the results on the test set.
-    `licences` are the files with the notices of pretrained layers.
+    `licences` are the files with the notices of pretrained layers. `history` has the metrics of each epoch.
+    `reference` has histograms of the test set for the monitoring, and is None if the test set is too small.
     """
 
     model: Any
@@ -111,6 +118,7 @@ def fit(
     """
     # The phases: an optional first training with the frozen backbone, the validation split, building the model with its
     # base weights, resuming from a checkpoint, the epochs, and the evaluation of the best epoch.
+    # A view is a strongly augmented copy of an image with its boxes.
     if hyperparameters.views and task.kind != "detection":
         raise TrainingJobInvalid(f"views is true: expected false for task {task.name!r}, which is not a detector")
     if hyperparameters.tune_backbone:
@@ -198,6 +206,7 @@ def fit(
             log(f"stopping in epoch {state.epoch + 1}: {hyperparameters.max_seconds} seconds are over")
             break
         log(f"epoch={state.epoch + 1} {format_metrics(metrics)}")
+        # The features are the cached output of the frozen layers. A note says why they are computed repeatedly.
         for note in learner.features.take_notes():
             log(note)
         if not all(map(math.isfinite, metrics.values())):
@@ -223,8 +232,10 @@ def _check_publishable(learner: Learner) -> None:
     from edgetrain.tasks.export.keras_files import freeze_and_compare
 
     check_answer(learner.model, learner.spec)
-    # A spec has a `plan` if the engine in C can run the model, which then needs no trial conversion.
-    if not learner.spec.plan:  # LiteRT has all layers of the engine in C, and already runs the frozen ones
+    # A spec has a `plan` if the engine in C can run the model. That needs no trial conversion, because LiteRT has all
+    # layers of that engine, and already runs the frozen ones in this training. The call raises if the conversion fails
+    # or gives other results.
+    if not learner.spec.plan:
         freeze_and_compare(learner.model, learner.spec)
 
 
@@ -257,6 +268,7 @@ def _evaluate_trained_model(
     if is_detector or has_backbone_after_0_5(learner.model):
         # Devices and browsers download this model's file, which float16 halves. Rounding comes before the test,
         # so that the metrics are those of the published weights.
+        # `tuned` has the backbone's variables if `tune_backbone` has trained them, and is otherwise empty.
         round_to_half(learner.tuned)
     tested = learner.evaluate(TEST, data.test_x, data.test_y)
     log(f"kept epoch={state.best} {format_metrics(tested)}")
@@ -282,6 +294,7 @@ def _evaluate_trained_model(
     # The histograms of test examples and their answers, with which the monitoring compares later input.
     reference = sample_reference(learner.spec, data.test_x, learner.predict, min_score)
     return FitResult(
+        # This removes the optimiser and the compiled loss from the model, so it comes after all evaluations.
         learner.release_model(),
         learner.spec,
         metrics,
@@ -339,5 +352,5 @@ def oversample_corrected(rows: Array, corrected: Sequence[int]) -> Array:
 
 
 def format_metrics(metrics: Mapping[str, float]) -> str:
-    """Format metrics as `name=value`, which `METRIC_DEFINITIONS` match."""
+    """Format metrics as `name=value`, by which SageMaker finds them in the log (`JOB_METRICS`)."""
     return " ".join(f"{name}={value:.6g}" for name, value in metrics.items())

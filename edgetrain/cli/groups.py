@@ -3,6 +3,8 @@
 Typer builds a command's options from its function's signature. `Commands` rewrites that signature, so that a command
 declares `as_json: bool` and gets `--json`, or declares `deployment` and gets the Python API for `--cloud`, `--stack`
 and `--data-dir`. The classes of groups and commands print their parameters with `edgetrain.cli.layout`.
+
+A `Layout` is an optional decorator of a command's function, which orders its options by topic in the help.
 """
 
 import copy
@@ -37,7 +39,10 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 
 
 class _PlainHelp:
-    """Prints the parameters in our own form, in which flags have no type."""
+    """Prints the parameters in our own form, in which flags have no type.
+
+    It is a mixin for Typer's classes of groups and commands, whose methods `super` reaches.
+    """
 
     def get_params(self, ctx: Any) -> Any:
         parameters = super().get_params(ctx)  # type: ignore[misc]
@@ -48,6 +53,7 @@ class _PlainHelp:
 
     def format_help(self: Any, ctx: Any, formatter: Any) -> None:
         """Let Typer print the usage, the description and any subcommands, and then print the parameters ourselves."""
+        # Typer prints a copy of the command whose parameters are hidden, so that it does not list them.
         head = copy.copy(self)
         head.params = [_hide(parameter) for parameter in self.params]  # the line of usage still needs the arguments
         head.add_help_option = False
@@ -74,7 +80,9 @@ class _Command(_PlainHelp, TyperCommand):
             self.params = layout.arranged(self.params)
 
     def invoke(self, ctx: Any) -> Any:
-        advice.RUNNING.set(ctx)  # `Application.main` resets it, after it has reported any error
+        # The advice after an error needs the context of the running command. `Application.main` resets the variable
+        # after it has reported any error.
+        advice.RUNNING.set(ctx)
         return super().invoke(ctx)
 
 
@@ -90,6 +98,7 @@ class Commands(typer.Typer):
         register = super().command(name, cls=_Command, **settings)
 
         def registered(command: Command) -> Command:
+            # Typer gets the wrapper, and the module keeps the original function with its own signature.
             register(_add_shared_options(command))
             return command
 
@@ -107,6 +116,7 @@ def _add_shared_options(command: Callable[..., Any]) -> Callable[..., Any]:
         }
         if "deployment" in signature.parameters:
             values["deployment"] = deployment(**{name: values[name] for name in OF_DEPLOYMENT})
+        # The options that only chose the deployment are left out, unless the command declares them too.
         return command(**{name: values[name] for name in signature.parameters})
 
     shown: dict[str, inspect.Parameter] = {}
@@ -115,6 +125,7 @@ def _add_shared_options(command: Callable[..., Any]) -> Callable[..., Any]:
         for name in names:
             shown[name] = _make_shared_parameter(name) if name in SHARED else declared
     run.__signature__ = signature.replace(parameters=list(shown.values()))  # type: ignore[attr-defined]  # Typer reads it
+    # `wraps` has copied the original's annotations, which must match the new signature.
     run.__annotations__ = {name: parameter.annotation for name, parameter in shown.items()}
     return run
 

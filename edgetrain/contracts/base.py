@@ -13,14 +13,15 @@ from pydantic import BaseModel, ConfigDict, Field, PlainSerializer, PlainValidat
 from edgetrain import limits
 from edgetrain.ids import ID_PATTERN
 
-#: Context of a validation: the input belongs to a new run.
-#: Stored runs may have values that are no longer valid for new ones.
+#: Pass this as pydantic's validation context for the input of a new run. Validators apply some rules only then, because
+#: stored runs may have values that are no longer valid for new ones.
 NEW_INPUT: Final = {"input": "new"}
 Sha256 = Annotated[str, Field(pattern=r"^[0-9a-f]{64}$")]
 Identifier = Annotated[str, Field(pattern=ID_PATTERN)]
 RoundNumber = Annotated[int, Field(ge=1, le=limits.MAX_ROUNDS)]
 
-#: Stands for `live` in a parsed input, until the start replaces it with the version's number. No record contains it.
+#: Stands for `live`, the version that is being served, in a parsed input. Starting the run or training replaces it with
+#: that version's number, so no record contains it.
 LIVE_VERSION: Final = -1
 _VersionInJson = Annotated[int, Field(ge=1)] | Literal["live"]
 
@@ -34,6 +35,7 @@ def _parse_version(value: Any) -> int:
     return value
 
 
+# A version's number, or `live`. In Python it is always an int, with `LIVE_VERSION` for `live`.
 VersionOrLive = Annotated[
     int,
     PlainValidator(_parse_version, json_schema_input_type=_VersionInJson),
@@ -69,10 +71,12 @@ class Contract(BaseModel):
     @classmethod
     def __pydantic_init_subclass__(cls, **options: Any) -> None:
         super().__pydantic_init_subclass__(**options)
+        # A class is incomplete while `defer_build` has put off building it.
         if not cls.__pydantic_complete__:
             cls.__signature__ = _SignatureOnDemand()  # type: ignore[assignment]
 
 
+# A document is a result for users and their scripts, such as the output of `--json`.
 class Document(Contract):
     """Base class of all documents. Every field is printed, including null ones, and is required in the schema."""
 
@@ -89,7 +93,10 @@ class FileEntry(Contract):
 
 
 def build_contracts(base: type[Contract] = Contract) -> None:
-    """Build all contracts that have been imported, instead of each on its first use."""
+    """Build all contracts that have been imported, instead of each on its first use.
+
+    A process calls this before it forks, so that the forks do not each build their own.
+    """
     for contract in base.__subclasses__():
         contract.model_rebuild()
         build_contracts(contract)

@@ -14,6 +14,7 @@ class Deletion(Contract):
 
     round: RoundNumber
     client: Identifier | None = None
+    #: In seconds since 1970.
     deleted_at: float
 
     @property
@@ -25,6 +26,7 @@ class Deletion(Contract):
 class DeletionMark(Contract):
     """`deleted.json`: a version or a central training of which only the records are kept."""
 
+    #: In ISO 8601. `edgetrain prune` writes the mark.
     deleted_at: str
 
 

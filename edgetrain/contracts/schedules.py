@@ -3,6 +3,12 @@
 Each due time of a `TaskSchedule` is an `Attempt`, which passes through the `Phase`s until it has an `Outcome`. The
 function RunSchedules advances it once a minute, and keeps all its state in these rows. An attempt reserves dollars and
 epsilon from the schedule's budgets when it starts (docs/adr/0086-one-tick-one-signal.md#schedules).
+
+A *roll-out* gives a version to devices, possibly in *stages* of growing size, and has a `sequence` number. It *halts*
+if the version fails. A *yardstick* has the results that earlier versions have reliably reached, so that small losses
+cannot add up. A *restore* of the state table from a backup pauses all schedules, because it forgets erasures and spent
+privacy. Fields with `optional` or `exclude_if` are left out of the JSON at their defaults, so that earlier releases can
+read the rows.
 """
 
 from datetime import UTC, datetime
@@ -19,7 +25,14 @@ from edgetrain.contracts.yardsticks import Yardstick
 
 #: A task has at most one schedule of each name. `deployed` is that of the setting `-c retrain`.
 ScheduleName = Literal["retrain", "evaluate", "deployed"]
+#: An attempt trains a version, compares it with the live one, makes it live, and gives it to devices.
 Phase = Literal["training", "comparing", "promoting", "rolling_out", "ended"]
+#: - `promoted`: the new version went live. `in_stages`: its roll-out has yet to pass all stages.
+#: - `withdrawn`: that roll-out has halted, or was rolled back.
+#: - `worse`: the new version lost the comparison. `needs_person`: an operator has to decide or to act.
+#: - `measured`: a schedule that only evaluates has measured the live version.
+#: - `nothing_new`: there was too little new to train on. `budget_spent`: the dollars or the epsilon do not suffice.
+#: - `skipped`: something else was in the way, such as an earlier attempt or a person's promotion.
 Outcome = Literal[
     "promoted",
     "worse",
@@ -52,10 +65,12 @@ class Attempt(Contract):
     due_at: str
     phase: Phase
     input: dict[str, Any] = Field(description="What it has started, with the base version as a number.")
+    #: The version that was live when the attempt was planned; `version` is the one that it has trained.
     live_version: int | None = None
     version: int | None = None
     data_state: str | None = Field(default=None, description="Equal for the same data; null if that is unknown.")
     place: TestedBy | None = Field(default=None, description="Where a run's version is compared with the live one.")
+    #: The ids of the runs that have measured versions for its comparison.
     evaluations: tuple[Identifier, ...] = ()
     rollout: int | None = Field(default=None, description="The `sequence` of the roll-out that it has started.")
     dollars: float = Field(default=0, description="Reserved until it ends, and then spent.")
@@ -96,9 +111,11 @@ class TaskSchedule(Contract):
     architecture: Literal["federated", "central"]
     input: dict[str, Any] = Field(description="The given fields of a run's or a central training's input.")
     every_seconds: int | None = Field(ge=limits.TICK_SECONDS, description="Null for that of `-c retrain`.")
+    #: The next due time. It is None for the schedule of `-c retrain`, whose due times arrive in `asked_at`.
     next_at: str | None
     monthly_dollars: float | None = Field(gt=0, description="For a calendar month (UTC).")
     total_epsilon: float | None = Field(default=None, gt=0, description="For all attempts of the task, ever.")
+    #: The stages in which devices get a new version, if the schedule rolls it out.
     rollout: StagePlan | None = None
     counts_devices: bool = Field(
         default=False,
@@ -107,6 +124,7 @@ class TaskSchedule(Contract):
             "True if its task had no imported data, so that each attempt asks the devices that the task has by then."
         ),
     )
+    #: When the schedule was created or last set.
     set_at: str
     asked_at: str | None = Field(
         default=None, description="A further due time, from `--now` or the rule of `-c retrain`."
@@ -130,7 +148,7 @@ class TaskSchedule(Contract):
         exclude_if=lambda kept: not kept,
         description="By version, for the last two that it has promoted: what a successor has to reach.",
     )
-    #: In this row, so that one conditional write claims a due time.
+    #: The attempt in progress. It is in this row, so that one conditional write claims a due time.
     current: Attempt | None = None
 
     @property
@@ -144,6 +162,8 @@ class TaskSchedule(Contract):
 
         Only the function of federated runs starts roll-outs and promotions, also for a central training.
         """
+        # RunSchedules is deployed twice, with federated runs and with central trainings, so that either can be left
+        # out.
         if self.current is None:
             return self.architecture
         if self.current.phase == "promoting" or (self.current.phase == "rolling_out" and self.rollout):
@@ -171,6 +191,7 @@ class TaskSchedule(Contract):
     @property
     def has_devices(self) -> bool:
         """Return whether its runs need devices."""
+        # `cohort.device` is the number of devices in each of the run's rounds.
         is_given = bool((self.input.get("cohort") or {}).get("device")) and not self.input.get("sites")
         return is_given or self.counts_devices
 
@@ -179,6 +200,7 @@ class ScheduleEntry(Document):
     """A schedule with what it has spent, and its latest attempts, newest first."""
 
     schedule: TaskSchedule
+    #: Spent in this calendar month. `epsilon` is the total of all attempts.
     month_dollars: float
     epsilon: float
     attempts: tuple[Attempt, ...]

@@ -5,6 +5,13 @@
 `RunDefaults` are a task's defaults for the rest of a run. They may include two *recipes*, each of which sets the
 clients and the server together: `FedSgd` for clients whose data differ (docs/adr/0071-one-step-for-real-clients.md),
 and `DpSgd` for runs that protect single examples (docs/adr/0096-one-private-recipe.md).
+
+*Auxiliary tensors* travel with the weights in the global model and in updates, in named groups, such as Adam's moments.
+A *strategy* is the rule by which the server applies updates; some also have a client side. A *trainer* is a task's own
+training code. Muon is an optimiser that orthogonalises each weight matrix's step.
+
+Fields with `optional` or `exclude_if` are left out of the JSON at their defaults, because devices and sites with an
+earlier release refuse unknown fields.
 """
 
 from collections.abc import Mapping, Sequence
@@ -45,6 +52,8 @@ NormStatistics = Literal["average", "local"]
 class Schedule(Contract):
     """A change of the learning rate from round to round (equations: `edgetrain.federated.schedules`)."""
 
+    # A cosine falls towards the share `final` of the rate. `exponential` multiplies the rate by `gamma` in each round,
+    # and `step` once in `every` rounds. With `warm_up`, the rate first rises linearly over that many rounds.
     name: Literal["constant", "cosine", "exponential", "step"]
     final: float | None = Field(default=None, ge=0, le=1)
     gamma: float | None = Field(default=None, gt=0, le=1)
@@ -131,6 +140,8 @@ class ClientSettings(OptimizerSettings):
     @property
     def auxiliary_groups(self) -> Mapping[str, GroupShape]:
         """Return the groups of tensors that travel with the weights in the global model and in each update."""
+        # A group is either "weights", for one tensor like each learned weight, or the shape of a single tensor.
+        # `scaling` adds the estimated centres and scales, and `further` are the groups that a strategy declares.
         if self.shared_moments:
             return {ADAM: "weights"}
         if self.scaling is not None:
@@ -147,6 +158,7 @@ class ClientSettings(OptimizerSettings):
         """Return whether a round takes one step, however many examples a client has."""
         if self.full_batch or self.steps == 1:
             return True
+        # By convention, a batch size of at least `WHOLE_BATCH` means all of a client's examples.
         return self.steps is None and self.epochs == 1 and self.batch_size >= limits.WHOLE_BATCH
 
     @property
@@ -190,6 +202,7 @@ class ClientSettings(OptimizerSettings):
         update = {**removed, **given}
         if "tunable" in given:  # a trainer's settings are merged one by one
             update["tunable"] = {**(self.tunable or {}), **given["tunable"]} or None
+        # `model_copy` does not validate the new values.
         return self.model_copy(update=update)
 
     @property
@@ -253,6 +266,8 @@ class FedSgd(Contract):
         That is nearly linear, so the clients' mean is the gradient of all examples.
         Unlike with SGD, the labels' unit stays out of the weight decay, and outliers cannot exceed a bound.
         """
+        # The gradient of a squared error is 2 * deviation^2 times that of half the squared error on standardised
+        # labels. Epsilon grows by the same factor, which cancels it. The format strings below only round.
         unit = 1 if self.label_deviation is None else 2 * self.label_deviation**2
         return {
             "full_batch": True,
@@ -290,6 +305,7 @@ class DpSgd(Contract):
 
         Noise disturbs numbers more than classes, so they get shorter steps.
         """
+        # `has_numbers` means a regression. Frozen features are the outputs of a pretrained network that is not trained.
         if has_numbers:
             return cls(rounds=50, scaling_rounds=5, clip_norm=1.0, server_learning_rate=0.007, final=0.5)
         return cls(rounds=50, scaling_rounds=5, clip_norm=1.0, server_learning_rate=0.02, final=1.0)
@@ -334,6 +350,8 @@ class RunDefaults(Contract):
     Instead of FedAvg, it may name a `strategy`, or FedAvgM with at most this `momentum`.
     """
 
+    # These are defaults for a run's input. `max_device_examples` caps the number of examples by which a device's update
+    # is weighted, and `sampling_rate` is the fraction of a client's examples in a step of DP-SGD.
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
     momentum: float | None = Field(default=None, ge=0, lt=1)
     strategy: Literal["fedadagrad", "fedadam", "fedyogi", "fedmuon"] | None = optional()
@@ -372,8 +390,10 @@ class TrainingDefaults(Contract):
     epochs: int = Field(ge=1, le=10_000)
     batch_size: int = Field(ge=1, le=65_536)
     learning_rate: float = Field(gt=0, le=10)
+    #: The training stops after this many epochs without a better validation loss; with 0 it never stops early.
     patience: int = Field(ge=0, le=10_000)
     mirror: bool = False
+    #: `mirror` also trains on flipped images, and `views` on new random crops and colours in each epoch.
     views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
     optimizer: CentralOptimizer | None = Field(default=None, exclude_if=lambda name: name is None)
     examples_seen: int | None = Field(default=None, ge=1, exclude_if=lambda count: count is None)

@@ -1,6 +1,11 @@
 """Find the source or file format that the data options name, and check the other options against it.
 
 Each start of the command imports this module, so it imports the kinds of input only on use.
+
+A *format* is a way of storing files, such as `csv` or `coco`, and most formats are also the name of the option that
+gives their path. A *kind of input* is what a model takes, such as rows, logs or images; it reads one or more formats. A
+*source* is a format, or one of the options in `WITHOUT_FILES`. The option `files` (`--data`) gives a path without a
+format, which `detect_format` in `options.py` then finds out. `options.given()` lists the options that are set.
 """
 
 from typing import TYPE_CHECKING, Final
@@ -45,7 +50,8 @@ def find_format(options: OptionFields) -> "FileFormat | None":
     """Return the format of the files that the options name, after `detect_format`; None if they name no files."""
     from edgetrain.inputs.registry import list_formats
 
-    if hasattr(options, "format"):  # DetectedOptions
+    # `DetectedOptions` name a format that has no option of its own. Their module imports this one.
+    if hasattr(options, "format"):
         return list_formats()[options.format]
     named = [one for name, one in list_formats().items() if name in options.given()]
     for candidate in named:
@@ -56,7 +62,10 @@ def find_format(options: OptionFields) -> "FileFormat | None":
 
 
 def list_combinable(source: str | None) -> set[str]:
-    """Return the options that can be combined with a result of `DataOptions.source`, for any kind of input."""
+    """Return the options that can be combined with a result of `DataOptions.source`, for any kind of input.
+
+    None stands for the data that come with the task.
+    """
     from edgetrain.inputs.registry import list_readers
 
     if source is None:

@@ -2,6 +2,9 @@
 
 The trainer is the user's code, so its examples may be any object. Edgetrain only counts them, and chooses test examples
 by their positions (docs/own_trainer.md#read-your-own-files).
+
+`OwnData` refers to the object that `read` returns, or to some of its items, and knows only its length and its class. A
+*split* is the part of the data for training, validation or testing. *Notes* are sentences for the owner of the data.
 """
 
 from dataclasses import replace
@@ -18,6 +21,7 @@ from edgetrain.models.runtime.own_data import OwnData, Reader
 from edgetrain.models.runtime.programs import SelfTrainingProgram
 from edgetrain.notes import keep_code
 
+#: The end of messages that say how to get a test set.
 FOR_METRICS: Final = "give read the parameter `split`, or the folder only the subfolders train and test"
 
 
@@ -54,6 +58,7 @@ def read_own(
     # the parameter `split` gets the same folder for both.
     places, notes = ((folder, folder), []) if program.reads_splits else _split_folders(folder)
     if places is not None and has_share:
+        # This is the `UsageError` for a `test_share` with data that have their own test set.
         raise own_test_set()
     place = folder if places is None else places[0]
     folders_by_split = {"train": place}
@@ -67,6 +72,7 @@ def read_own(
         notes.append(f"read returns a {kind}, so its batches count as examples: return its dataset to count those")
     # Without a test folder, the test set starts as an object with no items.
     test = tests[0] if tests else OwnData(training.reading, 0)
+    # The two empty dicts are the labels of the training and the test examples, which only the trainer knows.
     examples = ClientExamples(training, {}, test, {}, tuple(notes))
     if places is not None or not len(training) or not hold_out.share:
         return examples
@@ -87,12 +93,16 @@ def _split_folders(folder: Path) -> tuple[tuple[Path, Path] | None, list[str]]:
     """
     folders = [one for one in folders_in(folder) if one.name not in METADATA]
     named = {SPLIT_NAMES[one.name.lower()]: one for one in folders if one.name.lower() in SPLIT_NAMES}
+    # Splits need a training folder and at least one other. Otherwise `read` gets the whole folder, and a note names
+    # each subfolder that looks like a test set. `keep_code` gives that text the code of `TRAINED_ON`, by which programs
+    # recognise the note.
     if Split.TRAINING not in named or len(named) == 1:
         return None, [
             keep_code(f"{TRAINED_ON}: {one.name}", TRAINED_ON) for one in folders if resembles_held_out(one.name)
         ]
     if others := sorted({*folders, *shown_in(folder)} - {*named.values()}):
         return None, [f"The subfolders of {folder} are not taken as splits, because it also has {others[0].name}"]
+    # The second split can then only be the validation folder, which serves as the test set.
     if Split.TEST not in named:
         return (named[Split.TRAINING], named[Split.VALIDATION]), [NO_TEST]
     unused = [f"{named[Split.VALIDATION]} is neither trained nor tested on"] if Split.VALIDATION in named else []

@@ -2,6 +2,8 @@
 
 A *sample* is a little data that shows the form of the owners' files, when the real data stay at sites or on devices. It
 may lack some classes, so the user can name all of them with `--classes` (ADR 81).
+
+`given` has the classes of `--classes`, and is empty without that option.
 """
 
 from collections import Counter
@@ -64,10 +66,13 @@ def check_whole_labels(name: str, counts: Counter[str]) -> None:
 def list_class_files(folder: Folder, wanted: ClassFiles) -> tuple[tuple[str, ...], list[Sorted], list[str]]:
     """Return the classes for a sample of images or sounds, its files, and sentences about both.
 
-    A single file has no class.
+    `folder` has the sample's path and the user's options, and `wanted` says which files to look for. Each `Sorted` is a
+    file with its client, its class and its split. If the path is a single file, that has no class and no split, so
+    `--classes` has to name the classes.
 
     Raises:
-        UsageError: the files cannot be read, or the classes are unclear.
+        DataFileInvalid: the files cannot be read.
+        UsageError: the classes are unclear.
     """
     given = folder.options.classes
     if folder.path.is_file():
@@ -77,5 +82,6 @@ def list_class_files(folder: Folder, wanted: ClassFiles) -> tuple[tuple[str, ...
         return classes, [Sorted(folder.path, OWNER, "", None)], [explain_classes(classes, given)]
     known = Classes(given) if given else None
     layout = find_layout(folder.path, wanted, None, OWNER, known, options=folder.options.labels)
+    # Labels that differ only in their spelling, such as in letter case, are one class.
     classes = choose_classes(merge_spellings(file.label for file in layout.files), given)
     return classes, layout.files, [explain_classes(classes, given), *layout.remarks.sentences()]

@@ -2,6 +2,9 @@
 
 Names of classes and columns come from the user's data, and end up in a file that is run. So they pass through
 `quote_text`, which keeps them text.
+
+A task's *origin* says where its classes, columns and scales come from: `clients` if they were read from the clients'
+data, `noise` if that was done with differential privacy, and `public` if they are known without those data.
 """
 
 import json
@@ -17,10 +20,12 @@ LINE_WIDTH: Final = 120
 INDENT: Final = 4
 #: Devices and sites count by class only for a metric that needs it. A schedule then notices a lost class.
 CLASS_METRICS: Final = 'metrics = ("accuracy", "balanced_accuracy")  # the second gives results by class'
+#: A regression's last layer, which turns standardised outputs into the labels' unit (see `format_label_scale`).
 LABEL_RESCALING: Final = "layers.Rescaling(label_scale.deviation, label_scale.mean),"
 KNOWN_COLUMNS: Final = "known_columns"
 OF_CLIENTS: Final = TaskOrigin(kind="clients")
-#: How a linear layer on features of a fixed length is trained (ADR 52). `{examples}` is their noun.
+#: How a linear layer on features of a fixed length is trained (ADR 52). The caller fills it in with `format`:
+#: `examples` is a noun such as "images", and `rate` the clients' learning rate, usually `ONE_STEP_RATE`.
 ONE_STEP_ROUNDS: Final = f"""\
 # In each round a client takes one step on all its {{examples}}, so it does not matter which client has which classes.
 run_defaults = RunDefaults(rounds=100, strategy="fedadam")
@@ -52,7 +57,7 @@ def format_origin(origin: TaskOrigin) -> str:
 
 
 def format_label_scale(numbers: Spread) -> str:
-    """Return the source line with the scale of a regression's labels."""
+    """Return the source line with the mean and the deviation of a regression's labels, from their statistics."""
     mean, deviation = numbers.scale
     return (
         f"label_scale = LabelScale(mean={mean!r}, deviation={deviation!r})  # the model learns on standardised labels\n"
@@ -60,12 +65,13 @@ def format_label_scale(numbers: Spread) -> str:
 
 
 def format_private_defaults(usual: Sequence[str], dp_sgd: DpSgd) -> str:
-    """Return the source lines that set the `run_defaults` of a task from public values.
+    """Return the source lines that set the `run_defaults` of a task whose origin allows private runs.
 
     Args:
         usual: The arguments of `RunDefaults` for runs without privacy, as source.
         dp_sgd: The settings for private runs.
     """
+    # `clients_per_round` is not written, so the task gets the default of `DpSgd` for it.
     fields = dp_sgd.model_dump(exclude={"clients_per_round"})
     listed = "".join(f"    {line},\n" for line in usual)
     return f"""run_defaults = RunDefaults(

@@ -11,7 +11,10 @@ MAX_NAMED_CLIENTS: Final = 3
 
 
 class Refused(Protocol):
-    """A refusal in the state table, or in a run's document."""
+    """A refusal in the state table, or in a run's document.
+
+    `error` is the name of the error's class, such as `UpdateNotFinite`.
+    """
 
     @property
     def client(self) -> str: ...
@@ -47,7 +50,8 @@ def group_by_cause(refused: Iterable[Refused]) -> list[Cause]:
     """Group refusals by their cause, the most frequent first."""
     groups: dict[tuple[str, str], list[Refused]] = {}
     for refusal in refused:
-        # a client that failed is refused with the name of its own error in the message
+        # The message of a `TrainingFailed` begins with the name of the client's own error, and a colon. Clients that
+        # failed with different errors get separate groups.
         client_error = refusal.message.partition(":")[0] if refusal.error == TrainingFailed.__name__ else ""
         groups.setdefault((refusal.error, client_error), []).append(refusal)
     largest_first = sorted(groups.values(), key=len, reverse=True)

@@ -78,19 +78,23 @@ def shapes_of(model: Any) -> ModelShapes:
     # Several outputs count as one row with all their numbers.
     answer = (len(names),) if names else answers[0]
     named = tuple(inputs) if len(inputs) > 1 else ()
+    # `named` has the inputs' names and `names` one for each output number; each is empty unless there are several
+    # inputs or outputs.
     return ModelShapes(example, answer, find_final_activation(model), named, names, *_count_parameters(model))
 
 
 def name_outputs(model: Any) -> tuple[str, ...]:
     """Return the names of a functional model's outputs.
 
-    Those of one layer or one subclass get their keys, or are numbered as in Keras.
+    Keras names an output after its layer, so outputs of one layer or nested model have the same name. In that case
+    they get the keys of the dict in which the model returns them, or else are numbered.
     """
     names = tuple(getattr(model, "output_names", None) or ("output",))
     if len({*names}) == len(names):
         return names
     structure = declared_outputs(model)
     if isinstance(structure, dict) and len(structure) == len(names):
+        # Keras flattens a dict in the order of its sorted keys.
         return tuple(sorted(structure))
     return tuple(f"output_{number}" for number in range(1, len(names) + 1))
 
@@ -114,9 +118,9 @@ def _join_input_shapes(inputs: Sequence[tuple[int, ...]]) -> tuple[int, ...]:
 
 
 def _count_parameters(model: Any) -> tuple[int, int]:
-    """Return how many values a model has in trained layers, including statistics, and how many are frozen.
+    """Return how many values a model has in trained layers, and how many are frozen.
 
-    The weights under LoRA's adapters count as frozen.
+    The first number includes statistics such as moving means. The weights under LoRA's adapters count as frozen.
     """
     fixed = {
         id(variable)

@@ -14,13 +14,15 @@ CLIENTS = 20
 ALPHA = 0.3
 #: A client with one example has nothing to shuffle.
 MIN_EXAMPLES = 2
-#: Learned numbers are grouped into this many ranges with equal numbers of examples.
+#: A regression's labels are grouped into this many ranges with about equal numbers of examples.
 RANGES = 10
 
 
 @dataclass(frozen=True)
 class Split:
     """Split of examples over clients: for each label, the clients' shares are drawn from Dirichlet(`alpha`)."""
+
+    # These are only the settings, which an import passes to `dirichlet`.
 
     clients: int
     alpha: float
@@ -69,7 +71,7 @@ def dirichlet(labels: npt.NDArray[np.integer], clients: int, alpha: float, seed:
 
 
 def iid(examples: int, clients: int, seed: int) -> list[npt.NDArray[np.int64]]:
-    """Return the indices of each client's examples: a random part, of the same size for all.
+    """Return the indices of each client's examples: a random part. The parts' sizes differ by at most one.
 
     Raises:
         ValueError: there are too few examples for so many clients.

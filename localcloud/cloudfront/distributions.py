@@ -2,6 +2,8 @@
 
 CloudFormation's providers add and remove them, and the web server finds a distribution by a request's host. Ids and
 domains are derived from the resources' names, so they stay the same after a restart.
+
+A parameter `identity` is the id of a distribution or of a policy.
 """
 
 import hashlib
@@ -13,7 +15,7 @@ from localcloud.cloudfront.configuration import Distribution
 from localcloud.cloudfront.policies import HeadersPolicy
 from localcloud.place import ACCOUNT, LOOPBACK, PARTITION
 
-#: Host names of this machine. They select the distribution that was created last.
+#: Host names of this machine. They select the enabled distribution that was created last.
 OWN_HOSTS: Final = (LOOPBACK, "localhost", "[::1]")
 ID_LETTERS: Final = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 ID_LENGTH: Final = 13
@@ -47,7 +49,7 @@ class Distributions:
     def find(self, host: str) -> Distribution | None:
         """Return the distribution for a `Host` header, or None.
 
-        This machine's own names select the distribution that was created last.
+        Disabled ones are ignored. This machine's own names select the distribution that was created last.
         `d1abc.cloudfront.net`, an alias, or `d1abc.localhost` select a particular one.
         """
         # The port is removed. `[::1]` has colons and no port.

@@ -7,15 +7,16 @@ from typing import Any, Final
 
 from localcloud.cloudfront.reading import is_true, refuse_unknown
 
-#: Id of the managed policy that forwards everything except `Host` to the origin.
+#: Id of AllViewerExceptHostHeader, the managed origin request policy that forwards everything except `Host`.
 FORWARDS_ALL_BUT_HOST: Final = "b689b0a8-53d0-40ab-baf2-68738e2966ac"
 MAX_AGE: Final = re.compile(r"(s-maxage|max-age)=(\d+)")
+#: The directives of `Cache-Control` that ask a shared cache not to keep a response.
 UNKEPT: Final = re.compile(r"\b(no-cache|no-store|private)\b")
 
 
 @dataclass(frozen=True, kw_only=True)
 class CachePolicy:
-    """Cache durations in seconds, and whether responses may be compressed."""
+    """CloudFront's minimum, default and maximum TTL in seconds, and whether responses may be compressed."""
 
     shortest: float
     usual: float

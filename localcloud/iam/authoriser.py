@@ -2,6 +2,11 @@
 
 The signatures of sessions and of IAM's users are verified. Any unknown key belongs to the account's administrator,
 because the cloud has a single user. docs/security.md describes the consequences.
+
+A `Need` is one action on one resource that a request requires, with its condition keys; `Requests` derives them from a
+request. A `Caller` is a principal with its policies, and its `via` is the AWS service that calls on its behalf. The
+cloud's own requests carry their caller in the WSGI environment, under `CALLER`. A *forwarded* request comes from
+another emulated account, and carries its caller in a header.
 """
 
 import time
@@ -33,8 +38,10 @@ class NotAuthorised(Exception):
 
 @dataclass(frozen=True)
 class Observed:
-    """A decision: the caller (`role_arn` for a role), the action, the resource, the result,
-    and the matching statements (`Grants[2]`).
+    """The record of one decision.
+
+    `principal` is the caller's ARN or a service's name, and `role_arn` is empty unless the caller has assumed a role.
+    `statements` names the matching statements by policy and position, as in `Grants[2]`.
     """
 
     principal: str
@@ -43,7 +50,8 @@ class Observed:
     resource: str
     allowed: bool
     statements: tuple[str, ...]
-    #: What the decision was made from. `read_observations` does not restore it.
+    #: What the decision was made from, so that another program can repeat it. It is None in the records that
+    #: `read_observations` (`composed.py`) reads back from a file.
     inputs: tuple[Question, Permissions] | None = field(default=None, compare=False, repr=False)
 
 
@@ -96,7 +104,7 @@ class Authoriser:
         return None
 
     def answered(self, service: str) -> None:
-        """Discard cached roles and policies after a request to IAM."""
+        """Call this after a service has answered. A request to IAM may have changed the cached roles and policies."""
         if service == "iam":
             self._identities.forget()
             self._trusting_roles = {}
@@ -220,6 +228,7 @@ class KnownRequest:
     caller: Caller
     request: Request
 
+    # This returns AWS's message if the caller lacks the permission, and otherwise None.
     def denial(self, need: Need) -> str | None:
         decision = self.authoriser.decide(self.caller, need, self.request)
         return None if decision.allowed else denial(self.caller, need, decision)

@@ -1,4 +1,8 @@
-"""KMS's API: moto's, with validation of key policies and support for digests."""
+"""KMS's API: moto's, with validation of key policies and support for digests.
+
+moto is the library that emulates AWS services. It would sign or verify a message's digest as if that were the message
+itself, so `digests` answers such requests.
+"""
 
 import json
 from collections.abc import Mapping
@@ -20,6 +24,7 @@ class KmsApi:
         self._moto = moto
 
     def answer(self, request: Request) -> Reply:
+        """Check any key policy in a request, and answer it here if it has a digest. moto answers all others."""
         operation = request.header("x-amz-target").rpartition(".")[2]
         parameters = json.loads(request.body() or b"{}")
         try:
@@ -41,10 +46,13 @@ def _check_policy(request: Request, parameters: Mapping[str, Any]) -> None:
         PolicyMalformed: the policy is invalid, or would lock out its author.
     """
     policy = Policy.parse(parameters["Policy"], "KeyPolicy")
+    # This is the caller that the cloud's IAM guard has identified. Without a guard it is None, and no lockout can be
+    # checked.
     known = authorised(request)
     if known is None or parameters.get("BypassPolicyLockoutSafetyCheck"):
         return
     # As KMS does, this asks whether the caller could still change the key's policy under the new one.
+    # Access to a key needs the key's own policy, and the caller's IAM policies are not enough.
     question = Question("kms:PutKeyPolicy", "*", {"kms:calleraccount": ACCOUNT}, policy, needs_resource_policy=True)
     if not decide(question, known.caller.principal, known.caller.permissions).allowed:
         raise PolicyMalformed("The new key policy will not allow you to update the key policy in the future.")

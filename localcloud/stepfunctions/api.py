@@ -1,4 +1,12 @@
-"""The operations of Step Functions on executions, in AWS's JSON 1.0 protocol."""
+"""The operations of Step Functions on executions, task tokens and activities, in AWS's JSON 1.0 protocol.
+
+A request and a reply are the parsed JSON bodies. `named(request, member, kind)` returns a member after checking that it
+is the ARN of that kind of resource, and `page(request)` returns the page size. `describe`, `listed`, `event`,
+`activity`, `map_run` and `map_run_listed` format stored rows as AWS does.
+
+The `Engine` runs executions in its own thread, to which its state belongs. So `ask` and `activities` take a function,
+run it in that thread, and return its result.
+"""
 
 from collections.abc import Callable
 from typing import Any, Final
@@ -74,6 +82,7 @@ class StepFunctionsApi:
         Raises:
             Refused: with AWS's error.
         """
+        # This validates the request against botocore's model of the service, so required members exist below.
         check("stepfunctions", operation, request)
         try:
             return self._answers[operation](request)
@@ -150,6 +159,8 @@ class StepFunctionsApi:
 
         def answer(queries: Queries) -> Reply:
             row = queries.execution(arn)
+            # This is why the execution cannot be redriven, or None if it can. The last event's id is the number of
+            # events.
             reason = why_not(row, queries.last_event(row), self._engine.now())
             return describe(row, reason, with_data=request.get("includedData") != "METADATA_ONLY")
 

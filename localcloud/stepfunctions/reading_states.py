@@ -1,4 +1,12 @@
-"""Validate a definition in JSON, and compile it to a `Machine`."""
+"""Validate a definition in JSON, and compile it to a `Machine`.
+
+Each JSON object is wrapped in `Fields`, whose methods read one field. They do not raise: they add to the shared
+`Problems` and return a placeholder, so that one error lists all problems. `done` reports each field that was not read
+as unsupported, so reading a field is what allows it.
+
+`_READERS` has a function for each type of state. All take `used_names`, because state names must be unique in the whole
+machine, but only those with nested states need it. `path` defaults to `WHOLE`, the path `$`, and `given_path` to None.
+"""
 
 from collections.abc import Callable
 from functools import lru_cache
@@ -52,6 +60,7 @@ def read_flow(fields: Fields, used_names: set[str]) -> Flow:
     _check_language(fields)
     fields.required("States", "StartAt")
     start_at = fields.text("StartAt") or ""
+    # In this object, `Comment` would be the name of a state.
     inner = fields.inner("States", commented=False)
     states = {name: _state(name, inner, used_names) for name in inner.names()}
     fields.done()
@@ -70,6 +79,7 @@ def _check_language(fields: Fields) -> None:
 
 
 def _state(name: str, states: Fields, used_names: set[str]) -> State | None:
+    """Read the state `name` from the object `States`. Return None if its type is unknown."""
     place = f"{states.place}/{name}"
     if len(name) > limits.STATE_NAME_CHARACTERS:
         states.problems.add(
@@ -177,6 +187,7 @@ def _choice(name: str, fields: Fields, used_names: set[str]) -> State:  # noqa: 
         element.done()
     if not rules:
         fields.wrong("Choices", "Expected a non-empty array")
+    # A Choice has no `Next` of its own: its rules and `Default` name the next state.
     return definition.Choice(**_common(name, fields, ends=True), rules=tuple(rules), default=fields.text("Default"))
 
 

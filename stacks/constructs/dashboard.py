@@ -1,4 +1,9 @@
-"""The dashboard: runs and rounds on top, then clients, functions, the API and the endpoints."""
+"""The CloudWatch dashboard: the alarms, and then one row of graphs for each part of the application.
+
+`watched` describes the metrics of the federated runs (`federation`), the central trainings (`central`), the API and the
+SageMaker endpoints. A custom metric's name begins with that of the function that writes it, as in `SealRoundSpare`;
+docs/reference/metrics.md explains each. `by_reason` and `by_task` give one line for each reason or task.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -52,6 +57,7 @@ def _build_runs_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
         federation.get_state_metric("EvaluateModelRoundSeconds", statistic=statistic, label=statistic)
         for statistic in ("Average", "Maximum")
     ]
+    # The quorum is the least number of updates that a round needs. The value is negative if a round has missed it.
     spare = federation.get_state_metric("SealRoundSpare", statistic="Minimum", label="updates beyond the quorum")
     return _build_row(
         _build_graph("Runs", ended),
@@ -145,7 +151,14 @@ def _build_api_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 
 
 def _build_drift_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
-    """Return the graphs of drift, evaluations, and what needs attention."""
+    """Return the graphs of drift, evaluations, and what needs attention.
+
+    Drift is the share of a day's values that have moved since the first days (`WatchFleetDistance`), or compared with
+    the version's test data (`WatchFleetReferenceDistance`). It is computed from counts that devices and endpoints send,
+    and the backlog is the age of the oldest counts that still wait to be processed. Worsening is how much worse than
+    expected a version is in a run that only measures it. The last graph has the number of alarming entries in the
+    operator's list *Needs attention*, and the number of their causes that are new.
+    """
     api = watched.api
     return _build_row(
         _build_graph("Drift, %", [api.by_task("WatchFleetDistance"), api.by_task("WatchFleetReferenceDistance")]),

@@ -25,9 +25,14 @@ def create_single_step_machine(
     timeout: Duration,
     storage: Storage,
 ) -> sfn.StateMachine:
-    """Create the state machine, its log group, and a role that may call only this function."""
+    """Create the state machine, its log group, and a role that may call only this function.
+
+    `states` is the machine's whole definition, which the caller builds with the call of `function` and its retries.
+    `storage` provides the key that encrypts the logs, if the deployment has its own.
+    """
     statements = [
         iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[function.function.function_arn]),
+        # These actions for tracing and for the delivery of logs cannot be limited to a resource.
         allow_without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
     ]
     role = iam.Role(
@@ -36,7 +41,9 @@ def create_single_step_machine(
         assumed_by=iam.ServicePrincipal("states.amazonaws.com"),
         inline_policies={"Grants": iam.PolicyDocument(statements=statements)},
     )
+    # This accepts cdk-nag's finding about the `*` in that statement.
     acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
+    # A *vended* log group is one to which an AWS service delivers its own logs.
     log_group = create_vended_log_group(scope, "Logs", service="states", key=storage.key)
     return sfn.StateMachine(
         scope,

@@ -11,6 +11,8 @@ For each request, `Models.live` does this:
 3. The request waits for the check. If an older version is loaded, it waits only briefly, and then uses that one.
 
 Before a promotion writes the pointer, it calls `Models.test`, which leaves the new version loaded.
+
+A loaded version is a `PredictorPool`: several predictors of the same model, which answer requests in parallel.
 """
 
 import threading
@@ -27,6 +29,7 @@ from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, SelfTes
 from training_jobs.serve.pool import Busy, PredictorPool
 from training_jobs.serve.versions import Registry, Version
 
+#: Takes the name of an event, and its fields as keywords.
 Log = Callable[..., None]
 
 #: Errors that the version itself causes, so that an immediate retry would fail too.
@@ -35,7 +38,7 @@ VERSION_ERRORS: Final = (SelfTestFailed, DataInvalid, ModelNotFound, ObjectNotFo
 NEW_VERSION_WAIT_SECONDS: Final = 2.0
 #: The time before a live version that failed to load is tried again.
 RETRY_SECONDS: Final = 30
-#: Versions that are loaded at once. Their memory is not yet counted.
+#: The most versions that are being loaded at once. A version counts towards `most_bytes` only after its load.
 MAX_PARALLEL_LOADS: Final = 2
 
 
@@ -80,6 +83,7 @@ class Models:
         log: Log,
         now: Callable[[], float] = time.time,  # a monotonic clock need not advance while a machine is suspended
     ) -> None:
+        """`registry` reads pointers and versions from the store, and `load` loads a version and runs its self-test."""
         self._registry = registry
         self._load = load
         self._most_bytes = most_bytes
@@ -87,6 +91,7 @@ class Models:
         self._now = now
         self._tasks: OrderedDict[str, _TaskState] = OrderedDict()
         self._lock = threading.Lock()
+        # There is a thread for each request that may be in progress, because a check blocks while its version loads.
         self._checkers = ThreadPoolExecutor(limits.SERVING_REQUESTS, thread_name_prefix="pointer")
         self._loaders = ThreadPoolExecutor(MAX_PARALLEL_LOADS, thread_name_prefix="loader")
 
@@ -113,7 +118,8 @@ class Models:
                 check = state.check
                 patience = seconds if state.live is None else min(seconds, NEW_VERSION_WAIT_SECONDS)
             wait([check], began + patience - time.monotonic())
-            # A check that began long before this request may have missed a promotion.
+            # A check that began long before this request may have missed a promotion. If such a check has just ended,
+            # the loop starts a new one.
             if is_fresh or not check.done():
                 break
         with self._lock:
@@ -209,6 +215,7 @@ class Models:
             traceback.clear_frames(error.__traceback__)  # the error is kept, and its frames refer to the model
             raise
         with self._lock:
+            # Without `is_test`, the caller `_follow_pointer` stores the pool as the live one.
             if is_test:
                 state.tested = pool
                 state.failed = None

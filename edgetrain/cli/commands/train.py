@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.documents import TrainingDocument
 
+# The titles of two groups of options in `--help`.
 WHERE = "Training job"
 HOW = "Training settings"
 TRAINERS_OWN = "the trainer's default"
@@ -39,6 +40,8 @@ TuneBackbone = Annotated[
 ]
 
 
+# The decorator replaces `options` by all data options, such as `--csv`. The command's group fills `deployment` and
+# `as_json` from the shared options. Heavy modules are imported inside functions, so that `--help` stays quick.
 @with_data_options
 def train(
     *,
@@ -159,6 +162,7 @@ def train(
     and promotes it if it scores well enough. Ctrl-C stops following; the training continues. The options for data are
     those of `data import`, and require --local: without it, the training uses the imported data.
     """
+    # None means that an option was not given, so a flag that was not typed becomes None too.
     settings = {
         "model": model,
         "epochs": epochs,
@@ -212,6 +216,8 @@ def start_and_follow(
     """
     from edgetrain.sdk.documents import StartedTrainingDocument
 
+    # A model's interface is its input and its output. If that would differ from the live version's, `confirm` asks the
+    # user.
     training = deployment.train(**training_input, confirm=partial(confirm_change, yes=yes))
     console.note(f"training {training.training_id}")
     if detach:
@@ -256,6 +262,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     from training_jobs.local import train_locally
 
     with (
+        # Generating a task and training it read the same tables, which are then parsed only once.
         keep_parsed_files(),
         showing_progress(console.note),
         open_or_generate_task(task, options, console, model=settings["model"]) as chosen,
@@ -268,6 +275,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
             console.note("--clients and --alpha have no effect: central training uses all of the task's own data.")
         folder = out or project_dir() / "build" / "train" / name
         result = train_locally(task, folder, source=source, progress=console.note, **settings)
+    # This advises updating the task if the data have classes, categories or columns that it lacks.
     TaskData(chosen, options).note_growth(() if source is None else source.notes, console.note)
     document = TrainDocument(
         task=name,

@@ -13,6 +13,9 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.documents import TrainingDocument
 
+# A central training trains on all imported data in one SageMaker job. The group fills each command's `deployment` and
+# `as_json` from the shared options, such as `--cloud` and `--json`. Heavy modules are imported inside the commands, so
+# that the command line starts quickly.
 group = new_group("List and show central trainings.")
 
 
@@ -67,6 +70,7 @@ def _show(document: "TrainingDocument") -> None:
         ("status", document.status),
         ("error", document.error),
         ("why", document.why),
+        # `carried` has sentences on what was kept from the base version, if the task has changed since that.
         ("base version", " ".join(document.carried) if document.carried else None),
         ("version", document.version),
         ("started", document.created_at),
@@ -83,4 +87,5 @@ def _show(document: "TrainingDocument") -> None:
         ]
         columns = ("metric", "this model", f"version {document.live_version}" if live else "live version")
         console.table(columns, rows, right=columns[1:])
+    # The verdict says in sentences how good the model is. Nothing is printed if it was not measured.
     note_verdict(document.verdict)

@@ -1,4 +1,9 @@
-"""`edgetrain demo see`: object detection through the API and the web app, in a separate embedded cloud."""
+"""`edgetrain demo see`: object detection through the API and the web app, in a separate embedded cloud.
+
+The demo uses two pretrained detectors: a small one as the task `objects`, and the larger DETR as the task `coco`, which
+has to be downloaded and may be missing. The modules of the Python API are imported inside functions, so that the
+command line starts without loading them.
+"""
 
 import io
 import shutil
@@ -32,11 +37,13 @@ if TYPE_CHECKING:
 
 #: The stacks for object detection; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainEdge",)
+#: The names of the demo's two accounts: a person for the web app, and a machine user for the API.
 PERSON = "ada"
 MACHINE = "demo"
 TASK: Final = "objects"
 DESKTOP: Final = {"width": 1280, "height": 800}
 PHONE: Final = {"width": 360, "height": 740}
+#: The longest that the automated browser waits for anything on the page.
 PATIENCE_MS: Final = 30_000
 
 NEXT: Final = """\
@@ -94,6 +101,7 @@ def demo_see(
     if as_json:
         console.emit(seen)
     if missed is not None:
+        # The JSON document is printed already. `give_up` prints the error as text, so that no second document follows.
         raise give_up(missed) if as_json else missed
     say = console.note if as_json else console.result
     screenshots = f". Screenshots of the web app: {out}/page-*.png" if seen.screenshots else ""
@@ -112,7 +120,10 @@ def _missed(seen: "SeenDocument") -> ThingNotFound | None:
 
 
 def demonstrate(out: Path, *, stays: bool, coco: bool = True) -> "SeenDocument":
-    """Run all steps and write the results to `out`. All processes end with it, also after an error."""
+    """Run all steps and write the results to `out`. All processes end with it, also after an error.
+
+    With `stays`, the cloud keeps running until Ctrl-C. Without `coco`, DETR is not downloaded.
+    """
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.cloud.federation import connect
     from edgetrain.sdk.cloud.web_site import publish_site
@@ -123,9 +134,11 @@ def demonstrate(out: Path, *, stays: bool, coco: bool = True) -> "SeenDocument":
     from edgetrain.sdk.users.sign_in import connect_sign_in
 
     images = {name: photograph(name) for name in PHOTOGRAPHS}
+    # `program` is a browser's path. If there is one but Playwright is missing, the demo fails before it starts a cloud.
     program = find_browser()
     if program is not None:
         playwright_or_raise()
+    # `deployed_cloud` runs the first two steps, and five follow here.
     steps = Steps(7)
     with ExitStack() as running:
         cloud = deployed_cloud(running, steps, out, STACKS, "sign-in, endpoint, API and web site")
@@ -153,6 +166,7 @@ def demonstrate(out: Path, *, stays: bool, coco: bool = True) -> "SeenDocument":
             screenshots = _browse(program, url, person, scene, images, out, say)
         if stays:
             _stay(url, person)
+    # This folder has the state of the demo's cloud.
     shutil.rmtree(out / CLOUD, ignore_errors=True)
     console.note("The demo's cloud is stopped.\n")
     return SeenDocument(photographs=looked, screenshots=screenshots)
@@ -210,7 +224,9 @@ def _browse(
         return ()
     screenshots = []
     with_camera = {"permissions": ["camera"]}
+    # These are the arguments of `signed_in` that both sessions share.
     account = (url, person.name, person.password or "", PATIENCE_MS)
+    # The browser gets a fake camera that shows this photograph.
     with browser(program, camera=images["astronaut"]) as running:
         with signed_in(running, *account, {**with_camera, "viewport": DESKTOP}) as page:
             page.choose_sample(scene.name)
@@ -220,6 +236,7 @@ def _browse(
             page.take()
             say(f"with the camera, on a desktop: {page.wait_until_found()}")
             screenshots.append(page.screenshot(out / "page-camera.png"))
+            # `_look` has written the photographs to `out`. Chelsea is the cat.
             page.choose(out / "chelsea.jpg")
             page.wait_until_found()
             page.run_on_this_device()

@@ -2,6 +2,8 @@
 
 The table has a row for each *way* in which the model was trained: centrally, centrally with a larger batch, and
 federated.
+
+*Owners* are the clients that hold the data. The two columns of megabytes show how much they send and receive.
 """
 
 from typing import TYPE_CHECKING, Final
@@ -11,6 +13,7 @@ from edgetrain.cli.display import scores
 if TYPE_CHECKING:
     from edgetrain.sdk.runs.comparison_documents import ComparisonDocument, WayDocument
 
+#: Marks the column of `HEADER` that gets the name of the comparison's metric.
 SCORE: Final = "score"
 HEADER: Final = (
     "",

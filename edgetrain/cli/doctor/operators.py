@@ -1,4 +1,4 @@
-"""Check how the operators of a deployment sign in."""
+"""The check of `edgetrain doctor` on how a deployment's operators, the users who may change it, sign in."""
 
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
@@ -14,6 +14,7 @@ TOPIC: Final = "operators"
 
 def second_factors(connection: "Connection") -> Iterator[Finding]:
     """Warn of operators who sign in with only a password. A deployment without sign-in has no finding."""
+    # These are imported only on use, so that the command line starts quickly.
     from edgetrain.sdk.users.accounts import operators_without_second_factor
     from edgetrain.sdk.users.sign_in import connect_sign_in
 

@@ -3,6 +3,15 @@
 An *instance* is one row, image or window. Instances are answered in batches, and a failing batch is halved until the
 bad instances are found, so that they do not cost the others their answers. If a version refuses input that its
 predecessor can answer, the version is at fault, and the predecessor takes over.
+
+A source yields `Input`s (see `inputs.py`), which consist of *parts*: an image, several `Instances`, a `Notice` for the
+owner, or an error. A `Chunk` is a piece of a file that each version divides into parts in its own way. A `Place` is an
+instance's position in its file. A *window* is a stretch of a recording, such as a sensor's log, and its *span* has its
+start and its end.
+
+`Running` is a loaded version, and `Seen` has answers with the version that gave them. A `Refusal` is input that got no
+answer, with a code for the cause. The device's *health* is the count of answers and refusals that it reports to the
+API.
 """
 
 import math
@@ -51,6 +60,7 @@ class Answerer:
         self._tell = tell
         self._say = say
         self._is_stopped = is_stopped
+        # These are the notes on reading that were printed, and for each column the time of its last note on outliers.
         self._notes: set[str] = set()
         self._noted_at: dict[str, float] = {}
         self._is_cut_short = False
@@ -98,6 +108,7 @@ class Answerer:
                 seen = device.answer_windows(running, part)
             else:
                 seen = device.predict(part.inputs)
+            # The device returns None if it has no version left. As an error, that becomes a refusal in `_try_parts`.
             if seen is None:
                 raise ModelDiverged("no version runs any more")
             return seen
@@ -107,7 +118,8 @@ class Answerer:
                 part, seen = outcome
                 self._tell_all(running, part, seen)
                 done.update(part.places if isinstance(part, Instances) else ())
-            else:  # a fault of all rows is kept in memory once
+            else:
+                # A fault of all rows repeats its message for each row. Reusing the previous object saves memory.
                 remarks.append(remarks[-1] if remarks and str(remarks[-1]) == str(outcome) else outcome)
         return remarks
 
@@ -141,7 +153,9 @@ class Answerer:
         if (message := self._device.models.fall_back_if(answers_some, running, cause)) is not None:
             self._say(f"{message}. It had said: {refusal}")
         elif isinstance(given, Chunk):
-            given.read_parts(running.predictor)  # the source has to continue as this version reads it
+            # Reading a chunk also sets the state from which its source continues. The predecessor may have read it
+            # last, so the running version reads it again, only for that effect.
+            given.read_parts(running.predictor)
 
     def _try_parts(
         self, running: Running, parts: Iterable[Part], ask: Callable[[InputImage | Instances], Result]
@@ -149,6 +163,8 @@ class Answerer:
         """Yield parts with their answers.
 
         If instances fail together, each half is tried, until the failing ones are found.
+
+        `ask` answers one part. A notice is passed on, and an error is yielded as a `Refusal`.
         """
         for part in parts:
             if self._is_stopped():
@@ -178,6 +194,8 @@ class Answerer:
             if note not in self._notes and len(self._notes) < NOTES:
                 self._notes.add(note)
                 self._say(shortened(note))
+        # An origin has the fields of an answer that say where its instance is. Only a live camera's image has the time
+        # of its arrival, and other answers get the current time.
         origins: list[dict[str, Any]]
         if isinstance(part, InputImage):
             frame = {} if part.frame is None else {"frame": part.frame}
@@ -206,12 +224,15 @@ class Answerer:
         """Return the answers for the owner, and the fields to add to each.
 
         On a device with personal models, the field `model` says whether the personal or the shared one has answered.
+
+        A *personal* model is the running version after further training on this device's own examples.
         """
         if (personal := self._device.personal) is None:
             return seen.answers, {}
         personal_answers = None
         if seen.version == running.version:  # otherwise another version has just replaced it
             inputs = [part.image] if isinstance(part, InputImage) else part.inputs
+            # `as_flag` makes messages name options as they are typed in a command.
             personal_answers = personal.answer(
                 running.release, lambda predictor: predictor.predict(inputs, words=as_flag)
             )
@@ -257,6 +278,7 @@ def _skip_answered(parts: Iterable[Part], done: Collection[Place]) -> Iterator[P
     """Yield the parts without the instances whose places are `done`, and with at most `BATCH` in each."""
     skipped = frozenset(done)
     for part in parts:
+        # This version cannot read the line or row `number`, but another version has already answered it.
         if isinstance(part, Refusal) and part.number in skipped:
             continue
         if not isinstance(part, Instances) or not part.numbers:

@@ -5,6 +5,9 @@ Three threads share a `Camera`, and its condition `_changed` guards their state:
 - The receiving thread reads all the time, so that no frame waits in a buffer. Each frame replaces `_newest`.
 - The decoding thread moves `_newest` to `_decoded`, just before the model will be ready for it.
 - The model's thread takes `_decoded` in `read`.
+
+`Frames` splits a stream of bytes into JPEG and PNG files. A *problem* is a message for the owner, which `read` yields
+as a `Refusal` and does not raise, so that the source continues.
 """
 
 import io
@@ -57,12 +60,15 @@ class Camera(Source):
         self._newest: InputImage | None = None
         self._decoded: InputImage | None = None
         self._problems: deque[InputInvalid] = deque(maxlen=MAX_PROBLEMS)
+        # This has the time at which each recent message was passed on.
         self._reported: dict[str, float] = {}
         self._watched = WatchedThreads(self._wake_all)
+        # This counts the frames that have arrived. `_interface` says what the model takes, which decoding needs.
         self._frames = 0
         self._interface: ModelInterface | None = None
         #: When `fps` allows the next image, and when the model will probably be ready for it.
         self._allowed_at = self._needed_at = -math.inf
+        # These are the durations for the last frame.
         self._decoding_seconds = self._answering_seconds = 0.0
         self._threads: list[threading.Thread] = []
         # `_is_once`: the first `read` is also the last, so the camera is requested only once. `_has_all_arrived`: the
@@ -78,8 +84,8 @@ class Camera(Source):
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
         """Yield the problems since the last call, and then the newest decoded frame, if there is one.
 
-        The first call starts the threads. It waits `LOOK_SECONDS` at most, or with `is_last` until it has a frame or a
-        problem, or the stream has ended.
+        The first call starts the threads. A call waits `LOOK_SECONDS` at most. `is_last` means that no call follows,
+        and it then waits until it has a frame or a problem, or the stream has ended.
         """
         with self._changed:
             self._interface = predictor.interface
@@ -88,7 +94,8 @@ class Camera(Source):
             self._start(is_once=is_last)
             if self._decoded is None:
                 self._changed.notify_all()
-            if is_last:  # a damaged frame may be followed by an intact one
+            # A damaged frame may be followed by an intact one, so at first a problem does not end the last call's wait.
+            if is_last:
                 self._changed.wait_for(self._has_outcome, STALL_SECONDS)
             self._changed.wait_for(lambda: self._has_outcome() or self._problems, None if is_last else LOOK_SECONDS)
             frame = self._decoded
@@ -100,6 +107,7 @@ class Camera(Source):
                 # This frame will probably take as long to answer as the last one did.
                 self._needed_at = began + self._answering_seconds - LEAD * self._decoding_seconds
                 self._changed.notify_all()
+        # This raises if one of the two threads has died.
         self._watched.check()
         yield from problems
         if frame is not None:
@@ -114,6 +122,7 @@ class Camera(Source):
             self._changed.notify_all()
 
     def _has_outcome(self) -> bool:
+        """Return whether a frame is ready, or none will come."""
         return self._decoded is not None or self._is_drained or self._watched.has_failed
 
     def _start(self, *, is_once: bool) -> None:
@@ -145,7 +154,10 @@ class Camera(Source):
             self._changed.notify_all()
 
     def _split(self, frames: Frames, piece: bytes, *, is_last: bool = False) -> bool:
-        """Replace the newest frame by those that `piece` completes, and return whether there was one."""
+        """Make each frame that `piece` completes the newest one, and return whether there was any.
+
+        `piece` is the stream's next bytes, and `is_last` marks its end. If it completes several frames, the last stays.
+        """
         before = self._frames
         for frame in frames.read(piece, is_last=is_last):
             if isinstance(frame, PictureInvalid):
@@ -208,7 +220,10 @@ class Camera(Source):
 
 
 class HttpCamera(Camera):
-    """A camera that answers a GET request with an MJPEG stream, or with its current image."""
+    """A camera that answers a GET request with an MJPEG stream, or with its current image.
+
+    `feed` makes the requests. `url` is only for messages.
+    """
 
     def __init__(self, url: str, feed: Feed, fps: float | None, clock: Callable[[], float] = time.monotonic) -> None:
         super().__init__("camera", fps, clock)
@@ -216,6 +231,7 @@ class HttpCamera(Camera):
         self._feed = feed
 
     def _receive(self) -> None:
+        """Request the camera again and again. The pause after a failure doubles while no frame arrives."""
         first_pause, longest_pause = RECONNECT_SECONDS
         pause = first_pause
         # A slow request waits `READ_SECONDS` for bytes in place of `STALL_SECONDS`. A single one has no second try.
@@ -227,7 +243,8 @@ class HttpCamera(Camera):
                 self._request(READ_SECONDS if is_slow else STALL_SECONDS)
             except ApiUnavailable as error:
                 self._report(str(error) if self._is_once else f"{error}; reconnecting")
-                # A snapshot may take long, such as one with a long exposure.
+                # After a request that has timed out without an image, the next one is slow, because a snapshot may take
+                # long, such as one with a long exposure.
                 is_slow = self._frames == before and self._clock() - began >= STALL_SECONDS
                 pause = first_pause if self._frames > before else min(2 * pause, longest_pause)
                 self._closed.wait(0 if self._is_once else pause)
@@ -249,6 +266,7 @@ class HttpCamera(Camera):
         start = b""
         with closing(self._feed(seconds)) as pieces:
             for piece in pieces:
+                # `start` collects the first bytes, by which `MARKS` recognises video that a device does not decode.
                 start += piece[: video.MARK_BYTES - len(start)]
                 if not self._frames and video.MARKS.match(start):
                     raise video.not_mjpeg("the camera sends video", self._url)
@@ -289,6 +307,7 @@ class PipedCamera(Camera):
         # `next_piece` returns None while the pipe is silent, and no bytes at its end.
         while not self._closed.is_set() and (piece := next_piece(self._stream)) != b"":
             start += (piece or b"")[: video.MARK_BYTES - len(start)]
+            # This raises `UsageError` if the first bytes are those of video that a device does not decode.
             video.refuse_piped(start)
             if piece is not None and self._split(frames, piece):
                 last = self._clock()

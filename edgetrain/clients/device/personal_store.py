@@ -2,6 +2,11 @@
 
 A release's folder has files that are named by their SHA-256, and `choice.json`, which names some of them.
 That record is replaced last, in one step, so an interruption leaves the earlier personal model or the new one.
+
+A *release* is the name of a version's folder on the device. The *shared* model is that version as it was published. The
+*local step* trains it further on the device's own examples, and chooses between the result, the *personal* model, and
+the shared one. The *keys* of examples are 64-bit hashes, by which the device recognises the examples that a step has
+had.
 """
 
 import hashlib
@@ -48,7 +53,8 @@ class PersonalRecord(Contract):
 
 
 class PersonalStore:
-    """The personal models in a task's folder `own`.
+    """The personal models in the device's folder for one task, `own`. `say` gets messages for the owner.
+
     One thread may save while others, also of other processes, answer.
     """
 
@@ -59,6 +65,7 @@ class PersonalStore:
         self._say = say
         # The last release, its record, and its personal model; None in the last place if that failed to load.
         self._loaded: tuple[str, PersonalRecord, Predictor | None] | None = None
+        # Whether the loaded model has failed to answer, which is reported only once.
         self._has_failed = False
 
     @property
@@ -98,6 +105,7 @@ class PersonalStore:
             self._loaded = None
             return None
         if self._loaded is None or self._loaded[:2] != (release, record):
+            # The old model is released first, so that two are not in memory at once.
             self._loaded = None
             self._has_failed = False
             try:
@@ -110,6 +118,7 @@ class PersonalStore:
         return self._loaded[2]
 
     def _load(self, release: str, own: str, program: str | None) -> Predictor:
+        """Load a personal model. `own` and `program` are the SHA-256 of its weights and of its training program."""
         body = None if program is None else self.read_file(release, program)
         return OwnPredictor(self._versions / release, weights.decode(self.read_file(release, own)), body)
 
@@ -137,6 +146,7 @@ class PersonalStore:
     def read_examples(self, release: str, record: PersonalRecord) -> Keys | None:
         """Return the keys of the examples that a record was made from; None if they or its weights cannot be read."""
         try:
+            # The weights are read only to raise if they are missing or damaged.
             if record.weights is not None:
                 self.read_file(release, record.weights)
             return np.frombuffer(self.read_file(release, record.examples), "<u8")
@@ -163,6 +173,7 @@ class PersonalStore:
             program=program,
         )
         if record.weights is not None:
+            # The result is discarded: this raises before the record is replaced if the model cannot be loaded.
             self._load(release, record.weights, program)
         replace_file(self._disk, self.folder / release / RECORD_FILE, record.model_dump_json().encode())
         self._loaded = None  # it may be the failure to load these very files
@@ -173,7 +184,10 @@ class PersonalStore:
         return sha256
 
     def sweep_files(self, release: str, keep: Collection[str]) -> None:
-        """Remove a release's files except these, its record, and what that names."""
+        """Remove a release's files except those in `keep`, its record, and the examples and weights that this names.
+
+        The record's `program` stays only if it is in `keep`.
+        """
         record = self.read_record(release)
         kept = {RECORD_FILE, *keep, *(() if record is None else (record.examples, record.weights))}
         for path in (self.folder / release).glob("*"):

@@ -3,6 +3,12 @@
 A kind of input that supports this provides a `Follower`. Its *cutter* is fed a recording piece by piece, and returns
 each window once it is complete. `Cutting` keeps the cutter of one recording, also when another version takes over in
 the middle of it.
+
+A *window* is a stretch of a recording that the model takes as one example, and its *span* has its start and its end. A
+table may hold several *series*, such as those of several machines, and a span then names its own. A *part* is what
+`Answerer` handles: some `Instances` (here windows), a `Notice` for the owner, or an error such as a `Refusal`. A
+`Chunk` yields the parts of one piece, and can be read again by another version. `worded(as_flag)` makes messages name
+options as they are typed in a command.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -51,7 +57,10 @@ def check_options(predictor: Predictor, options: Iterable[str]) -> None:
 
 
 def find_form(predictor: Predictor) -> Form | None:
-    """Return the columns that a version reads, whether it answers each row or windows of them."""
+    """Return the columns that a version reads, whether it answers each row or windows of them.
+
+    The result is None if the version does not read tables.
+    """
     return (find_follower(predictor) or predictor).form
 
 
@@ -81,6 +90,7 @@ class Cutting:
 
     def __init__(self, origin: InputOrigin) -> None:
         self._origin = origin
+        # This counts the windows that the cutter has completed, and so gives the next one its number.
         self._count = 0
         self._cutter: Cutter | None = None
         self._settings: InputSettings | None = None
@@ -114,7 +124,10 @@ class Cutting:
         return parts
 
     def _advance(self, predictor: Predictor, piece: bytes | Table | None) -> list[Part]:
-        """Feed the cutter a piece, or finish it."""
+        """Feed the cutter a piece, or finish it.
+
+        None as the `piece` finishes it. An error in reading is returned as a part, and not raised.
+        """
         try:
             with worded(as_flag):
                 cutter = self._prepare_cutter(predictor)
@@ -161,7 +174,7 @@ class Cutting:
 
 
 class BinaryRecording:
-    """A recording that is not text, and arrives in pieces. Its methods are those of `Lines`."""
+    """A recording that is not text, and arrives in pieces. It is used in place of `Lines`, the reader of text."""
 
     #: It has no unfinished line.
     waiting = None
@@ -176,6 +189,7 @@ class BinaryRecording:
         before = self.cutting
 
         def cut(reader: Predictor) -> list[Part]:
+            # Another version may read this chunk again, so each reading starts from a copy of the earlier state.
             self.cutting = deepcopy(before)
             parts = self.cutting.cut(reader, piece) if piece else []
             self.has_failed = any(isinstance(part, InputInvalid) for part in parts)
@@ -192,6 +206,7 @@ class BinaryRecording:
 
     def skip(self, predictor: Predictor, piece: bytes) -> None:
         """Pass over a piece that was answered before."""
+        # The windows are discarded, and only the cutter advances.
         self.cutting.cut(predictor, piece)
 
     def count_rest_as_answered(self, predictor: Predictor) -> None:
@@ -201,7 +216,10 @@ class BinaryRecording:
 
 @dataclass(frozen=True)
 class CompleteInput:
-    """The parts of an input that `read` returns whole for one version. A recording is decoded while it is answered."""
+    """The parts of an input that `read` returns whole for one version. A recording is decoded while it is answered.
+
+    It is for input that has fully arrived, so no cutter is kept. `name` is its name in answers and messages.
+    """
 
     name: str
     read: Callable[[Predictor], Inputs]

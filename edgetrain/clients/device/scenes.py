@@ -2,6 +2,9 @@
 
 A *sight* is a doubtful detection's box, with a tiny copy of the pixels in it. `Keeper` stores an image only if one of
 its sights is new. Only the boxes count, so a clock or a passing car elsewhere does not make a new scene.
+
+A device may keep the images on which its model was *doubtful*, so that the owner can label them. `Keeper` is in
+`keeping.py`.
 """
 
 import time
@@ -23,9 +26,10 @@ from edgetrain.models.detection.suppression import overlaps
 
 #: Pixels along each side of a box's copy.
 SIDE: Final = 10
+#: A sight in memory and in a file: (xmin, ymin, xmax, ymax) as fractions of the image, and the copy's RGB bytes.
 SIGHT: Final = np.dtype([("box", "<f4", 4), ("pixels", "u1", 3 * SIDE * SIDE)])
-#: Two sights are the same if their boxes overlap this much, and their pixels differ less than this:
-#: 1 minus their correlation.
+#: Two sights are the same if their boxes have at least this intersection over union, and if 1 minus the correlation of
+#: their pixels is below `SAME_LOOK`.
 SAME_PLACE: Final = 0.5
 SAME_LOOK: Final = 0.15
 #: Differences of pixels that count as a camera's noise, and not as a pattern.
@@ -37,7 +41,8 @@ Sights = npt.NDArray[Any]
 def as_rgb(example: npt.NDArray[Any]) -> Rgb:
     """Return a model's example of an image as pixels.
 
-    Those of one with more than 8 bits are stretched, since they may be almost black.
+    `example` is [height, width, 1 or 3], and grey is repeated to three channels. An image with more than 8 bits is
+    float32. Its values are stretched to the range from 0 to 255, since it may otherwise be almost black.
     """
     if example.dtype == np.float32:
         example = (example - example.min()) * (255 / (float(np.ptp(example)) or 1))
@@ -61,7 +66,8 @@ def compute_sights(rgb: Rgb, detections: Sequence[Detection]) -> Sights:
 
 
 class Scenes:
-    """The sights of the last kept images, one file for each.
+    """The sights of the last kept images, one file for each, and `most` files in all.
+
     They outlast a restart, and the images' move to another folder.
     """
 
@@ -90,6 +96,7 @@ class Scenes:
 
     def add(self, sights: Sights) -> None:
         """Remember the sights of a kept image, and forget those of the oldest if there are too many."""
+        # The name is padded with zeros, so that sorting the files puts the oldest first.
         path = self._folder / f"{time.time_ns():020d}"
         self._scenes.append((path, sights))
         with suppress(OSError):  # on a full disk they are remembered until the program ends

@@ -1,4 +1,9 @@
-"""Decide whether counts of a device's input and answers may leave it, and record those that do (ADR 84)."""
+"""Decide whether counts of a device's input and answers may leave it, and record those that do (ADR 84).
+
+The counts are histograms from which the operator detects drift. `Terms` has the rules of the device's owner, which come
+from a policy file or from options: `terms.policy` is the whole policy, and `terms.rules` its part for this task, whose
+`shares` list what may leave the device.
+"""
 
 from edgetrain.clients.device.terms import Terms
 from edgetrain.clients.shared import layout
@@ -11,7 +16,7 @@ from edgetrain.storage.folder import DurableFolder
 
 
 class Sharing:
-    """The owner's permission to send the histograms that `Watcher` counts (`--share-counts`).
+    """The owner's permission to send the histograms that `Watcher` in `watching.py` counts (`--share-counts`).
 
     They are sent in parts. A part covers at least `min_answers` answers, and no count in it is below `min_group`.
     """
@@ -32,15 +37,17 @@ class Sharing:
                 "--share-counts sends counts of a model's answers, which --no-metrics forbids: leave one out"
             )
         self.terms = terms
+        # The id of the last part that was written to the audit log.
         self._logged = ""
         self._log: AuditLog | None = None
+        # Nothing is reported about fewer examples than this. Without a policy file, a policy's default applies.
         self.min_group = TaskPolicy().min_group if terms.home is None else terms.rules.min_group
         self.min_answers = compute_min_answers(self.min_group)
 
     def release(self, part: CountsPart) -> bool:
-        """Return whether a part may leave now, after the policy's audit log has it.
+        """Return whether a part may leave now, and if so, first record it in the policy's audit log.
 
-        It may not while the policy is paused.
+        It may not while the owner has paused the policy.
 
         Raises:
             OSError, DataInvalid: the log cannot be written, or is damaged.

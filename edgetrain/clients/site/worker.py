@@ -3,6 +3,12 @@
 The worker has no identity, so it cannot call the operator's API. It reads the orders that the courier (`courier.py`)
 has stored. Its only outputs are a `SiteOutput` for the courier, and notes for the owner. No error of the work is raised
 or logged, because its text may quote the data.
+
+An *order* is one piece of work: `order.terms` say what is asked for, and `order.model` has the program and the training
+settings, or is None for a question about the tables. An *attempt* is the id of one try at an order. `order.result` is
+the name of its output, and is the same whenever the work is the same. The *policy* is the owner's rules, and `allowed`
+is its part for one task. A *trainer* is a task's own training code. `Turns` does the measuring and training that sites
+and devices share.
 """
 
 import hashlib
@@ -88,7 +94,7 @@ class Worker:
         self._turns = Turns(store, self._read, load, lambda model: delivery_of(store, model, running))
         # The folders opened so far. In notes, their paths are replaced by the places that the policy names.
         self._opened: dict[Path, TaskPolicy] = {}
-        # The last examples, after the values that identify them (`wanted` in `_examples_of`).
+        # The values that identify the last examples (`wanted` in `_examples_of`), and those examples.
         self._examples: tuple[object, ClientExamples] | None = None
 
     def work(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
@@ -100,6 +106,7 @@ class Worker:
         Raises:
             TransientError: the site's own storage does not answer.
         """
+        # `base` has the global weights. It is empty if the courier expects the stored result to be confirmed.
         order, base = read_order(self._store, attempt)
         notes: list[str] = []
         with self._quietly(attempt, notes), self._limited(policy.cores):
@@ -109,6 +116,7 @@ class Worker:
             # `is_done` says that a result is stored, but only the worker can check that it fits the current data.
             name = self._find_current(order, opened[1]) if order.is_done else None
             if name is None:
+                # This records which files exist, and in which state.
                 before = list_versions(opened[0])
                 base = base or self._read_earlier_weights(order)
                 output, update = self._output(policy, attempt, order, base, opened, min(until, order.deadline), notes)
@@ -121,6 +129,7 @@ class Worker:
                 if not write_output(self._store, order.result, output, update):
                     name = self._find_current(order, opened[1]) or bind_to_data(order, opened[1]).result
                     write_output(self._store, name, output, update)
+            # This tells the courier which stored result to send. Otherwise it sends the one with the order's name.
             if name is not None:
                 self._store.put_once(layout.confirmed(attempt), name.encode())
         self._note(attempt, notes)
@@ -143,6 +152,7 @@ class Worker:
         """
         if order.model is None:
             return b""
+        # The stored result names the attempt that made it, and that attempt's order has the weights.
         found = open_output(self._store, order.result)
         if found is not None and found[0].attempt is not None:
             with suppress(ObjectNotFound):
@@ -161,9 +171,11 @@ class Worker:
         comparison = None
         model = order.model
         with self._quietly(attempt, notes), self._limited(policy.cores):
+            # `first` is the model with which the run began, from which the site's own training starts too.
             if model is not None and model.first is not None:
                 allowed = self._allowed(policy, order)
                 program = self._turns.program_of(model)
+                # The empty list discards the reader's notes about the data.
                 examples = self._examples_of(order, allowed, program, self._folder_of(order.terms.task, allowed), [])
                 first = weights.decode(self._read(model.first))
                 shared = weights.decode(last)
@@ -173,9 +185,10 @@ class Worker:
                 personal = state_files.own_model(program.spec, shared, state_files.read(notes.append))
                 has_local_step = order.terms.alone is not None and order.terms.alone.personal is not None
                 if personal is not None or has_local_step:
-                    state_files.save(personal or drop_auxiliary_tensors(shared))  # it stays if the time runs out
+                    state_files.save(personal or drop_auxiliary_tensors(shared))  # in case the time runs out below
                     spec_key = keys.own_model_spec(order.site, order.terms.run_id)
-                    self._store.put(spec_key, program.spec.model_dump_json().encode())  # the courier's copy expires
+                    # Saving the model later needs the program's description, and the copy in the inbox expires.
+                    self._store.put(spec_key, program.spec.model_dump_json().encode())
                     notes.append(f"`edgetrain site model {order.terms.run_id}` saves this site's own model")
                 try:
                     with self._limit_features(program, order.site, until + MEASURING_SECONDS):
@@ -213,7 +226,10 @@ class Worker:
 
     @contextmanager
     def _quietly(self, attempt: str, notes: list[str]) -> Iterator[None]:
-        """Turn errors and warnings into notes, and an error into the code of a refusal."""
+        """Turn the block's errors and warnings into notes for the owner, and do not raise them.
+
+        After an error, the attempt's output is a refusal with only a code, which cannot reveal any data.
+        """
         with warnings.catch_warnings(record=True) as warned:
             try:
                 yield
@@ -232,7 +248,8 @@ class Worker:
         """Apply the policy once more, so that a faulty courier cannot order what it forbids."""
         model = order.model
         program = None if model is None else hash_program(model)
-        # Only the courier applies a pause. So the approvals are listed only for a program that the policy lacks.
+        # Below `CONTROL` are the owner's pause and approvals of programs. Only the courier applies a pause, so the
+        # keys need to be listed only for a program that the policy does not name.
         named = policy.tasks[order.terms.task].programs if order.terms.task in policy.tasks else ()
         approved: set[str] = set()
         if program is not None and program not in named:
@@ -259,10 +276,13 @@ class Worker:
             return SiteOutput(result=_described(opened[0], order, allowed)), b""
         program = self._turns.program_of(model)
         examples = self._examples_of(order, allowed, program, opened, notes)
+        # This mark tells the courier that work which costs privacy budget has begun.
         if policy.max_epsilon or policy.max_example_epsilon or model.terms.settings.example_privacy:
             self._store.put_once(layout.begun(attempt), b"")  # from here on, a failure costs as much as a result
         try:
             with self._limit_features(program, order.site, deadline):
+                # The other results, such as the strategy's state, are not needed here. With `hides_failures`, a failed
+                # training gives an update of zeros with noise, because an error could reveal something about the data.
                 output, update, *_ = self._turns.take(
                     order,
                     model,
@@ -277,6 +297,7 @@ class Worker:
                     has_budget=policy.max_epsilon is not None or policy.max_example_epsilon is not None,
                 )
         except UpdateLate as error:
+            # The earlier deadline was either the end of this function's or job's time, or that of the round.
             remedy = (
                 "set instance_type, for a longer job" if deadline < order.deadline else "ask for a longer --device-wait"
             )
@@ -288,7 +309,8 @@ class Worker:
     def _limit_features(self, program: Program, site: str, deadline: float) -> AbstractContextManager[None]:
         """Return a context in which the frozen layers stop computing features at the deadline.
 
-        With heavy frozen layers, a single step or measurement could outlast the Lambda function.
+        *Features* are the outputs of a model's first layers if these are not trained. If those layers are a large
+        backbone, a single step or measurement could outlast the Lambda function.
         """
 
         def refuse_if_late() -> None:
@@ -303,6 +325,7 @@ class Worker:
         """Return the site's examples for a program. They are read again only if something has changed."""
         spec = program.spec
         folder, data = opened
+        # This refuses a trainer that makes its own batches, if the policy relies on their order or number.
         rules.check_own_order(allowed, spec)
         wanted = (folder, data, spec, allowed.read, order.site)
         is_new = self._examples is None or self._examples[0] != wanted
@@ -324,7 +347,7 @@ class Worker:
 def _order_of(columns: Sequence[str], run_id: str) -> str | None:
     """Return a checksum of the columns' names in their order, which a run compares between its sites.
 
-    It is None if the columns have no names.
+    It is None if the columns have no names. It includes the run's id, so it cannot be compared between runs.
     """
     if all(name.isdigit() or not name for name in columns):
         return None

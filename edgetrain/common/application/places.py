@@ -1,4 +1,8 @@
-"""Find the CDK application that a command uses, and the folder for its results."""
+"""Find the CDK application that a command uses, and the folder for its results.
+
+The application is the top level of the repository: `app.py`, `stacks/`, `lambdas/` and `training_jobs/`. It is either
+in a checkout, or in a *copy* that `edgetrain app` has written or that is kept in the user's cache.
+"""
 
 import json
 import os
@@ -11,7 +15,8 @@ from edgetrain.common.application.copies import SUMS, cached_application
 from edgetrain.common.application.files import CHECKOUT
 from edgetrain.errors import UsageError
 
-#: Only in applications whose stacks and handlers import modules that have moved.
+#: This file exists only in applications of an earlier release, whose stacks and handlers import modules that this
+#: package no longer has at those places.
 EARLIER_LAYOUT: Final = "stacks/packaging/layers.py"
 
 
@@ -51,6 +56,7 @@ def is_application(folder: Path) -> bool:
 
     A copy that has lost files still counts, so that its build fails and no other application is deployed in its place.
     """
+    # Each copy has this list of its files' checksums.
     if os.path.isfile(folder / SUMS):  # noqa: PTH113 (no error for a folder that may not be read)
         return True
     try:
@@ -62,7 +68,7 @@ def is_application(folder: Path) -> bool:
 
 
 def make_importable() -> Path:
-    """Make the application's package `training_jobs` importable, and return its folder.
+    """Make the application's package `training_jobs` importable, and return the application's folder.
 
     Raises:
         UsageError: the cache cannot be written, or the project's stacks are too old for this package.

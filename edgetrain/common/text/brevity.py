@@ -5,15 +5,16 @@ from typing import Final
 
 from edgetrain.common.text.printable import shortened
 
-#: The most lines of one list of notes, and the most rounds that all get a line.
+#: The most lines of one list of notes, and also the most notes of one kind in a line.
 MAX_NOTES: Final = 5
+#: Up to this number, all rounds of a run get a line.
 MAX_ROUNDS: Final = 10
 #: A longer run shows its first round and about this many others.
 SAMPLED_ROUNDS: Final = 5
 
 
 class Detail(str):
-    """A note that is shown only with `--verbose`, and to a program's own `say` or reporter."""
+    """A note that is printed only with `--verbose`. A program that passes its own function for notes gets it too."""
 
     __slots__ = ()
 
@@ -22,7 +23,8 @@ def condense(notes: Iterable[str], prefix: str = "") -> list[str]:
     """Return the notes without repeats, in at most `MAX_NOTES` lines that each begin with the `prefix`.
 
     If there are too many, notes that begin with the same two words share a line, and then the last lines are joined.
-    Notes that do not fit into their line follow at the end, each as a `Detail`.
+    Such a group shows its first `MAX_NOTES` notes, with very long ones cut. Its other notes follow after all lines,
+    each as a `Detail`.
     """
     groups = [[note] for note in dict.fromkeys(notes)]
     if len(groups) > MAX_NOTES:
@@ -51,6 +53,7 @@ def _join(sentences: list[str]) -> str:
 def is_round_shown(number: int, rounds: int | None) -> bool:
     """Return whether a round gets a line without `--verbose`. `rounds` is the run's total, or None if it is unknown."""
     if rounds is None or rounds <= MAX_ROUNDS:
+        # Without a total, no interval can be chosen, so only the first rounds are shown.
         return number <= MAX_ROUNDS
     interval = -(-rounds // SAMPLED_ROUNDS)  # rounded up
     return number in (1, rounds) or number % interval == 0

@@ -1,4 +1,7 @@
-"""List the relevant files of a folder."""
+"""List the relevant files of a folder.
+
+A file or folder is *visible* unless its name begins with one of `HIDDEN`. Only `files_below` also skips `METADATA`.
+"""
 
 import os
 from collections.abc import Collection, Iterator
@@ -14,9 +17,9 @@ METADATA: Final = frozenset({"__MACOSX", "@eaDir"})
 
 
 def refuse_pipe(path: Path) -> None:
-    """Raise `DataFileInvalid` for a pipe or a device, where data are read more than once.
+    """Raise `DataFileInvalid` for a pipe or a device.
 
-    A second reading would wait for ever.
+    This is for callers that read their data more than once, because a second reading would wait for ever.
     """
     if path.exists() and not (path.is_file() or path.is_dir()):
         raise DataFileInvalid(

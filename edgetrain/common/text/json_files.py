@@ -24,7 +24,9 @@ def name_of(file: Path) -> str:
 
 
 def read_json(file: Path, expected: str) -> Any:
-    """Parse a whole file of settings, or standard input if its name is `-`. Error messages end with `expected`.
+    """Parse a whole file of settings, or standard input if its name is `-`.
+
+    `expected` describes the wanted content, for the error about an unreadable or empty file.
 
     Raises:
         DataFileInvalid: it cannot be read, is too large, or is not JSON; the message has line, column,
@@ -111,7 +113,7 @@ def _parsed(file: Path, method: str, prefix: str, only: Collection[str] = ()) ->
     """Parse a file as a stream with ijson, which the core install lacks.
 
     `method` is ijson's function: `items` yields the values at the dotted path `prefix`, in which `item` stands for each
-    entry of a list. `kvitems` yields the names and values of the object there.
+    entry of a list. `kvitems` yields the names and values of the object there. `only` applies to objects at any depth.
     """
     import ijson
 
@@ -119,6 +121,8 @@ def _parsed(file: Path, method: str, prefix: str, only: Collection[str] = ()) ->
     after = ""
     try:
         with open_utf8(file) as opened:
+            # This tracks lines and columns for errors, and raises `JsonInvalid` if the nesting is too deep. Without
+            # `use_float`, ijson would return `Decimal`s.
             stream = PlacedStream(opened)
             for value in getattr(ijson, method)(
                 stream, prefix, use_float=True, map_type=partial(_Object, faulty, only)

@@ -7,6 +7,15 @@ A *log* is a table of readings in time. Opening decides three things, mostly fro
 3. Where the labels are: in a column, or one class for each log in its path or in a table that lists the logs.
 
 The result is `Logs`, which reads the whole files later.
+
+A *channel* is a column that the model reads. A *long table* has several *series* one below the other, such as one for
+each shop. A file's *head* is its header and first rows. An *owner* is set if a site or a device reads its own data,
+which then all belong to one client. The option `ahead` makes a new task a forecast. `USUAL` has the usual names of a
+label column, and `plain` gives the form in which names are compared.
+
+A `Reading` says how to parse a table: its `names` are expected columns, by which the header is found, and its `words`
+are expected texts, which show the encoding. `Sensors.shared` are the columns that belong to no sensor. `Remarks`
+collect notes for the user.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -67,6 +76,7 @@ def open_logs(folder: Folder, task: Task) -> Logs:
     settings = require_settings(task, Windows)
     has_classes = task.kind == "classification"
     given = folder.options.tables.label_column
+    # A regression's `labels` are the names of the columns that it predicts.
     label = given or (task.label_column if has_classes else task.labels[0])
     # An owner's labels are by default in the same column as those of the operator's data.
     if given is None and folder.options.owner is not None:
@@ -86,6 +96,7 @@ def open_logs(folder: Folder, task: Task) -> Logs:
     opener.find_logs(Sensors.from_settings(settings, label, *(() if has_classes else task.labels)), settings.channels)
     if has_classes and (logs := opener.try_file_labels(label, task.labels)) is not None:
         return logs
+    # A regression of several columns has no single label column, unless the user names one.
     return opener.label_by_column(label if has_classes or len(task.labels) == 1 else given)
 
 
@@ -218,8 +229,8 @@ class _Opener:
         self._sensors = replace(sensors, shared=(*sensors.shared, *self._taken))
         self._logs = self._files.find_logs(self._sensors, channels, self._remarks)
         heads = [self._files.read_head(path) for files in self._logs.values() for path in files.values()]
-        # A first row such as 31, 41, 51 could be names, but not if no other log has any. None is a head that could not
-        # be read.
+        # None stands for a head that could not be read, as when its first row, such as 31, 41, 51, may be names or
+        # readings. If no readable log has a header, all are then read without one.
         if {None if head is None else head.has_header for head in heads} == {None, False}:
             self._options = replace(self._options, reading=replace(self._options.reading, header=False))
 
@@ -237,7 +248,8 @@ class _Opener:
         if has_series and given is None and not sensors.names:
             self._reserve_series(first)
         if not sensors.names:
-            # Months take turns as sensors do. If they cannot be read, the survey of the clock says so.
+            # A column of unreadable times, such as names of months, alternates between a few words as a column of
+            # sensors does. It is excluded here, and is refused later, when the clock is examined.
             unread = list_unread_times(first) if given is None else ()
             sensors = find_sensor_column(first, (*self._taken, *USUAL, *unread), given, may_ask=not has_series)
         self.find_logs(sensors)
@@ -261,6 +273,7 @@ class _Opener:
         """Find the columns that name a forecast's series, so that they are not taken for sensors or labels."""
         options = self._options
         clients = list_present(first, filter(None, [options.client_column]))
+        # `ignored` and `kept` are the columns of `--ignore-column` and `--keep-column`.
         taken = [*filter(None, [options.label_column]), *options.ignored, *options.kept]
         time_column = self._folder.options.input_options.get("time_column")
         self._taken = (*self._taken, *find_further_series(first, clients, taken, time_column, is_forecast=True))
@@ -299,7 +312,8 @@ class _Opener:
                 raise UsageError(f"{option('labels_from')} is for files: expected a column of labels in each DataFrame")
             return self.label_by_files(column, classes)
         with_column = {name for name, files in self._logs.items() if self._has_column(files, column)}
-        # A device keeps its own examples, which have the column, among its owner's.
+        # Usually one log with the column decides for all. But an owner's folder may mix both kinds, because the
+        # examples that a device stores have the column, while the owner's may be sorted into folders.
         if len(with_column) == len(self._logs) or (with_column and self._options.owner is None):
             return None
         heads = (self._files.read_head(path) for path in self._list_side_files())
@@ -309,9 +323,9 @@ class _Opener:
             return None
         try:
             layout = self._sort(classes, with_column)
-        except DataFileInvalid:  # the refusal of the missing column follows, which names both options
+        except DataFileInvalid:  # reading the logs then reports the missing column, with both ways to give labels
             return None
-        # Clients are often numbered, so a number alone shows no class.
+        # Clients are often numbered, so a number in a path shows no class. One in a table of labels does.
         words = {plain(name) for name in classes if layout.tables or not is_number(name)}
         if words.isdisjoint(plain(one.label) for one in layout.files):
             return None
@@ -336,6 +350,7 @@ class _Opener:
         client_column = self._find_client_column()
         # Without real clients, all logs belong to `all`, and `LogSource` later divides their windows among `clients`.
         if owner is None and client_column is None and not layout.has_owners:
+            # By default there are as many as `sort_files` has made up, and at least two.
             clients = clients or max(2, len({file.client for file in layout.files if file.split is not Split.TEST}))
         remarks = deepcopy(self._remarks)
         for name, path in self._files.files.items():
@@ -355,9 +370,11 @@ class _Opener:
         )
 
     def _name_by_path(self, log: Log) -> Log:
+        """Return the log with the path of its first file as its name in notes, because file names may repeat."""
         return replace(log, name=_get_first(log.files).relative_to(self._top).as_posix())
 
     def _sort(self, classes: Sequence[str], with_column: Collection[str]) -> Layout:
+        """Return the class, client and split of each log that is not in `with_column`, from paths or side files."""
         options = self._folder.options.labels
         # `sort_files` would look for this column in a table that lists the logs, but it is in the logs themselves.
         if self._find_client_column() is not None:
@@ -397,7 +414,7 @@ class _Opener:
         return max(files.values(), key=rank)
 
     def _read_first(self, logs: Mapping[str, LogFiles]) -> Table:
-        """Return the first table with rows. One that cannot be read comes last, because a pattern may leave it out."""
+        """Return the first table with rows. A file that cannot be read is tried last, so that it raises only then."""
         paths = sorted(map(self._choose_main_file, logs.values()), key=lambda path: self._files.read_head(path) is None)
         tables = (read_table(path, self._reading) for path in paths)
         if self._folder.frames:

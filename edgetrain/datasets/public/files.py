@@ -20,11 +20,13 @@ class PublicFiles:
     Attributes:
         name: Its name for `--dataset`.
         origin: The URL below which the files are.
-        digests: The SHA-256 of each file's unpacked content, because distributions compress it differently.
+        digests: The SHA-256 of each file, by name. That of a single gzipped file is of its unpacked content, because
+            distributions compress it differently. A `.tar.gz` archive is hashed as it is.
         kilobytes: The approximate size of the download.
         credit: What it is, and who made it.
         licence: Its licence.
-        read: Turns the files, in the order of `digests`, into arrays.
+        read: Turns the files, in the order of `digests`, into training and test arrays: one pair of sets (`Pooled`), or
+            one for each owner (`Owned`).
         shape: The shape of an example.
         labels: The classes.
         owners: What its clients are, such as `hospitals`, if it has its own.
@@ -54,7 +56,7 @@ class PublicFiles:
         return None
 
     def remedy(self) -> str:
-        """Return which files to put where, for the end of an error message."""
+        """Return which files to put where, for the end of an error message. `DIR` is any folder of the user's."""
         return f"get {', '.join(self.digests)} from {self.origin}/ on another machine, into a folder DIR/{self.name}"
 
 

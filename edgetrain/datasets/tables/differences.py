@@ -3,6 +3,11 @@
 An import passes its parts through `Differences.watch`, and prints `Differences.sentences` at the end. Words and codes
 are compared here, and measurements in `number_notes.py`. Real clients differ too, and users stop reading notes that are
 mostly wrong, so the rules prefer to miss a fault (ADR 54).
+
+A *part* has one client's examples for training, validation or testing. Its `x` is already encoded: a `Category` column
+has one input of 0 or 1 for each of its values, and a `Number` column has one input, in which the mean replaces an empty
+cell, a *gap*. *Words* are the values of a category or of the label. *Codes* are small whole numbers that may stand for
+categories. `MIN_VALUES` is the fewest values that say anything about a client.
 """
 
 from collections import Counter, defaultdict
@@ -24,7 +29,8 @@ from edgetrain.tasks.base import Task
 
 #: Whole numbers from 0 to this one may be codes of categories.
 MAX_CODE: Final = 9
-#: More groups of clients with their own words, none of them a majority, have their own things, such as streets.
+#: The most groups of clients with separate words that count as different spellings. If there are more, and none is a
+#: majority, each client probably has values of its own, such as streets. A message shows this many groups.
 MAX_SPELLINGS: Final = 3
 #: Columns that are reported, each in a sentence.
 MAX_REPORTED: Final = 10
@@ -101,6 +107,7 @@ def _note_replaced_value(column: str, counts: Mapping[str, Mapping[str, int]]) -
         groups[frozenset(client_counts)].append(client)
         rows.update(client_counts)
     match [*groups]:
+        # There are exactly two lists. They share a value, and each has equally many that the other lacks.
         case [first, second] if first & second and len(first - second) == len(second - first):
             if all(rows[word] >= MIN_VALUES for word in first ^ second):
                 shown = _describe_groups([(names, words) for words, names in groups.items()])
@@ -119,6 +126,9 @@ class Differences:
     """Looks at each client's examples. `columns` describe the inputs, and `learned` name the labels' columns.
 
     Clients are compared only if they `are_owners`, and not parts of a random division.
+
+    `columns` is None if the examples are not from tables. The result also has the warnings of `BoundsCheck`, about
+    ranges that the user has stated and that do not fit the data.
     """
 
     def __init__(self, task: Task, columns: Columns | None, learned: Sequence[str], *, are_owners: bool) -> None:
@@ -126,10 +136,13 @@ class Differences:
         self._columns = columns
         self._learned = learned
         self._are_owners = are_owners
+        # These are the examples of each class, over all clients.
         self._counts = Counter[str]()
+        # Signs are compared only for logs, which arrive through `add_readings`.
         self._compares_signs = False
         #: Column -> client -> word -> the number of its rows.
         self._words: dict[str, dict[str, Mapping[str, int]]] = {}
+        # These are the columns of numbers that have shown a value which is not a code.
         self._without_codes = set[str]()
         self._numbers = defaultdict[str, ClientNumbers](ClientNumbers)
         self._places = [] if columns is None else [*_find_places(columns)]
@@ -140,6 +153,7 @@ class Differences:
         for number, (client, group) in enumerate(groupby(parts, key=lambda part: part.client)):
             client_parts = [*group]
             is_compared = self._are_owners and self._columns is not None and number < MAX_COMPARED
+            # `x` may be read on demand, and `[:]` loads it.
             x = np.concatenate([part.x[:] for part in client_parts]) if is_compared else None
             self._add(client, x, np.concatenate([part.y for part in client_parts]))
             self._bounds.add(client_parts)
@@ -162,6 +176,7 @@ class Differences:
         if x is None:
             return
         if self._task.kind == "regression":
+            # `y` is reshaped to [examples, numbers], and each learned column is compared like an input.
             for name, values in zip(self._learned, y.reshape(len(y), -1).T, strict=False):
                 self._numbers[name].add(client, values)
         rows = x.reshape(len(x), -1)
@@ -171,11 +186,12 @@ class Differences:
                 totals = inputs.sum(0)
                 words = {str(column.values[at]): int(totals[at]) for at in np.flatnonzero(totals).tolist()}
                 self._add_words(column.name, client, words)
-            else:  # gaps have become the mean
+            else:
+                # Gaps have become the mean, so cells that equal it are left out.
                 values = inputs[:, 0] if column.mean is None else inputs[inputs != np.float32(column.mean)]
                 self._numbers[column.name].add(client, values)
                 # In a column of codes without gaps, a cell that equals the mean is a real value, and has to be counted.
-                is_code = not column.gaps and column.mean in range(MAX_CODE + 1)  # the mean may be a value too
+                is_code = not column.gaps and column.mean in range(MAX_CODE + 1)
                 self._add_codes(column.name, client, inputs[:, 0] if is_code else values)
 
     def sentences(self) -> list[str]:
@@ -220,6 +236,7 @@ def _find_places(columns: Columns) -> Iterator[tuple[Number | Category, slice]]:
     """Yield each column of numbers or words with its place among the inputs."""
     begin = 0
     for column in columns.columns:
+        # `scales` has one entry for each input of the column.
         end = begin + len(column.scales)
         if isinstance(column, Number | Category):
             yield column, slice(begin, end)

@@ -55,6 +55,7 @@ def grant_key_to_services(key: kms.IKey, stack: Stack) -> bool:
             # The conditions narrow "any principal" to this account's requests through DynamoDB.
             sid="ThroughDynamoDB",
             principals=[iam.AnyPrincipal()],
+            # DynamoDB creates grants for its work in the background.
             actions=[*ENCRYPTION_ACTIONS, "kms:CreateGrant"],
             resources=["*"],
             conditions={
@@ -81,6 +82,7 @@ def ensure_grantable_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
     if is_key_known:
         return bucket
     any_key = Stack.of(scope).format_arn(service="kms", resource="key", resource_name="*")
+    # The ids are fixed, so one scope can have only one such reference.
     return s3.Bucket.from_bucket_attributes(
         scope,
         "DataWithKey",
@@ -93,8 +95,9 @@ def ensure_grantable_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
 def build_key_statements(bucket: s3.IBucket, *, reads: bool, writes: bool) -> list[iam.PolicyStatement]:
     """Return the grants on a bucket's KMS key that reading and writing its objects need; none if it has no key.
 
-    They are limited to requests through S3 for this bucket, whose ARN is the encryption context with a bucket key. If
-    the request names the key, as SageMaker's do, the bucket key may not be used. Then the context is the object's ARN.
+    They are limited to requests through S3 for this bucket. The encryption context is the bucket's ARN if S3 uses a
+    bucket key, its cached key for the whole bucket. A request that names the KMS key, as SageMaker's do, might not use
+    the bucket key, and then the context is the object's ARN. So both are allowed.
     """
     if bucket.encryption_key is None or not (reads or writes):
         return []

@@ -27,7 +27,8 @@ EXTRA_DESCRIPTIONS: Final[dict[Extra, str]] = {
     "accounting": "dp-accounting and SciPy: privacy accounting",
     "site": "Pillow, dateutil, calamine, ijson, PyYAML and soundfile: read a site's data",
 }
-#: Extra layers that a function never has without these others. Lambda takes five layers.
+#: Extra layers that a function never has without these others. With `dependencies` and `code`, that makes five layers,
+#: which is Lambda's limit.
 EXTRA_DEPENDENCIES: Final[dict[Extra, tuple[Extra, ...]]] = {"site": ("runtime", "signatures")}
 
 
@@ -35,7 +36,8 @@ class Layers(Construct):
     """The Lambda layers of one stack.
 
     `plain` has those that every function needs: dependencies and code.
-    `with_extra` also has the optional layer `extra`.
+    `with_extra` also has the optional layer `extra`, and those that it depends on.
+    `target` has the functions' Python runtime, and `archives` has each layer's zip file under the layer's name.
     """
 
     def __init__(
@@ -68,6 +70,8 @@ class Layers(Construct):
 
     def _resolve_extras(self, *wanted: Extra) -> list[lambda_.LayerVersion]:
         """Return the layers of the `wanted` extras, each after those that it depends on.
+
+        Repeats are not removed, so `wanted` must not name an extra together with one that it depends on.
 
         Raises:
             UsageError: a function with these layers would be too large for Lambda.

@@ -1,6 +1,6 @@
 """Run the steps of a custom resource with retries and a time limit, and return failures instead of raising them.
 
-If the function of a custom resource fails or times out, CloudFormation rolls the whole stack back. `setup_entry`
+If the function of a custom resource fails or times out, CloudFormation rolls the whole stack back. `setup_entry.py`
 therefore runs each step through `Attempts`, and reports a failure in an output of the stack.
 """
 
@@ -23,7 +23,7 @@ ROLE_DELAY_SECONDS: Final = 60
 #: How often a step is tried if it fails for a transient reason, such as throttling.
 MAX_ATTEMPTS: Final = 3
 PAUSE_SECONDS: Final = 1
-#: A custom resource's whole response may have 4,096 bytes.
+#: The reason for one failure is cut at this length, because a custom resource's whole response may have 4,096 bytes.
 MAX_REASON_BYTES: Final = 400
 OUT_OF_TIME: Final = "the function's time was over"
 

@@ -6,6 +6,11 @@ from a sample of the clients (docs/adr/0019).
 Clients are counted in groups: those that ask for work on one task, those that poll for models, and *unpaced* requests,
 which no answer can delay. A client is in its group's sample if the hash of its id is below the sampling rate, which
 falls as the group grows. So small groups are counted exactly, and the sample of a large one has a fixed size.
+
+That hash is the client's *draw*. Each sampled client has a row (`Poller`) in the state table, with its draw, the
+`sampling` rate at the time of writing, the interval `every` at which it would like to ask, and the time `until` which
+it counts. The caller passes only rows that have not expired. An idle device may be sent to *sleep* for longer than its
+interval; its row records that in `sleep_seconds`, so that a new round can wait for it.
 """
 
 import hashlib
@@ -24,7 +29,7 @@ MODELS = "/models"
 UNPACED = "/unpaced"
 #: The group for all tasks without a program, so that a caller cannot create groups by inventing names.
 UNKNOWN_TASK: Final = "/unknown"
-#: Rows that the large groups share, and the least that each of them gets.
+#: The number of rows that the large groups' samples have together, and the least number for each of them.
 SAMPLE = 400
 MIN_SAMPLE = 100
 #: The pace allows for a group that is larger than its estimate by this many standard deviations.
@@ -32,11 +37,13 @@ DEVIATIONS: Final = 3
 #: Unpaced requests are counted over this time, and at most this fraction of them is recorded.
 UNPACED_SECONDS = 300
 UNPACED_SAMPLING = 0.05
-#: An earlier device that polls at the default interval adds a report to every tenth poll.
+#: The requests that one unpaced poll stands for. Such a device is assumed to poll at the default interval, and so to
+#: send a report with every tenth poll.
 UNPACED_WEIGHT: Final = 1 + limits.DEVICE_POLL_SECONDS / limits.DEVICE_REPORT_SECONDS
 #: Requests a second that are left to the other clients, however many unpaced requests there are.
 MIN_RATE: Final = limits.CHECK_INS_A_SECOND / 5
-#: A client counts for this long after it was due. Its row is renewed if less than the second time would be left.
+#: A new row counts for `COUNTED_SECONDS` after the client's next request is due. A stored row is replaced if it would
+#: end less than `RENEWED_SECONDS` after that request.
 COUNTED_SECONDS = 600
 RENEWED_SECONDS = 120
 
@@ -49,6 +56,7 @@ def draw_of(group: str, client: str) -> float:
 
 def model_rate(seconds: float) -> float:
     """Return the requests a second of a device that polls for models at this interval, with its reports."""
+    # A device reports every `DEVICE_REPORT_SECONDS`, but not more often than it polls.
     return 1 / seconds + 1 / max(seconds, limits.DEVICE_REPORT_SECONDS)
 
 
@@ -201,8 +209,9 @@ class Census:
     def _share(self) -> float:
         """Return the highest rate that one group may have.
 
-        Small groups get what they want, and large ones equal parts of the rest. A task's clients want one request a
-        second also between runs, because the other groups could not slow down in time for a run.
+        `limits.CHECK_INS_A_SECOND` is the whole fleet's rate. Small groups get what they want, and large ones equal
+        parts of the rest. A task's group keeps its share between runs, because the other groups could not slow down in
+        time for a run.
         """
         left = max(limits.CHECK_INS_A_SECOND - self.group(UNPACED).rate(), MIN_RATE)
         wanted = sorted(group.rate() for name, group in self._groups.items() if name != UNPACED)

@@ -3,9 +3,13 @@
 Weekends and seasons move a number's level, but hardly the size of its steps.
 A new unit multiplies that size, and a stuck sensor has none.
 
-Each day is reduced to one *size*, the geometric mean of its steps, which is 0 if the number stood still. A
+Each day is reduced to one *size*, the geometric mean of its moves, which is 0 if the number stood still. A
 `StepHistory` keeps the sizes of the *usual* days, and those of the current streak of *odd* days, whose size is far from
 the usual one. A streak that is too long for a weekend is a fault.
+
+A *step* is the difference between two consecutive values of a number, such as a column. It is a *repeat* if it is 0,
+and otherwise a *move*. `Steps` has the counts of both, and the geometric mean of the moves as its `size`. `total` is
+the number of values. A day is *unseen* if no usual day had a similar size.
 """
 
 import math
@@ -15,10 +19,11 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.contracts.drift import Fault, StepHistory, Steps
 
-#: Fewer moves in a day tell nothing about their size.
+#: The fewest moves from which a day's size is measured.
 MIN_MOVES: Final = 10
 #: A number stands still if it moves at most once, and if this share of its values are known to be repeats.
 MIN_REPEATED_SHARE: Final = 0.9
+#: The number of the latest usual days that a history keeps.
 MAX_USUAL_DAYS: Final = 14
 #: The days that are needed to call steps too small.
 #: Too large ones need a week, because the first days may be a weekend.
@@ -26,8 +31,8 @@ MIN_USUAL_DAYS: Final = 2
 WEEK_DAYS: Final = 7
 #: A day is like a usual one if their sizes differ by less than this factor.
 LIKE_FACTOR: Final = 2
-#: A number that was odd on a larger share of its usual days, such as rain, may rest for any time.
-#: Weekends are two days of seven.
+#: If a larger share of a number's usual days were odd, it is irregular by nature, as rain is. An odd day then counts
+#: only if it is unseen, too. The share is just above that of weekends, which are two days of seven.
 MAX_ODD_SHARE: Final = 0.3
 
 
@@ -44,7 +49,11 @@ def add_steps(first: Steps | None, second: Steps | None) -> Steps | None:
 
 
 def hide_few_steps(steps: Steps | None, total: int, min_group: int) -> Steps | None:
-    """Return the steps of `total` values without any count below `min_group`, also not by subtraction."""
+    """Return the steps of `total` values without any count below `min_group`, also not by subtraction.
+
+    A small count could reveal single examples. The size is rounded, and the result is empty if the number has neither
+    moved often enough nor stood still.
+    """
     if steps is None:
         return None
     # Each count becomes 0 or `total`, and so shows only whether the number has moved or stood still.
@@ -58,11 +67,13 @@ def hide_few_steps(steps: Steps | None, total: int, min_group: int) -> Steps | N
 def extend_history(history: StepHistory, steps: Steps, total: int) -> StepHistory:
     """Add a day of `total` values. Odd days become usual ones when they end, unless they were a fault."""
     size = _round_size(steps.size) if steps.moves >= MIN_MOVES else 0
-    # A day with a few moves is neither measured nor still. It ends a harmless streak, and is stored with the size 0.
+    # A day with a few moves has no reliable size, and is not still either. It ends a harmless streak, and is stored
+    # with the size 0.
     is_measured = size > 0 or _is_still(steps, total)
     if is_measured and _is_suspect(size, history.usual):
         return StepHistory(usual=history.usual, odd=(*history.odd, size)[-WEEK_DAYS:])
-    if not is_measured and _is_faulty(history):  # a few flickers do not mend it
+    # A few flickers of a faulty sensor do not end its fault.
+    if not is_measured and _is_faulty(history):
         return history
     harmless = () if _is_faulty(history) else history.odd
     return StepHistory(usual=(*history.usual, *harmless, size)[-MAX_USUAL_DAYS:])
@@ -105,6 +116,7 @@ def _is_unseen(size: float, usual: tuple[float, ...]) -> bool:
 
 
 def _compute_usual_size(sizes: tuple[float, ...]) -> float:
+    """Return the median size of the days on which the number moved. There has to be one."""
     return median(size for size in sizes if size > 0)
 
 
@@ -113,4 +125,5 @@ def _is_still(steps: Steps, total: int) -> bool:
 
 
 def _round_size(size: float) -> float:
+    """Round to two significant digits."""
     return float(f"{size:.2g}")

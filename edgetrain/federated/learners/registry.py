@@ -1,4 +1,9 @@
-"""Find a task's learner, and enter one into a `task.json`."""
+"""Find a task's learner, and enter one into a `task.json`.
+
+A *learner* computes a model from sums over the clients' examples, in place of gradient steps. Each update is a vector
+of `sums` integers, to each of which one example adds at most `max_term`. A *standalone* learner, such as boosted trees,
+has its own model; the other kind solves a layer of the task's network. `TaskSpec` is the content of `task.json`.
+"""
 
 from typing import Final
 
@@ -35,6 +40,7 @@ def add_learner(spec: TaskSpec, settings: LearnerSettings) -> TaskSpec:
         )
     if isinstance(learner, StandaloneLearner):
         initial_model = learner.make_initial_model()
+        # These are the shapes of the first model. They may change from round to round, as a forest grows.
         tensors = tuple(
             TensorSpec(name=name, shape=array.shape, dtype=array.dtype.name) for name, array in initial_model.items()
         )
@@ -65,6 +71,7 @@ def create_learner(spec: TaskSpec) -> Learner:
         learner = LEARNERS[entry.name](spec, entry.settings)
     except ValueError as error:
         raise ProgramInvalid(f"task {spec.task!r} has settings that {entry.name} does not take: {remedy}") from error
+    # These three decide the form of updates and models, on which all clients and the server have to agree.
     computed = learner.sums, learner.max_term, isinstance(learner, StandaloneLearner)
     if computed != (entry.sums, entry.max_term, entry.is_standalone):
         raise ProgramInvalid(f"task {spec.task!r} describes other sums than {entry.name} computes: {remedy}")

@@ -1,6 +1,9 @@
-"""The checks that are possible on a masked update: its size, its metadata, and its seed or context.
+"""The checks that are possible on a masked update: its safetensors header, and its seed or context.
 
-Its numbers are not readable.
+In secure aggregation, a client adds a random *mask* to its update, so that only the sum of all updates can be read. Its
+numbers therefore cannot be checked. There are two kinds of masks. A client may expand its mask from a *seed*, which it
+encrypts for the *mask keeper*, the function that later supplies the sum of the masks. Or sites derive masks against
+each other that cancel in the sum; their updates have a *context* instead of a seed.
 """
 
 import base64
@@ -22,7 +25,9 @@ CONTEXT: Final = "mask_context"
 
 
 def read_masked_header(source: ByteSource, masked_bytes: int, *, client: str, has_seed: bool = True) -> Header:
-    """Check and return the header of a masked update whose numbers take this many bytes together.
+    """Check and return the header of a masked update whose numbers take `masked_bytes` together.
+
+    `has_seed` is False if sites mask against each other. `client` is named in errors.
 
     Raises:
         UpdateRefused: it is invalid.

@@ -8,6 +8,8 @@ A private run uses it for a metric on the clients' test sets, and for the means 
 - Sampling: none is counted.
 - Accountant: `accounting`, as one round with the sampling probability 1.
 - Test: `test_a_mean_with_noise_has_the_noise_of_its_multiplier`.
+
+A *group* is some numbers that a client either has together or lacks, such as the moments of one column.
 """
 
 import secrets
@@ -19,7 +21,7 @@ import numpy as np
 from edgetrain.common.array_types import Float64
 from edgetrain.federated.privacy.noise import discrete_gaussian
 
-#: Sums are integers in this fraction of a client, as their noise is.
+#: The integer that stands for 1 in a sum. Sums are integers because their noise is a discrete Gaussian.
 STEPS: Final = 2**20
 
 
@@ -37,7 +39,9 @@ def compute_noisy_means(values: Float64, noise_multiplier: float) -> Float64:
     centred = 2 * np.where(takes_part, values, 0.5).clip(0, 1) - 1
     sums = np.rint(np.concatenate([centred, takes_part], 2) * STEPS).astype(np.int64).sum(0)
     sigma = compute_mean_noise(noise_multiplier, groups, numbers) * STEPS
+    # The 0 is the first position in the stream of noise that the seed gives.
     noisy = (sums + discrete_gaussian(secrets.token_bytes(32), 0, sums.size, sigma).reshape(sums.shape)) / STEPS
+    # Each sum is divided by its noisy count, which is raised to at least 1, and moved back to the range from 0 to 1.
     return np.asarray((0.5 + noisy[:, :-1] / np.maximum(noisy[:, -1:], 1) / 2).clip(0, 1), np.float64)
 
 

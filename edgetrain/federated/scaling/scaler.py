@@ -2,6 +2,18 @@
 
 The conversion is affine, so it folds into the model's first and last layers.
 Every global model is stored in the model's own units, and is measured, published and served as any other.
+
+The first rounds of such a run do not train, but measure the *estimate*, [3, scaled inputs + labels], which travels with
+the global model. Its rows are the centres, the scales, and the least variances seen so far. An example's *terms* are
+its contribution to the next estimate, which clients sum with noise.
+
+A number is standardised in two steps. The model has a rough scale of its own: `layout.means` and `layout.deviations`
+for inputs, and a `LabelScale` for labels. The estimate's centres and scales apply to the result of that.
+
+The `Layout` says which numbers are scaled. `places` are their positions among the first layer's inputs. A *gap* is a
+missing value in a table: `gapped` selects the scaled inputs that may have gaps, and `gap_marks` are the positions of
+the inputs that flag them. *Silence* is an example whose features are all zero. `labels` counts the scaled labels, and
+is 0 unless the task is a regression.
 """
 
 from collections.abc import Iterator, Mapping
@@ -41,6 +53,8 @@ class Scaler:
         self._estimate = estimate.astype(np.float64)
         if self._is_first:
             self._estimate[SCALES] = 1
+        # The first two weights must be the kernel and the bias of a dense layer on the inputs or features
+        # (`spec.seen`).
         has_layers = len(spec.weights) >= 2 and spec.weights[0].shape[:1] == (spec.seen.size,)
         if not has_layers or estimate.shape != (SCALING_ROWS, self._layout.size):
             raise DataInvalid(f"the round's scaling does not fit the model of task {spec.task!r}")
@@ -54,12 +68,15 @@ class Scaler:
         """Return the factor by which the program's gradients exceed those for standardised labels."""
         if not self._layout.labels:
             return 1.0
+        # The gradients of a squared error grow with the variance by which the model rescales its output. The program
+        # already divides them by the variance of the task's `label_scale`, if it has one.
         return (self._label.deviation / (self._spec.label_scale or LabelScale()).deviation) ** 2
 
     def scale_examples(self, x: Array, y: Array) -> tuple[Float32, Array]:
-        """Return the inputs and labels for which a program with `unfold`'s weights gets standardised ones.
+        """Return the inputs and labels on which to train the weights of `unfold`, in their original shapes.
 
-        No example affects another.
+        They are standardised, and then given the model's rough scale again, which the program itself removes. No
+        example affects another, as the privacy of single examples requires.
         """
         layout = self._layout
         scaled = x.reshape(len(x), -1).astype(np.float32)

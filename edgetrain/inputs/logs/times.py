@@ -2,6 +2,10 @@
 
 Times may be dates, times of day, or plain numbers in some unit. Answers name their windows in the same notation, so
 that a user can find them in the log. Dates become seconds since the year 2000.
+
+A *log* is a table of readings over time. Its *clock* is the column with the times, and a *channel* is a column of
+readings. A *step* is the difference between the times of two consecutive rows, and a *rate* is in samples per second. A
+*place* is a column's position.
 """
 
 import math
@@ -26,18 +30,23 @@ from edgetrain.inputs.tables.values import DateRule, read_seconds
 
 #: Minutes and seconds, which is all that a spreadsheet shows of a time with fractions.
 MINUTES: Final = re.compile(r"(\d\d?):(\d\d)[.,](\d+)")
-#: The name of a clock that may also be that of a channel.
+#: A column with this name may be the clock, or a channel such as a temperature.
 TEMPERATURE: Final = "t"
-#: The steps of a clock that show its unit.
+#: The number of a clock's first steps from whose median its unit is chosen.
 FIRST_STEPS: Final = 7
 #: The task's unit holds while it gives the task's rate to within this factor.
 PLAUSIBLE: Final = 30
+#: The units among which `choose_unit` guesses.
 USUAL_UNITS: Final[tuple[TimeUnit, ...]] = ("s", "ms", "us", "ns", "d")
 
 
 @dataclass(frozen=True)
 class Notation:
-    """How a log writes its times. All dates are converted to the `zone` of its first one."""
+    """How a log writes its times. All dates are converted to the `zone` of its first one.
+
+    `form` is `number` for plain numbers, `date` for dates with or without a time, `time` for times of day, and
+    `minutes` for those that match `MINUTES`. `zone` is None if the first time has none.
+    """
 
     form: Literal["number", "date", "time", "minutes"] = "number"
     zone: str | None = None
@@ -50,6 +59,7 @@ class Notation:
             return cls()
         if MINUTES.fullmatch(read_cell_text(cell)):
             return cls("minutes")
+        # Either order of day and month shows that the cell is a date. `read_seconds` is given the right one.
         if (moment := parse_moment(cell, day_first=True) or parse_moment(cell, day_first=False)) is None:
             return None
         offset = moment.utcoffset()
@@ -106,7 +116,10 @@ def measure_steps(times: Array) -> Array:
 
 
 def choose_unit(step: float, rate: float, usual: TimeUnit | None) -> TimeUnit:
-    """Return the unit in which a clock's `step` comes nearest to that of this rate."""
+    """Return the unit in which a clock's `step` comes nearest to that of this rate.
+
+    `step` is in the clock's unknown unit. `usual` is the task's unit, if it has one, and wins while it is plausible.
+    """
 
     def measure_distance(unit: TimeUnit) -> float:
         # This is |log(step in seconds * rate)|, which is 0 if the step is exactly one sample.

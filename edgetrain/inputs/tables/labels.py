@@ -1,6 +1,10 @@
 """Read the labels of a table's rows, and find their column if the user names none.
 
 A row without a label is skipped with a note. A label that is not one of the task's classes is refused.
+
+A *place* is a column's position in the table. A *gap* is a cell without a value, and a *word* is one that is neither a
+gap nor a number. A class's *number* is its position among the task's `Classes`. A table's `doubt` is a remark for the
+end of error messages if its encoding was guessed, and is otherwise empty.
 """
 
 from collections import Counter
@@ -26,7 +30,10 @@ WITHOUT_LABEL: Final = Note("Skipped rows without a label", "without_label")
 
 
 def label_remedy() -> str:
-    """Return what is expected of a table without the label column."""
+    """Return what is expected of a table without the label column.
+
+    It completes the message "there is no column ...: expected ...".
+    """
     return f"one, or another name with {option('label_column')}"
 
 
@@ -46,6 +53,7 @@ def with_classes(table: Table, place: int, classes: Classes) -> tuple[Table, Arr
 
 def number_classes(table: Table, place: int, classes: Classes) -> tuple[Array, Array]:
     """Return each row's class or -1, and which rows have a label that is not a class."""
+    # Each different cell is looked up once. `codes` has each row's position among `cells`, and also among `texts`.
     cells, codes = distinct(table.columns[place])
     numbers = np.array(
         [-1 if (number := classes.number_of(read_cell_text(cell))) is None else number for cell in cells], np.int64
@@ -73,6 +81,7 @@ def skip_new_classes(table: Table, place: int, classes: Classes) -> tuple[Table,
     known = [classes.names[number] for number in np.unique(numbers[numbers >= 0])]
     # If the encoding was guessed (`doubt`), a label beyond ASCII may be a known class that was decoded wrongly.
     is_garbled = bool(table.doubt) and not all(map(str.isascii, counts))
+    # `find_new` returns the labels that look like further classes. If it leaves one out, that is a mistake.
     if not counts or is_garbled or len(classes.find_new([*known, *counts])) < len(counts):
         return table, Counter()
     return table.rows(~unknown), counts
@@ -84,6 +93,7 @@ def with_numbers(table: Table, places: Sequence[int]) -> tuple[Table, Array]:
     Raises:
         DataFileInvalid: a label is not a number.
     """
+    # A column of words for yes and no is read as 1 and 0. Any other column has to have numbers.
     values = np.stack([(table.flags(place) or table.require_numbers(place)).values for place in places], 1)
     # The loop runs at most once, for the first such cell.
     for row, column in np.argwhere(find_too_large(values))[:1]:
@@ -101,6 +111,7 @@ def label_column(table: Table, places: Sequence[int]) -> tuple[int, str]:
     named = [place for place in places if table.names[place]]
 
     def has_words(position: int) -> bool:
+        # Classes repeat, unlike names or ids: on average each value has to occur at least twice.
         is_repeated = 2 * len(distinct(table.columns[named[position]])[0]) <= len(table)
         return table.has_header and bool(table.numbers(named[position]).words.any()) and is_repeated
 
@@ -109,7 +120,7 @@ def label_column(table: Table, places: Sequence[int]) -> tuple[int, str]:
 
 
 def find_usual_column(names: Sequence[str], places: Sequence[int]) -> int | None:
-    """Return the position among `places` whose name is the most usual one for labels, or None."""
+    """Return the one of these `places` whose name is the most usual one for labels, or None."""
     return next((place for usual in USUAL for place in places if plain(names[place]) == usual), None)
 
 
@@ -123,7 +134,8 @@ def choose_label(where: str, names: Sequence[str], has_words: Callable[[int], bo
         names: the candidates.
         has_words: returns whether the column at a position has repeated words.
     """
-    if len(names) < 2:  # input, label
+    # A table needs at least one input and one label.
+    if len(names) < 2:
         raise DataFileInvalid(f"{where}: expected at least two columns, one of them with labels")
     if (usual := find_usual_column(names, range(len(names)))) is not None:
         return usual, "by its name"

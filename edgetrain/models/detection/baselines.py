@@ -3,6 +3,9 @@
 The baseline draws the same box for each class in every image. It needs no pixels, yet scores well on photographs with
 one large object, so a detector has to beat it. With all labels at hand, the box is the median (`constant_metrics`).
 Devices share no coordinates, so they count the hits of a fixed grid of boxes, and the best is chosen from the sum.
+
+Coordinates are fractions of an image's sides. A *crowd* is COCO's box around many objects, which is not scored. AP50 is
+the average precision if a box counts as right at an intersection over union of at least 0.5.
 """
 
 from itertools import combinations, product
@@ -26,7 +29,7 @@ HIT: Final = 0.5
 
 
 def constant_metrics(objects: Objects, labels: tuple[str, ...]) -> dict[str, float]:
-    """Return the AP50 of a constant box on images with these objects [images, most, 6], as a metric."""
+    """Return the AP50 of a constant box on images with these objects [images, rows, 6], as a metric."""
     return {CONSTANT_AP50: average_precision(constant_boxes(objects), objects, labels)["ap50"]}
 
 
@@ -69,7 +72,8 @@ def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -
 def best_constant(counts: npt.NDArray[np.int64], images: int) -> float:
     """Return the AP50 of each class's best box, from `count_hits`.
 
-    All its scores are equal, so that is its precision times its recall.
+    The box is drawn once in each of the `images`, always with the same score. So its AP50 is its precision times its
+    recall. The result is the mean over the classes that have objects.
     """
     present = counts[counts[:, 0] > 0]
     hits = present[:, 1:].max(1)

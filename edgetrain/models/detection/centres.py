@@ -6,6 +6,11 @@ This is the output of an SSD with one anchor per cell (`edgetrain.models.detecti
 so code that reads an SSD can read it. A cell is a centre if no neighbour has a higher logit;
 this replaces the suppression of overlapping boxes (Zhou et al., "Objects as Points", 2019, section 4).
 A detector that averages boxes needs the neighbours' logits, so it keeps all cells.
+
+An SSD (single-shot detector) encodes each box relative to a fixed box, its *anchor*. A *frozen* detector is the
+published model, which only predicts. A *peak* is a cell that is a centre. A detector that *averages boxes* reports the
+mean of the boxes that overlap a detection, and not only its best box. A *crowd* is one box around a group of objects,
+as in COCO. All overlaps are intersections over union (IoU).
 """
 
 from typing import Any, Final
@@ -26,9 +31,11 @@ OBJECT_SIZE: Final = 0.25
 NO_CENTRE: Final = -30.0
 #: The score threshold of a detector for which none was chosen on validation images.
 MIN_SCORE: Final = 0.3
-#: Of two boxes that overlap by more than this, the weaker is dropped.
-#: Cells beside a peak have inexact boxes of the same object.
+#: Of two boxes that overlap by more than this, the weaker is dropped. This limit is for a detector that keeps only
+#: peaks.
 SUPPRESSION_IOU_OF_PEAKS = 0.5
+#: The limit for a detector that keeps all cells. It is lower, because the cells next to a peak have inexact boxes of
+#: the same object.
 SUPPRESSION_IOU_OF_CELLS = 0.4
 #: Boxes that overlap a detection by more than this are averaged, if the task asks for that.
 AVERAGE_IOU: Final = 0.6
@@ -42,7 +49,8 @@ LOGITS: Final = "logits"
 def with_zero_padding(objects: npt.NDArray[Any]) -> npt.NDArray[Any]:
     """Return `objects` with zeros after the class of each row that is no object.
 
-    A program computes with these rows, too, and a box outside the image would make its loss NaN.
+    `objects` is [..., `OBJECT_NUMBERS`], and rows with the class -1 pad each image's objects to a fixed number. A
+    training program computes with these rows, too, and a box outside the image would make its loss NaN.
     """
     cleared = objects.copy()
     cleared[objects[..., 0] < 0, 1:] = 0
@@ -61,12 +69,14 @@ def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> Det
         decoder=SsdDecoder(
             boxes=BOXES,
             logits=LOGITS,
+            # The network has no logit for a background class.
             background=False,
             # An SSD moves a centre by `encoding / centre_scale` anchors of `OBJECT_SIZE`, so this makes the encoding
             # count in cells.
             centre_scale=OBJECT_SIZE * cells,
             size_scale=1.0,
             anchors=SsdAnchors(
+                # There is one map, with one square anchor of `OBJECT_SIZE` in each cell. The stride is in pixels.
                 strides=(height // cells,),
                 min_scale=OBJECT_SIZE,
                 max_scale=OBJECT_SIZE,
@@ -100,7 +110,10 @@ def read_answer(answer: npt.NDArray[np.float32], *, only_peaks: bool = True) -> 
 
 
 def with_mirrored(objects: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
-    """Return the objects [images, most, 6], followed by those of the same images flipped horizontally."""
+    """Return the objects [images, most, 6], followed by those of the same images flipped horizontally.
+
+    `most` is the fixed number of rows of each image. Rows of padding keep their class -1.
+    """
     mirrored = objects.copy()
     # Columns 1 and 3 are xmin and xmax, which change places.
     mirrored[..., [1, 3]] = 1 - objects[..., [3, 1]]

@@ -1,4 +1,4 @@
-"""The rule that chooses between the two pretrained detectors, from figures of the training images.
+"""The rule that chooses between the small and the large pretrained detector, from figures of the training images.
 
 The small one is enough for only two kinds of data: similar scenes, as from a fixed camera, with few classes and few
 tiny objects; and one class of large objects. In doubt the rule takes the large one, which costs time, but no accuracy.
@@ -13,11 +13,12 @@ import numpy.typing as npt
 
 from edgetrain.common.text.figures import format_percent
 
+#: The small detector.
 PRETRAINED: Final = "mobilenet"
 LARGE: Final = "mobilenet-large"
-#: Only a user chooses it, because it takes about a second for an image.
+#: A third detector, which the rule never chooses, because it takes about a second for an image.
 DINOV2: Final = "dinov2"
-#: The entry of a data set's source which says why its images were scaled for their model.
+#: The key in `DataIndex.source` under which an import stores the `reason` of its `ModelChoice`.
 MODEL_REASON: Final = "model_reason"
 WITHOUT_IMAGES: Final = (
     f"Model {PRETRAINED}, because there are no images to choose by. "
@@ -77,7 +78,10 @@ def choose(survey: Survey) -> ModelChoice:
 
 
 def keep(model: str, why: str, survey: Survey) -> ModelChoice:
-    """Return a model that the images must not change, for the reason `why`, with the one that would suit them."""
+    """Return the given model whatever the images are, with a reason that also names the one that would suit them.
+
+    `why` is a clause that can follow "because", such as "version 3 has it".
+    """
     suited, because = _suited(survey)
     if model == DINOV2:
         return ModelChoice(model, f"Model {model}, because {why}. --model {suited} is much quicker, and smaller.")

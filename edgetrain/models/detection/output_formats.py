@@ -34,8 +34,8 @@ MAX_OVERLAP: Final = 0.7
 class Candidates(NamedTuple):
     """The possible objects in an image.
 
-    `boxes` are (xmin, ymin, xmax, ymax) as fractions of the image. With `need_suppression` they are raw, so several may
-    cover the same object.
+    `labels` [n] are classes from 0, and `scores` [n] are from 0 to 1. `boxes` [n, 4] are (xmin, ymin, xmax, ymax) as
+    fractions of the image. With `need_suppression` they are raw, so several may cover the same object.
     """
 
     labels: Array
@@ -83,7 +83,9 @@ def select_detections(candidates: Candidates, min_score: float, limit: int) -> t
     scores = candidates.scores
     boxes = candidates.boxes
     inside = boxes.clip(0, 1)
+    # A score of 0 is dropped even if `min_score` is 0, and so is a box that has no area within the image.
     usable = np.flatnonzero((scores >= min_score) & (scores > 0) & (inside[:, 2:] > inside[:, :2]).all(axis=1))
+    # `kept` has positions in `usable`. Overlaps are measured on the boxes before they are cut.
     if candidates.need_suppression:
         kept = suppress(
             boxes[usable], scores[usable], labels[usable], iou=MAX_OVERLAP, across_classes=False, limit=limit
@@ -94,7 +96,10 @@ def select_detections(candidates: Candidates, min_score: float, limit: int) -> t
 
 
 def _read_transformers(logits: Array, boxes: Array, classes: int) -> Candidates:
-    """Read DETR's softmax, whose last class is "no object", or RT-DETR's sigmoid for each class."""
+    """Read DETR's softmax, whose last class is "no object", or RT-DETR's sigmoid for each class.
+
+    Both models answer with a fixed number of *queries*, each with one box. The number of logits shows which it is.
+    """
     if logits.shape[1:] not in ((classes,), (classes + 1,)) or boxes.shape != (len(logits), BOX):
         raise ValueError(
             f"logits {[*logits.shape]} and pred_boxes {[*boxes.shape]} for an image: "

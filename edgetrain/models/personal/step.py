@@ -7,6 +7,11 @@
    another is clearly better.
 
 The step needs only the shared model and this client's examples, and is deterministic.
+
+The *shared* model is the run's result. `Entrants` are the candidates that are trained on one set of examples, each when
+it is first needed. A `Trial` pairs them with examples to test them on, and a `Contest` decides between the candidates
+from its trials. A `Fold` is some of the tested examples, with the weights that would have been chosen without them. The
+folds serve to measure the result without bias. *Features* are the output of a network's frozen layers.
 """
 
 import time
@@ -96,6 +101,7 @@ def make_personal_model(
         tested = distinct_held_out if distinct_held_out.size else distinct_training
 
     def keep_shared(reason: KeptReason) -> PersonalModel:
+        """Return the shared model as the result, with all tested examples in one fold."""
         whole = Fold(np.arange(tested.size), shared)
         return PersonalModel(shared, "shared", reason, alone, copies, program, tested, (whole,))
 
@@ -106,7 +112,7 @@ def make_personal_model(
     ):
         return keep_shared("too_few_examples")
     # The frozen layers' output is computed once for all candidates, if a solved layer needs it or if it is smaller than
-    # the examples.
+    # the examples. A *solved* layer is a last layer that a learner computes from sums. `seen` describes that output.
     uses_features = spec.features is not None and (spec.is_solved or spec.seen.size < spec.x.size)
     head = program.skip_frozen_layers() if uses_features else program
     trainer = LocalTrainer(head, shared, first, settings or spec.client, seed, client, until, clock)
@@ -141,8 +147,11 @@ def _compute_features(program: TrainingProgram, examples: Examples) -> Examples:
 
 def _judge_by_held_out(entrants: Entrants, held: Examples) -> tuple[Decision, list[Fold]]:
     """Return the winner on the held-out examples, and for each fold of them the winner on the others."""
+    # There is no continued model if no training example has a weight.
     if entrants.continued is None:
         raise _TooFewExamples
+    # A gain is in standard errors. If the held-out examples leave it open, `difference`, the gain that the training
+    # examples show, helps to decide.
     is_clear = partial(is_clear_gain, measure_difference=lambda: entrants.difference)
     contest = Contest(entrants.trainer, [Trial(entrants, held)], entrants.examples, is_clear)
     # `fold` has each example's fold number. A winner would look too good on the examples that chose it, so each fold is

@@ -2,6 +2,11 @@
 
 LiteRT runs every program on every machine. Our own engine in C is faster, but needs its compiled library, and a *plan*:
 a list of the model's operators, which the build writes into `task.json` if it supports them all (ADR 23).
+
+A *spec* (`TaskSpec`) is the content of `task.json`. A *program batch* is the fixed number of examples that a program
+computes at once. `x` has examples, `y` has their labels by name, and a `Part` is such a pair. A `Batch` is all examples
+of one step, and may be larger than a program batch. A `Rule` says how gradients change the weights, such as with an
+optimiser or clipping.
 """
 
 import os
@@ -100,6 +105,8 @@ def native_engine(
     spec: TaskSpec, wanted: EngineName | None = None, answer: tuple[int, ...] | None = None, threads: int = 1
 ) -> NativeEngine | None:
     """Return the engine in C, or None if `engine_of` returns LiteRT. `answer` is the shape of one example's output.
+
+    `threads` is the most threads that it uses, which affects no result.
 
     Raises:
         UsageError: see `engine_of`.

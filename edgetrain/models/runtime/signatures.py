@@ -15,6 +15,11 @@
 The steps and `measure` of a `weighted` program also take `sample_weight`, a factor for each label, 0 for padding
 (`edgetrain.models.runtime.weighting`).
 
+A *signature* is a named function of the program's `.tflite` file, and a *host* is any code that runs it. A *statistic*
+is a weight that the model changes without a gradient, such as a moving mean. `TaskSpec.seen` is what the steps get for
+one example: its features, or else its input. `TaskSpec.steps` is the shape of an example's labels if it has one for
+each time step or pixel, and otherwise ().
+
 Weights are identified by position, `w0` being the first of `TaskSpec.weights`, because
 tensor names may contain characters that signatures do not allow. Batch sizes are fixed when the program is built.
 `mask` [batch] is 1 for an example and 0 for padding, and labels are float32:
@@ -33,7 +38,8 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec, TensorSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
 
-#: LiteRT sorts signatures by name, and only the tensors of the first one can be used in place.
+#: This name has to sort before the others: LiteRT sorts signatures by name, and only the tensors of the first one can
+#: be used without copying them.
 GRADIENTS: Final = "gradients"
 INFER: Final = "infer"
 INFER_FEATURES: Final = "infer_features"
@@ -156,7 +162,7 @@ def check_classes(name: str, labels: Array, classes: int) -> None:
 
 
 def check_objects(name: str, objects: Array, classes: int) -> None:
-    """Check a detector's labels (see `edgetrain.models.detection.centres`).
+    """Check a detector's labels [examples, rows, 6] (see `edgetrain.models.detection.centres`).
 
     A row has a class, a box with an area inside the image, and 0 or 1 for whether it is a crowd. Padding has the class
     -1.

@@ -1,6 +1,9 @@
 """The weight of each label in the loss, as in Keras: that of its example, times that of its class, and 0 for padding.
 
 A batch's loss is the sum of its weighted losses, divided by the number of its labels that are not padding.
+
+An example has *steps* if each of its positions has a label, as in a sequence. *Padding* is the steps that only fill it
+to a fixed length. A *program* is a task's compiled training program.
 """
 
 from dataclasses import dataclass
@@ -60,12 +63,15 @@ def weighting_of(
         by_class = np.array(class_weight) if class_weight != "balanced" else _balanced(classes, weights > 0)
         weights *= by_class[classes]
     if sample_weight is not None:
+        # Further axes of length 1 let an example's weight apply to all its steps.
         weights *= sample_weight.reshape(*sample_weight.shape, *[1] * (weights.ndim - sample_weight.ndim))
     return Weighting(weights, counted)
 
 
 def checked_weights(where: str, weights: Array, examples: int, steps: tuple[int, ...]) -> Float32:
     """Return the weights of examples in a program's format, [examples, *steps].
+
+    `where` names the data in messages.
 
     Raises:
         DataFileInvalid: they have another shape, or one is negative or not a number.
@@ -75,6 +81,7 @@ def checked_weights(where: str, weights: Array, examples: int, steps: tuple[int,
             f"{where}: {SAMPLE_WEIGHT} is {weights.dtype} {list(weights.shape)}: expected {examples} numbers, "
             "one for each sample"
         )
+    # A number that is too large for float32 becomes infinite, and is refused below.
     with np.errstate(over="ignore"):
         numbers = weights.astype(np.float32)
     wrong = np.argwhere(~(np.isfinite(numbers) & (numbers >= 0)))

@@ -1,4 +1,10 @@
-"""Divide arrays, and DataFrames whose numbers are a model's inputs as they are, among clients."""
+"""Divide arrays, and DataFrames whose numbers are a model's inputs as they are, among clients.
+
+`given` has the arguments of a call such as `edgetrain.simulate`. Its `data` are either *pooled*, which is one pair or
+DataFrame without owners, or already divided: a dict by client, a list with an entry for each client, or a DataFrame
+with a `client_column`. A *pair* is `(x, y)` or `(x, y, sample_weight)`. `alpha` is the parameter of the Dirichlet
+distribution by which pooled data are divided. `RIGHT_DATA` is an example for error messages.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -17,7 +23,7 @@ ARRAY_OPTIONS: Final = frozenset({"clients", "alpha", "label_column", "client_co
 
 
 def list_clients(given: Given) -> dict[str, tuple[Any, ...]]:
-    """Return each client's `(x, y)` or `(x, y, sample_weight)`, with the names that `x` has."""
+    """Return each client's `(x, y)` or `(x, y, sample_weight)` by its name. `x` keeps any names of its columns."""
     parts = {name: convert_to_pair(f"client {name}", part, given) for name, part in _divide(given).items()}
     if not parts:
         raise UsageError(f"data is empty: expected {RIGHT_DATA}")
@@ -51,6 +57,7 @@ def _divide(given: Given) -> Mapping[str, Any]:
             raise UsageError(
                 f"client_column is {owner!r}: expected a column of the DataFrame `data` with a client in every row"
             )
+        # With `observed`, a categorical column gives no empty client for a category without rows.
         return {str(name): rows for name, rows in data.groupby(owner, observed=True)}
     if isinstance(data, Mapping):
         if len(set(map(str, data))) < len(data):
@@ -79,7 +86,10 @@ def _refuse_tf_data(where: str, data: Any) -> None:
 
 
 def name_parts(data: Any) -> dict[str, Any]:
-    """Return data in memory by the names of their clients, or as `data` if they are one table."""
+    """Return data in memory by the names of their clients, or as `data` if they are one table.
+
+    Unlike `list_clients`, this neither divides nor converts them. Data in any other form give an empty dict.
+    """
     if is_one_table(data):
         return {"data": data}
     if isinstance(data, Mapping):
@@ -90,7 +100,7 @@ def name_parts(data: Any) -> dict[str, Any]:
 
 
 def is_one_table(data: Any) -> bool:
-    """Return whether raw rows are one DataFrame or one pair. A list of DataFrames has one for each client."""
+    """Return whether the data are one DataFrame or one pair. A list of DataFrames has one for each client."""
     return is_frame(data) or (is_pair(data) and not (isinstance(data, list) and all(map(is_frame, data))))
 
 
@@ -125,6 +135,7 @@ def convert_to_pair(where: str, part: Any, given: Given) -> tuple[Any, ...]:
         given: The call's arguments, which name a DataFrame's columns of labels and of clients.
     """
     if is_frame(part):
+        # The columns of clients and of weights are not inputs. Each of these lists is empty if its column is missing.
         owners = [name for name in (given.options.client_column,) if name in part.columns]
         weights = [name for name in (SAMPLE_WEIGHT,) if name in part.columns]
         label = given.label_columns or given.options.label_column or "label"

@@ -1,4 +1,8 @@
-"""Join the data options of a call, which may be keywords or `DataOptions`, and check them for data in memory."""
+"""Join the data options of a call, which may be keywords or `DataOptions`, and check them for data in memory.
+
+*Data options* say where data are and how to read them, as `label_column` does. *Data in memory* are arrays or
+DataFrames, as opposed to files.
+"""
 
 import os
 from collections.abc import Mapping
@@ -28,6 +32,7 @@ def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOpti
     """
     if unknown := [name for name in keywords if name not in DATA_OPTIONS]:
         name = unknown[0]
+        # A misspelt `data` or `test` also ends up among these keywords.
         hint = suggest_keyword(name, (*DATA_OPTIONS, "data", "test")) or "expected those of edgetrain.DataOptions"
         raise UsageError(f"{name} is not an option of the data: {hint}")
     options = DataOptions()
@@ -42,6 +47,7 @@ def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOpti
             raise UsageError(f"{name}= names the data a second time: expected them only once")
         if not isinstance(value, str | os.PathLike):  # DataFrames: they leave the options, which name only files
             data = value
+            # The annotation is only for the type checker, which cannot know the field's name.
             cleared: dict[str, Any] = {name: None}
             options = replace(options, **cleared)
     if isinstance(data, str | os.PathLike):
@@ -51,6 +57,9 @@ def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOpti
 
 def attach_options(data: Any, keywords: Mapping[str, Any]) -> Any:
     """Return the data with these keywords as one `DataOptions`, or as they are without keywords.
+
+    A public function can then pass both on as one argument. Data in memory travel in the option `csv`, from which the
+    receiver's `merge_options` takes them again.
 
     Raises as `merge_options` does.
     """

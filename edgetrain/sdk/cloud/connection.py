@@ -1,4 +1,8 @@
-"""`Connection`: which cloud the SDK talks to, and with which credentials. It makes all boto3 clients."""
+"""`Connection`: which cloud the SDK talks to, and with which credentials. It makes all boto3 clients.
+
+The *embedded cloud* is Edgetrain's emulation of AWS on this machine. Only a connection to it has an `endpoint`, except
+that `resolve` also fills in one from the user's profile.
+"""
 
 import os
 from collections.abc import Mapping
@@ -56,6 +60,7 @@ class Connection:
         load_credentials(self._session)
         options = ClientOptions(attempts=3 if self.is_local else 5, proxies=self._proxies())
         client = create_client(self._session, service, options, endpoint=self.endpoint)
+        # botocore calls this with each response before it parses that.
         client.meta.events.register("before-parse", _refuse_page)
         return client
 
@@ -91,7 +96,7 @@ class Connection:
         return f"account {self.account}, region {self._session.region_name}"
 
     def _proxies(self) -> dict[str, str] | None:
-        """Return no proxies for an embedded cloud, or None for those of the environment."""
+        """Return {} for an endpoint that is reached directly, or None to use the proxies of the environment."""
         return {} if self.endpoint is not None and proxy_for(self.endpoint) is None else None
 
     @cached_property
@@ -117,6 +122,7 @@ class Connection:
             "AWS_SESSION_TOKEN": self.session_token,
             "AWS_DEFAULT_REGION": self.region,
             "AWS_REGION": self.region,
+            # These variables add this machine to `NO_PROXY`.
             **({} if self._proxies() is None else reached_directly()),
         }
         return {name: value for name, value in wanted.items() if value is not None}

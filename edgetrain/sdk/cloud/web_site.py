@@ -1,4 +1,8 @@
-"""Finds a deployment's web site, and publishes a built web app there."""
+"""Find a deployment's web site, and publish a built web app there.
+
+A *bundle* is the files of a built web app. `flat` has the CloudFormation outputs of all stacks by their names. `say`
+shows progress to the user.
+"""
 
 from collections.abc import Mapping
 from dataclasses import asdict
@@ -17,6 +21,7 @@ if TYPE_CHECKING:
 
 #: Outputs that a site needs.
 NEEDED: Final = ("WebUrl", "WebBucket", "SignInUrl", "WebClientId")
+#: The endings of files that are not published: source maps.
 LEFT_OUT: Final = frozenset({".map"})
 
 
@@ -31,6 +36,7 @@ def parse_site(flat: Mapping[str, str], connection: "Connection | None" = None) 
     return Site(
         url=flat["WebUrl"],
         bucket=flat["WebBucket"],
+        # A deployment without CloudFront has no distribution.
         distribution=flat.get("DistributionId"),
         config=make_config(flat["SignInUrl"], flat["WebClientId"], parse_endpoints(flat)),
     )
@@ -73,6 +79,8 @@ def publish_site(connection: "Connection", say: Say, dist: Path | None = None) -
     """
     publisher = connect_site(connection)
     bundle = read_bundle(dist or web_bundle(application_dir(), say))
+    # A page from any folder other than the application's own build is marked as the user's, so that `set_up_site` does
+    # not replace it.
     is_custom = dist is not None and dist.resolve() != (application_dir() / WEB / DIST).resolve()
     return PublishedDocument(**asdict(publisher.publish(bundle, say, is_custom=is_custom)))
 
@@ -80,7 +88,7 @@ def publish_site(connection: "Connection", say: Say, dist: Path | None = None) -
 def set_up_site(connection: "Connection", say: Say) -> None:
     """Publish the application's web app, unless the user has published a page of their own.
 
-    Raises what `publish_site` does.
+    Such a page only gets the current `config.json`. Raises what `publish_site` does.
     """
     if not connect_site(connection).publish_unless_custom(lambda: read_bundle(web_bundle(application_dir(), say)), say):
         say(CUSTOM_PAGE_STAYS)

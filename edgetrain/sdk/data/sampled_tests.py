@@ -24,6 +24,8 @@ class HeldOutSample:
 
     If they `are_forecasts`, the sample keeps their order, and the first client's part ends with consecutive examples,
     which reports plot.
+
+    An example's *draw* is its random number, and its *number* is its position among all added examples.
     """
 
     def __init__(self, most: int, seed: int, *, are_forecasts: bool = False) -> None:
@@ -79,7 +81,7 @@ class HeldOutSample:
         return tuple(bisect_right(self._ends, -number) for _, number, _ in self._sort_kept())
 
     def list_owners(self) -> tuple[str, ...]:
-        """Return the name of each row's client; nothing if no row has one."""
+        """Return the name of each row's client, or an empty tuple if all clients were added with an empty name."""
         return tuple(self._names[number] for number in self.list_clients()) if any(self._names) else ()
 
     def arrays(self) -> tuple[Array, Array]:
@@ -103,7 +105,11 @@ class HeldOutSample:
 
 
 def _favour_latest(draws: Array) -> Array:
-    """Move a client's smallest draws to its last examples. It keeps its share of the sample."""
+    """Move a client's smallest draws to its last examples. It keeps its share of the sample.
+
+    The very last example gets the smallest draw, the one before it the next, and so on for `MAX_TIMELINE_ANSWERS`
+    examples. So those of them that the sample keeps are consecutive.
+    """
     smallest = np.argsort(draws)[:MAX_TIMELINE_ANSWERS]
     return np.concatenate([np.delete(draws, smallest), draws[smallest[::-1]]])
 
@@ -113,6 +119,7 @@ def _reorder(array: Array, order: npt.NDArray[np.int64]) -> None:
 
     The rows move along the cycles of the permutation.
     """
+    # `left` has each position's source. A position that is done becomes its own source.
     left = order.copy()
     for first in range(len(order)):
         place = first

@@ -3,6 +3,11 @@
 `side_history.py` merges the results. Examples are identified as an import identifies them: rows by their hashes, and
 photographs also by fingerprints, which their resized copies share. Before a data set is deleted, `store_sides` saves
 these, so that its sides outlive its examples.
+
+An example's *key* is a 64-bit hash of its content (`Keys`); the module `keys` has the unrelated names of S3 objects.
+Its *owned* key also includes its client (`bind_keys`). A *fingerprint* is a thumbnail. An *erasure* deletes one
+client's examples: it lists the client in `index.erased`, and stores a *successor* data set without it. A detector's
+data set has `index.pictures`, which are COCO files that list its images.
 """
 
 import json
@@ -38,7 +43,7 @@ Part = tuple[str, Keys, Keys, Array, list[bytes]]
 
 
 def find_dataset(data: ObjectStore, task: str, dataset_id: str) -> DataIndex | None:
-    """Return a data set, or what erasures have left of it."""
+    """Return a data set, or after erasures its last successor that exists. Return None if there is no such data set."""
     index = find_record(data, keys.dataset_index(task, dataset_id), DataIndex)
     if index is None or not index.erased:
         return index
@@ -48,6 +53,7 @@ def find_dataset(data: ObjectStore, task: str, dataset_id: str) -> DataIndex | N
 def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_trained: bool) -> KnownSides | None:
     """Return a data set's sides for `KnownSides.merge`, or None if it is damaged.
 
+    `is_trained` says whether a model has trained on the data set; its training examples are then marked as trained.
     Image files that are `known` are not read again.
     """
     # Both lists begin with an empty array of the right type, so that they can always be concatenated. `owned` has the
@@ -59,6 +65,7 @@ def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_tra
         for _, example_keys, owned_keys, sides, thumbnails in _read_parts(data, index, known):
             entries.append(make_entries(example_keys, sides, is_trained & (sides == TRAINING)))
             owned.append(make_entries(owned_keys, sides, entries[-1]["trained"]))
+            # `thumbnails` is empty unless the examples are photographs.
             fingerprints.update(zip(example_keys.tolist(), thumbnails, strict=False))
     except (ObjectNotFound, DataInvalid):
         return None
@@ -77,6 +84,7 @@ def store_sides(data: ObjectStore, index: DataIndex) -> None:
             fingerprints = np.array([np.frombuffer(one, np.uint8) for one in thumbnails], np.uint8)
             tensors = {
                 "keys": example_keys,
+                # Stored objects have the owned keys under this name.
                 "bound": owned_keys,
                 "sides": sides.astype(np.uint8),
                 "fingerprints": fingerprints,
@@ -106,6 +114,7 @@ def count_trained_tests(data: ObjectStore, index: DataIndex, known: KnownSides) 
 
 def find_trained(known: KnownSides, x: Array, examples: int) -> Array:
     """Return which of these examples, from a data set of this size, a model has trained on."""
+    # `list_telling_keys` returns the rows' hashes, or none if equal rows are too common to prove a copy.
     if not len(known) or not len(row_keys := list_telling_keys(x, examples)):
         return np.zeros(len(x), np.bool_)
     are_images = bool(known.fingerprints) and is_like_image(x.shape[1:])
@@ -142,12 +151,14 @@ def _read_stored_sides(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
 
 def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
     files: dict[str, list[tuple[ClientData | FileEntry, int]]] = {}
-    held_out = VALIDATION if "split" in index.source else TEST  # `data hold-out` adds nothing to a task's own test set
+    # `split` marks a task's built-in data, which come with a test set. What their clients hold out is for validation.
+    held_out = VALIDATION if "split" in index.source else TEST
     for members, side in ((index.clients, TRAINING), (index.client_tests, held_out)):
         for member in members:
             if member.client not in index.erased:
                 files.setdefault(member.client, []).append((member, side))
-    # The common test set is read only if it is not a sample of the clients' own. It gets the empty client name.
+    # The common test set is read only if it is not a sample of the clients' own, and not after an erasure, which may
+    # have deleted it. It gets the empty client name.
     if (has_public_test(index) or not index.client_tests) and not index.erased:
         files[""] = [(index.test, TEST)]
     identifier = RowIdentifier()
@@ -174,6 +185,7 @@ def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
 def _read_images(data: ObjectStore, index: DataIndex, known: KnownSides) -> Iterator[Part]:
     clients: dict[str, list[tuple[int, int, bytes | None]]] = {}
     for part, side in (("train", TRAINING), ("validation", VALIDATION), ("test", TEST)):
+        # These files mix all clients' images, so they are not read after an erasure.
         if (file := getattr(index.pictures, part)) is not None and not index.erased:
             image_keys, owners, fingerprints = _identify_images(data, index, file, known)
             for row, owner in enumerate(owners):
@@ -191,6 +203,7 @@ def _identify_images(
 ) -> tuple[Keys, list[str], list[bytes]]:
     """Return the keys, clients and fingerprints of a COCO file's images, which are named by their SHA-256."""
     images = json.loads(read_verified(data, coco.key, coco.sha256))["images"]
+    # An import writes each image's client into the field `camera`.
     names, owners = ([str(image[field]) for image in images] for field in ("file_name", "camera"))
     # An image's key is the first 64 bits of the hash in its name.
     image_keys = [int(name.rpartition("/")[2][:16], 16) for name in names]
@@ -199,6 +212,7 @@ def _identify_images(
         return known.fingerprints.get(key) or identify_file(data.get(keys.images_prefix(index.task) + name))[1]
 
     with ThreadPoolExecutor(DOWNLOADS, thread_name_prefix="sides") as pool:
+        # Generated images are no photographs, and get no fingerprints.
         is_generated = index.source.get("kind") == GENERATED
         return (
             np.array(image_keys, np.uint64),

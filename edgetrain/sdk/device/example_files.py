@@ -3,6 +3,11 @@
 Rows become CSV files, arrays an `.npz` file, and images and sounds files in a folder for each class. Files that have
 their labels in them are copied. `predictor` is that of the running version; it is None until one has arrived, and the
 task's classes and columns are unknown until then. `adding.py` checks and stores the files.
+
+`settings` are the owner's options for reading the folder, such as its label column. A *log* is a table of readings in
+time, whose examples are windows of several rows. *Heads* are the outputs of a model that has several. A *typed* CSV
+file is one that Edgetrain has written, and reads without guessing at titles or totals. `plain` gives the form in which
+names are compared, which ignores letter case and extra spaces.
 """
 
 import io
@@ -74,6 +79,8 @@ def convert_examples(
     if isinstance(log, Windows) and (log.is_forecast or is_frame(rows)):
         if log.is_forecast and labels is not None:
             raise InputInvalid("a forecast learns from the later rows of its log: leave out the labels")
+        # A pandas Series has no column name, and gets that of the first channel, which is a column that the model
+        # reads.
         rows = convert_to_log(rows, log.time_column, log.channels[0])
     items = [*rows] if isinstance(rows, list | tuple) else [rows]
     if not items:
@@ -129,7 +136,7 @@ def _copy_labelled_files(paths: Sequence[Any], labels: Any) -> ExampleFiles:
         body = read_bytes(path)
         # A typed CSV file is one that Edgetrain has written. Readers recognise it by a tag in its name, so the copy's
         # name needs that tag, too.
-        typed = recognise_typed_csv(from_home(Path(path)))  # such as a window of `--keep`
+        typed = recognise_typed_csv(from_home(Path(path)))  # such as one that `device run --keep` has stored
         name = name_by_content(body) + ending if typed is None else name_typed_csv(typed.header, hash_for_name(body))
         files[name] = body
     return ExampleFiles(_require_one_format({LABELLED[ending] for ending in endings}), files)
@@ -183,8 +190,10 @@ def _name_class_folder(label: Any, predictor: Predictor | None) -> str:
 def _recognise_media(body: bytes, where: str) -> tuple[str, str]:
     """Return the format and the ending of an image or a sound."""
     try:
+        # The image is decoded only to see whether it is valid. `OwnImage` lifts the API's limits on size and format.
         read_pixels(OwnImage(body))
     except PictureInvalid as error:
+        # soundfile is not installed on every platform, and only sounds need it.
         import soundfile
 
         try:
@@ -280,6 +289,7 @@ def _write_table(table: Table, labels: Any, predictor: Predictor | None, setting
     is_numbered = {*names} == {*number_columns(len(names))} and not settings.header
     if is_numbered:
         columns.sort(key=lambda column: int(column[0]))
+    # The file uses the decimal mark with which the owner's settings will read it.
     mark = DECIMAL_MARKS.get(settings.decimal_mark, ".")
     header = format_header(None if is_numbered else names, mark)
     body = header + format_rows(zip(*(cells for _, cells in columns), strict=True), mark)
@@ -296,7 +306,8 @@ def _name_label_column(predictor: Predictor | None) -> str:
             "no version has arrived yet, so the name of the label column is unknown: put the labels into the rows, "
             "under that name"
         )
-    # `learned` has the names of the columns with the labels.
+    # `learned` has the names of the columns with the labels. `form` describes the task's tables, and is None if the
+    # task declares no columns.
     learned = (predictor.label_column,) if predictor.form is None else predictor.form.learned
     if len(learned) > 1:
         raise InputInvalid(f"the task predicts {listed(learned)}: put the labels into the rows, under these names")

@@ -1,4 +1,9 @@
-"""Give a program the version that a device runs: by running the task, or by reading what another process installs."""
+"""Give a program the version that a device runs: by running the task, or by reading what another process installs.
+
+To *run* a task is to poll the API for its versions and install them. A *release* is the folder of one installed
+version, and `Running` is that version with its loaded predictor. *Counts* are the histograms of a device's input and
+answers, from which drift is detected.
+"""
 
 import threading
 from collections.abc import Callable
@@ -97,6 +102,8 @@ class Versions:
             return read
         # LiteRT prints a line when it loads its first model. This keeps it out of the program's output.
         skip_greeting()
+        # `golden` has the expected answers for the self-test, and `Doubts` the score below which a detection is
+        # doubtful.
         return Running(manifest.version, folder.name, load_tested(folder, manifest.golden), Doubts.read(manifest))
 
     def update(self) -> None:
@@ -133,12 +140,14 @@ class Versions:
 
     def _poll_until_closed(self, pause: float) -> None:
         try:
+            # `wait` raises OverflowError for a longer time than `TIMEOUT_MAX`.
             while not self._stopped.wait(min(pause, threading.TIMEOUT_MAX)):
                 pause = self.poll()
         finally:
             self._release()
 
     def _release(self) -> None:
+        # Leaving `_opened` closes the device, and so frees the task's lock.
         with self._speaking, self._opened:
             if self.device is not None:
                 # This stores the summary of the refused input for the next start.
@@ -152,4 +161,6 @@ class Versions:
             return
         self._thread.join(STOP_SECONDS)
         if self._thread.is_alive() and self.device is not None:
-            self.device.models.close()  # or the program's end would count as the version's crash
+            # The thread may not finish before the program ends. This records a regular end, which would otherwise count
+            # as a crash of a newly installed version.
+            self.device.models.close()

@@ -1,4 +1,9 @@
-"""`Deployment.feedback`: corrected images, and their review."""
+"""`Deployment.feedback`: corrected images, and their review.
+
+`objects`, the default task, is the pretrained detector of a deployment. `word_for_python` rewrites the commands in
+messages as Python calls. The methods import what they need when they are called, so that creating a `Deployment` does
+not load those modules.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -110,6 +115,7 @@ class Feedback:
         name = self._resolve_task_name(task)
         objects = None
         if boxes is not None:
+            # A box may name its class, so the classes that were stored with the feedback are needed.
             labels = self._store.get(name, feedback_id).labels
             objects = (
                 read_boxes(from_home(boxes), labels) if isinstance(boxes, str | Path) else parse_boxes(boxes, labels)
@@ -131,6 +137,7 @@ class Feedback:
     def _review(
         self, task: str, feedback_id: str, status: "Decision", objects: "tuple[ObjectRow, ...] | None"
     ) -> "FeedbackDocument":
+        """Store a decision. `objects` replace the sender's boxes, unless they are None."""
         from edgetrain.sdk.feedback.documents import FeedbackDocument
 
         now = datetime.now(UTC).isoformat(timespec="seconds")
@@ -139,7 +146,8 @@ class Feedback:
     def _resolve_task_name(self, task: str | Path) -> str:
         """Return the name of a task that exists.
 
-        Unlike `Session.resolve_task_name`, this needs no federation for an installed task.
+        Unlike `Session.resolve_task_name`, this does not connect to the resources of federated training if the task is
+        installed on this machine.
         """
         from edgetrain.tasks.registry import read_task_name
 

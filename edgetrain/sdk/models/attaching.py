@@ -2,6 +2,10 @@
 
 Only the user's machine can run the trainer's `export`, so the file is added when the version first goes live. It is
 attached once, with a separate record: the version's own files and its manifest stay as they are.
+
+A *trainer* is a task's own training code, and `Exporter` calls its function `export`. An export has three files: the
+model, the record `OnnxSpec` that describes it, and a *self-test*, which is a made-up input with the model's answer.
+`measure_once` tests an export on the imported test set, unless that has been done.
 """
 
 import hashlib
@@ -28,8 +32,8 @@ def attach_onnx(
 ) -> Manifest:
     """Export and attach the version's `model.onnx` unless it has one, and return its manifest with the attached files.
 
-    With `compare`, a model that is attached already has to answer as that of the current `export`,
-    if that can be called. It is checked for endpoints, or with `on_devices` for those.
+    With `compare`, a model that is already attached has to answer like the one that the current `export` writes, if
+    that can be called. The model's size is checked against the limits of endpoints, or with `on_devices` of devices.
 
     Raises:
         ModelNotFound: it has none, and there is no `export` here that writes one.
@@ -47,6 +51,7 @@ def attach_onnx(
     weights = decode_as_views(fetch_version_files(federation, manifest, [keys.WEIGHTS_FILE])[keys.WEIGHTS_FILE])
     try:
         files = exporter.export_onnx(weights)
+    # `export` cannot be called here. That only matters if the version has no attached model, and so none to run.
     except NoExport as error:
         if is_attached:
             return whole
@@ -66,6 +71,7 @@ def attach_onnx(
         )
     if is_attached:
         # The trainer's code is at hand, so an attached model that was never measured can be measured now.
+        # `exporter.attached` returns the stored files, which are the ones that the version serves.
         measure_once(federation, manifest, exporter, exporter.attached(), weights)
     return whole
 
@@ -75,6 +81,7 @@ def _parse_onnx_spec(files: Mapping[str, bytes]) -> OnnxSpec:
 
 
 def _check_size(described: OnnxSpec, size: int, *, on_devices: bool) -> None:
+    """Raise `UsageError` if a model of `size` bytes is too large, or if one answer exceeds an endpoint's reply."""
     interface = described.interface
     here = "or apply it on your own machine, with `edgetrain predict`"
     taker, most = ("a device", limits.DEVICE_MODEL_BYTES) if on_devices else ("an endpoint", limits.ONNX_BYTES)

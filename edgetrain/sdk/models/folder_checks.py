@@ -1,4 +1,9 @@
-"""Refuse a saved or downloaded model whose files have changed, before it gives wrong answers."""
+"""Refuse a saved or downloaded model whose files have changed, before it gives wrong answers.
+
+A model's folder may have two lists of checksums. Its *record* is the hidden file in which saving lists what it has
+written. Its *manifest* is that of the published version. If both list a file, the record counts. A *trainer* is a
+task's own training code; its model is run as ONNX, and only its folder has `keys.ONNX_SPEC_FILE`.
+"""
 
 from collections.abc import Collection
 from pathlib import Path

@@ -1,4 +1,8 @@
-"""Add up what was irregular in the recordings of one prediction."""
+"""Add up what was irregular in the recordings of one prediction.
+
+A *recording* is a log or a sound, which is cut into *windows* of fixed length, each of which is one input of the model.
+Its reader yields them in batches, with notes on what was irregular.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -28,8 +32,8 @@ class RecordingNotes:
             for batch in batches:
                 others = []
                 for note in batch.notes:
-                    # Only windows have spans. Such a note has what was irregular as `subject`, and its count as
-                    # `amount`.
+                    # `spans` are the windows' places in their recording, and are empty for other inputs. A note with
+                    # the code `irregularity` has what was irregular as `subject`, and its count as `amount`.
                     if batch.spans and (found := find_note(note, "irregularity")):
                         self.remarks.add(found.subject, file, found.amount)
                     else:
@@ -37,4 +41,5 @@ class RecordingNotes:
                 yield replace(batch, notes=tuple(others))
         except NoWindow as refusal:
             self.first_refusal = self.first_refusal or refusal
+            # Unlike `add`, `name` lists the file under the sentence without a count.
             self.remarks.name("Skipped, because they have no whole window", file)

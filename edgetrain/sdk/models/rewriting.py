@@ -1,4 +1,10 @@
-"""Replace files of a published version, to remove what earlier releases have stored about single examples (ADR 69)."""
+"""Replace files of a published version, to remove what they contain about single examples (ADR 69).
+
+That is needed when a client's data are erased, and for what earlier releases have stored. A version's *manifest* lists
+its files with their checksums. Its signatures and the *pointer* to the live version both depend on the manifest's
+bytes, so they have to be renewed with it. A version from a central training also has the training job's *archive*, with
+a manifest of its own inside.
+"""
 
 import tarfile
 import tempfile
@@ -17,6 +23,7 @@ from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.rollouts import list_signed_manifests
 from edgetrain.storage.base import ObjectStore, find_record, parse_record
 
+# Returns the signer of manifests. It is called only if a version has signatures.
 GetPublisher = Callable[[], Publisher]
 
 
@@ -25,7 +32,9 @@ def renew_manifest(
 ) -> None:
     """Store a manifest with the checksums of these new files, and renew its signatures and the live version's pointer.
 
-    Store the files afterwards. The old ones then show that an interrupted call has to be repeated.
+    `bodies` has the new content of files, by their names in the manifest. The caller stores these files afterwards, so
+    that after an interruption the old ones show that the call has to be repeated. `get_publisher` may be None only if
+    the version is not signed.
 
     Raises:
         DataInvalid: a stored file does not match the manifest, or the manifest was changed after it was signed.
@@ -87,6 +96,8 @@ def pack_archive(listed: TrainedModel, files: Mapping[str, bytes]) -> bytes:
     """Return a training job's archive of these files.
 
     Its manifest gets their checksums, and loses the files that are gone.
+
+    `listed` is the archive's earlier manifest, as `read_archive` returns it.
     """
     entries = tuple(
         TrainedFile(name=one.name, sha256=compute_sha256(files[one.name]), size=len(files[one.name]))

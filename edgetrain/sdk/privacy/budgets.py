@@ -2,6 +2,10 @@
 
 The state table has one `PrivacyBudget` for each task, with a *share* for each private run: its rounds, noise and
 sampling. The epsilons are computed from these shares whenever they are shown.
+
+`epsilon` holds against those who do not know which clients were drawn, and `cohort_epsilon` against those who do. A run
+in progress *reserves* the rounds that it still plans, and `reserved_epsilon` includes them. `lost_epsilon` is what an
+operator has entered for runs that a restore from a backup has lost. Their noise is unknown, so it is simply added.
 """
 
 from collections.abc import Iterator
@@ -59,6 +63,8 @@ def open_seeds(connection: Connection) -> ObjectStore:
 
     AWS denies it to users without permission.
 
+    These secrets are the seeds of the runs' noise, which are needed to verify a private run.
+
     Raises:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the application is not deployed there.
@@ -79,6 +85,8 @@ def open_seeds(connection: Connection) -> ObjectStore:
 
 def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
     """Return the privacy loss of all runs together, and the loss that each run would have by itself."""
+    # `devices` has the number of rounds that each device took part in, by run. Finished runs are charged for the
+    # busiest device. `running` has the ids of the runs in progress that have reserved rounds.
     devices = charged_devices(federation.tickets, budget)
     running = running_runs(federation.state_table, budget, federation.executions.describe)
 
@@ -107,10 +115,11 @@ def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
             )
             for share in budget.runs
         ),
+        # These are the releases of noisy statistics of the task's columns.
         statistics=tuple(
             PrivateStatistics(
-                # The cost of one release with Gaussian noise is 1 / noise_multiplier^2.
                 **share.model_dump(),
+                # The cost of one release with Gaussian noise is 1 / noise_multiplier^2.
                 epsilon=compute_gaussian_epsilon(share.noise_multiplier**-2, budget.delta),
             )
             for share in budget.statistics
@@ -124,9 +133,11 @@ def _without_privacy(federation: Federation, budget: PrivacyBudget) -> Iterator[
 
     It may be a program, a run, an evaluation, a comparison or a central training.
     """
+    # These programs contain values that were taken from the clients' data.
     for program in budget.exposing_programs:
         yield PlainUse(kind="task", id=program)
     private = {share.run_id for share in budget.runs}
+    # The table returns the newest run first, and this list begins with the oldest.
     for row in reversed(federation.state_table.runs()):
         if row.task != budget.task:
             continue

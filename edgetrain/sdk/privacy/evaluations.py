@@ -22,6 +22,7 @@ def has_measured_clients(federation: Federation, run_id: str) -> bool:
     if not any(federation.runs.keys(keys.rounds_prefix(run_id))):
         return False
     run = find_record(federation.runs, keys.run_record(run_id), RunRecord)
+    # Without the run's record, nothing shows that its test set was public, so it counts as a use.
     if run is None:
         return True
     index = find_record(federation.data, keys.dataset_index(run.task, run.dataset_id), DataIndex)
@@ -37,8 +38,10 @@ def warn_of_evaluation(federation: Federation, run_input: Mapping[str, Any]) -> 
     if not wanted.is_evaluation or wanted.base_version is None:
         return []
     task = wanted.task
+    # This turns `live` into a number. The `or 0` is only for the type, because there is a base version here.
     number = resolve_base_version(federation.models, federation.devices, wanted).base_version or 0
     version = find_record(federation.models, keys.model_file(task, number, keys.MANIFEST_FILE), Manifest)
+    # A private version's lineage has the key `PRIVACY`, or only `epsilon` if an earlier release began its run.
     if version is None or version.lineage.keys().isdisjoint({PRIVACY, "epsilon"}):
         return []
     warning = (
@@ -50,5 +53,9 @@ def warn_of_evaluation(federation: Federation, run_input: Mapping[str, Any]) -> 
 
 
 def _measures_clients(given: RunInput, index: DataIndex | None) -> bool:
-    """Return False only for an imported test set that is known to be public."""
+    """Return False only for an imported test set that is known to be public.
+
+    `index` describes the task's imported data, or is None if they are missing. A *public* test set belongs to no
+    client. Sites and devices always measure on their own examples.
+    """
     return bool(given.sites or given.devices) or index is None or not has_public_test(index)

@@ -2,6 +2,11 @@
 
 Each import stores a data set: an index, and the files that it names. Data sets can share files and images, so an object
 stays as long as any data set that names it.
+
+An `Item` is something that pruning may delete. Its `why` is the reason for which it has to stay, or None. An *erasure*
+removes one client's examples, and replaces the data set with a *successor* that lacks them. The old index then lists
+the client in `erased`, and the successor's lists it in `source`. A deleted data set keeps its index, with the *mark*
+`deleted_at`. An example's *side* is the part that it belongs to: training, validation or test.
 """
 
 from collections import defaultdict
@@ -47,6 +52,7 @@ class StoredDatasets:
             # no item.
             if not index.erased or find_dataset(data, task, name) == index
         }
+        # The argument has the data sets with content but no index, whose imports are in progress or were interrupted.
         self.items = [*self._list_items(sorted(self._own.keys() - indexes.keys()))]
 
     def is_whole(self, dataset_id: str) -> bool:
@@ -57,6 +63,8 @@ class StoredDatasets:
         """Return the images and the files to delete for each item that has no reason to stay.
 
         A shared object is listed once.
+
+        The result maps a data set's id to two lists of S3 versions: those of its images, and those of its files.
         """
         to_delete = [item.id for item in self.items if item.why is None]
         # `taken` has the keys that must not be listed: those of data sets that stay, and then those that are assigned.
@@ -72,10 +80,12 @@ class StoredDatasets:
         return assigned
 
     def _list_files(self, dataset_id: str) -> set[str]:
+        """Return the keys in a data set's own folder, and those that its index names, which may be in other folders."""
         index = self._indexes.get(dataset_id)
         return {*self._own.get(dataset_id, ()), *(() if index is None else index.file_keys)}
 
     def _find_newest(self, wanted: Collection[str]) -> datetime:
+        """Return when the newest of these objects was stored, or the year 1970 if none exists."""
         times = (version.stored_at for key in wanted for version in self._versions.get(key, ()))
         return datetime.fromtimestamp(max(times, default=0), UTC)
 
@@ -95,7 +105,8 @@ class StoredDatasets:
             why = None
             # The newest of these objects gives the data set's age.
             dated = self._list_files(name) | {keys.dataset_index(self._task, name)}
-            if index is not None and (index.erased or "erased" in index.source):  # an erasure makes no data younger
+            # An erasure writes new objects but makes no data younger, so only the clients' files count after one.
+            if index is not None and (index.erased or "erased" in index.source):
                 dated = {member.key for member in index.clients}
             if current is not None and name == current.dataset_id:
                 why = "current"
@@ -120,6 +131,7 @@ def mark_dataset(data: ObjectStore, task: str, dataset_id: str, deleted_at: str 
         # so that later evaluations can still notice trained ones.
         store_sides(data, index)
         index = read_record(data, key, DataIndex)  # a client may have been erased meanwhile
+        # The sides of an erased client must not stay, even if they were stored just now.
         for client in index.erased:
             data.delete([*data.versions(keys.dataset_sides(task, dataset_id, client))])
     replace_index(data, index.model_copy(update={"deleted_at": deleted_at}))

@@ -12,7 +12,7 @@ from matplotlib.ticker import MaxNLocator
 from edgetrain.common.text.figures import spell_metric
 from edgetrain.contracts.metrics import main_metric, means_words
 
-#: Rounds up to which each is marked with a dot.
+#: A line with at most this many values marks each with a dot.
 MARKED: Final = 30
 
 
@@ -34,12 +34,13 @@ def history_figure(
         history: The arrays of `Result.history`.
         metrics: The task's metrics. The main one among those that were measured is drawn.
         title: The figure's title.
-        means: The metrics that are only means over clients, which their axis then says.
+        means: The metrics that are means of the clients' own values. Their axis is labelled so.
     """
     measured = [name for name in metrics if name in history]
     # Panel -> label -> the values by round. The score has no panel if no metric was measured.
     panels = {name: {"test set": history[name]} for name in measured if name == main_metric(measured)}
     for name, lines in panels.items():
+        # Only a personalised run has these. Both are means over the clients' own test sets.
         of_clients = {
             "clients' own models": history.get(f"personal_{name}"),
             "global model at clients": history.get(f"global_{name}"),
@@ -51,6 +52,7 @@ def history_figure(
     figure.suptitle(title)
     # With `squeeze=False` the axes are [rows, columns] even for one panel, and `[0]` is the only row.
     for axes, (name, lines) in zip(figure.subplots(1, len(panels), squeeze=False)[0], panels.items(), strict=True):
+        # A panel has at most three lines, and may have fewer.
         for (label, line), style in zip(lines.items(), ("-", ":", "--"), strict=False):
             axes.plot(
                 range(1, len(line) + 1),

@@ -1,6 +1,11 @@
 """`Run` and `Training`: handles of a federated run and of a central training in a deployment.
 
 Step Functions does the work. A handle only knows the execution, and reads its state from the cloud at each call.
+
+`word_for_python` rewords a class's errors and notes for Python users, so that `--rounds 5` becomes `rounds=5`. The
+session's `federation` gives access to the deployment's buckets, table and state machine, and its `reporter` shows notes
+and progress. Methods import what they need when they run, which keeps importing this module cheap. A *trainer* is a
+task's own training code, which is also needed to export its model.
 """
 
 from collections.abc import Callable, Iterator
@@ -151,6 +156,7 @@ class Run:
         published = keys.model_file(run.model.task, run.model.version or 0, keys.SPEC_FILE)
         # The version's thresholds may be an operator's, and then differ from the program's.
         spec = spec.with_thresholds(read_record(federation.models, published, TaskSpec).thresholds)
+        # A finished run also has its model's key and checksum, so `str` is only for the type.
         weights = decode(read_verified(federation.models, str(run.model.key), str(run.model.sha256)))
         exporter = None
         if spec.trainer is not None:
@@ -256,9 +262,11 @@ class Training:
         with reporter.counting("epochs") as count:
             for line in follow(self._trainings, self._started, self._session.poll_interval):
                 reporter.note(line)
+                # The total for the progress bar is read only once.
                 epochs = epochs or self.read().input.epochs  # with the task's defaults
                 if (epoch := parse_epoch(line)) is not None:
                     count(epoch, epochs)
         document = ended(self._trainings, self._started)
         note_verdict(reporter, document.verdict, is_promoted=document.status == "PROMOTED")
+        # This lets the caller write `training.wait().save(folder)`.
         return document.with_saver(self.save)

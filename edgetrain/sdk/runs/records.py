@@ -3,6 +3,10 @@
 A run's state is in three places: its *row* in the state table has its progress, its *record* and those of its rounds in
 RunsBucket are written once, and Step Functions knows whether its execution still runs. A run can have several
 executions, such as after `resume`. `read_run` joins all of this into one `RunDocument`.
+
+`federation` has the clients for the deployment's buckets, state table and state machine. `settled` returns a run's row
+with its true status: an aborted execution cannot update the row, so the status RUNNING is checked with Step Functions.
+A *document* is what the Python API returns, and what `--json` prints.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -53,7 +57,7 @@ from edgetrain.storage.base import find_record, read_record
 
 
 def stop_run(federation: Federation, run_id: str) -> bool:
-    """Stop a run's execution and its successors. The run keeps its finished steps, and `resume_run` continues it.
+    """Stop a run's current execution. The run keeps its finished steps, and `resume_run` continues it.
 
     Returns False if it has succeeded: no caller can know whether it will finish just before this call.
 
@@ -73,7 +77,7 @@ def stop_run(federation: Federation, run_id: str) -> bool:
 def list_runs(federation: Federation) -> Iterator[RunSummary]:
     """List all runs, newest first."""
     for row in federation.state_table.runs():
-        # An aborted execution cannot update its row, so `settled` checks the status RUNNING with Step Functions.
+        # `settled` may read the row again, so the progress is taken from `state.row`, which may be newer than `row`.
         state = settled(federation.state_table, federation.executions.describe, row)
         yield RunSummary(
             run_id=row.run_id,
@@ -90,7 +94,11 @@ def list_runs(federation: Federation) -> Iterator[RunSummary]:
 
 
 def count_clients(federation: Federation, run_input: Mapping[str, Any]) -> int | None:
-    """Return the number of clients in the data of a run with this input, or None if the task has no data."""
+    """Return the number of clients in the data of a run with this input, or None if the task has no data.
+
+    If the input names an existing run, these are the data with which that run began. Otherwise they are the task's
+    current data.
+    """
     record = None
     if run_input.get("run_id") is not None:
         record = find_record(federation.runs, keys.run_record(run_input["run_id"]), RunRecord)
@@ -136,6 +144,7 @@ def _find_current_execution(federation: Federation, run_id: str) -> tuple[str, S
     executions = federation.executions
     if (row := find_row(federation.state_table, run_id)) is not None:
         state = settled(federation.state_table, executions.describe, row)
+        # This also finds the execution of a resume that has just begun, and that the row does not name yet.
         if (running := find_running_execution(executions, state)) is not None:
             return running, "RUNNING"
         return state.row.execution_arn, state.status
@@ -145,11 +154,15 @@ def _find_current_execution(federation: Federation, run_id: str) -> tuple[str, S
     if (record := find_record(federation.runs, keys.run_record(run_id), RunRecord)) is None:
         raise not_found(run_id)
     execution = executions.describe(record.execution_arn)
+    # Step Functions forgets an execution some time after its end, so an unknown one counts as aborted.
     return record.execution_arn, "ABORTED" if execution is None else execution.status
 
 
 def failure(code: str | None, cause: str | None) -> EdgetrainError:
-    """Convert the error of an execution to the exception of this name, or to `RunFailed`."""
+    """Convert the error of an execution to the exception of this name, or to `RunFailed`.
+
+    `code` and `cause` are the error's name and message, as Step Functions reports them.
+    """
     kind = getattr(errors, code or "", None)
     if isinstance(kind, type) and issubclass(kind, EdgetrainError):
         return kind(cause or kind.__name__)
@@ -170,6 +183,7 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
     spec = find_record(federation.models, keys.program_file(record.task, record.program_id, keys.SPEC_FILE), TaskSpec)
 
     def read_round(number: int) -> RoundDocument | None:
+        # A round that is not closed gives None, which ends the list. The cohort has the round's clients and settings.
         finished = history.closed(run_id, number)
         return None if finished is None else round_document(record, history.cohort(run_id, number), finished)
 
@@ -188,7 +202,9 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
         program_id=record.program_id,
         input=record.input,
         client=record.client,
+        # With the program's spec, these are the settings that affect the task's trainer or learner.
         trainer_settings=record.trainer_settings if spec is None else spec.select_trainer_settings(record.client),
+        # These name the exchanged tensors that gradients do not train, such as moving means.
         statistics=() if spec is None else spec.exchanged(record.client).statistics,
         model=_model(federation, record, spec, state.row, rounds),
         evaluation=None if spec is None else read_evaluation(federation.runs, record, spec),
@@ -207,8 +223,10 @@ def _conditions(federation: Federation, run: RunRecord) -> tuple[PrivacyConditio
         return list_run_conditions(run, None, None)
     if run.input.privacy is None:
         return ()
+    # The conditions need the model's privacy from any one round, so that of the first is read.
     first = find_record(federation.runs, keys.round_privacy(run.run_id, 1), ReservedRound)
-    # Earlier releases did not record `origins`. The conditions are then derived from the data set.
+    # `origins` say whether the task and the metrics come from public data or have noise. Earlier releases did not
+    # record them, and the conditions are then derived from the data set.
     index = None if run.origins else find_record(federation.data, run.index_key, DataIndex)
     return list_run_conditions(run, None if first is None else first.privacy.model, index)
 
@@ -228,6 +246,7 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
         train_loss=summary.train_loss,
         train_metrics=dict(summary.train_metrics),
         examples=summary.examples,
+        # `base` is the global model from which the round started, and `next` is its result.
         global_key=closed.base.key,
         global_sha256=closed.base.sha256,
         next_global_key=closed.next.key,
@@ -261,11 +280,13 @@ def _model(
     manifest_key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
     manifest = read_record(federation.models, manifest_key, Manifest)
     weights = next(entry for entry in manifest.files if entry.name == keys.WEIGHTS_FILE)
-    # The rounds up to the one whose model was published.
+    # These are the rounds up to the one whose model was published. A manifest's `lineage` records how the version was
+    # made. If it names no round, the version is the last round's model.
     published = rounds[: manifest.lineage.get("round", len(rounds))]
     measured = read_quality(federation.runs, row.run_id, len(published))
     index = find_record(federation.data, run.index_key, DataIndex)
     choice = RoundChoice.from_lineage(manifest.lineage, len(rounds))
+    # The verdict judges the model's quality for the user, from its test results and the course of the rounds.
     verdict = add_history(
         verdict_on(manifest, None if measured is None else measured.quality),
         [round_.metrics for round_ in published],

@@ -1,4 +1,9 @@
-"""`Deployment.schedules`: retrain or measure a task unattended."""
+"""`Deployment.schedules`: retrain or measure a task unattended.
+
+An *attempt* is one firing of a schedule. `word_for_python` rewrites the commands in messages as Python calls. `-c
+retrain` is a setting of the deployment that defines a schedule. The methods import what they need when they are called,
+so that creating a `Deployment` does not load those modules.
+"""
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta
@@ -72,8 +77,10 @@ class Schedules:
         from edgetrain.sdk.schedules.setting import WantedSchedule, set_schedule
 
         wanted = WantedSchedule(
+            # The task stays as it was typed, and is not resolved to its name, because a file has to be built first.
             task=format_task_argument(task),
             document=run_input or {},
+            # An option that is None was not given, and must not override its field in `run_input`.
             options={
                 name: value for name, value in {**options, "min_feedback": min_feedback}.items() if value is not None
             },

@@ -1,4 +1,10 @@
-"""What a simulation says about its data when it has read them, and about its model at the end."""
+"""What a simulation says about its data when it has read them, and about its model at the end.
+
+`Given` has the arguments of `edgetrain.simulate`, and `DataIndex` describes the data after their division among
+clients. A `Verdict` says in sentences how good a model is, and its `assessment` has the scores with their confidence
+intervals. *Caveats* are warnings that the test set may flatter a model. A *standalone* model (`spec.is_standalone`) is
+no network, but boosted trees.
+"""
 
 import shlex
 from collections.abc import Iterator
@@ -22,7 +28,8 @@ BOUNDED_SCORES: Final = ("accuracy", "balanced_accuracy", "r2_score")
 
 
 def describe_skew(given: Given, index: DataIndex) -> str:
-    """Return that arrays were divided unevenly without being asked, after a space; otherwise an empty text."""
+    """Return a sentence if arrays were divided unevenly by default, and otherwise "". It begins with a space."""
+    # Data are pooled if they came without owners, so that the simulation had to make up the clients.
     is_divided = is_pooled(given) and index.source.get("kind") == ArraySource.kind and len(index.clients) > 1
     if not is_divided or given.options.alpha is not None:
         return ""
@@ -35,8 +42,8 @@ def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIn
     rounds = result.run.rounds
     if verdict is not None:
         yield from verdict.sentences()
-    # `list_caveats` adds one more than `caveats`, about testing on known clients. A verdict with a result for new
-    # clients does not need it.
+    # `list_caveats` may add one to `caveats`, about testing only on clients that the model has trained on. A verdict
+    # that also has results for held-out folds of clients does not need it. None means that there is no base version.
     has_folds = verdict is not None and verdict.new_clients is not None
     for caveat in index.caveats if has_folds else index.list_caveats(None):
         if verdict is None or caveat not in verdict.summary:
@@ -51,6 +58,7 @@ def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIn
     # learning.
     earlier = rounds[len(rounds) * 4 // 5 - 1].metrics.get(metric)
     interval = verdict.assessment.intervals.get(metric)
+    # `worsening(a, b)` is positive if a is worse than b, whichever direction is better for the metric.
     if interval and earlier is not None and all(metric_of(metric).worsening(earlier, end) > 0 for end in interval):
         yield "The last rounds still improved the model clearly, so more --rounds may help."
 

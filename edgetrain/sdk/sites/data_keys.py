@@ -1,4 +1,9 @@
-"""Find the KMS keys of a site's data, and compare them with those that its policy lets the site use."""
+"""Find the KMS keys of a site's data, and compare them with those that its policy lets the site use.
+
+A *site* trains on its owner's data, here in the owner's AWS account. `owner` is a connection with the owner's
+credentials. The site's `policy` lists in `data_keys` the keys that its role is granted, and `rules` is that policy's
+section for one task, which says where the data are.
+"""
 
 import json
 from collections.abc import Iterable
@@ -35,6 +40,7 @@ def find_kms_keys(owner: Connection, rules: TaskPolicy, most: int | None = None)
 
     names = [one.key for one in islice(data_objects(S3ObjectStore(s3, bucket), prefix).values(), most)]
     found: dict[str, str] = {}
+    # `COPIES` is the number of objects that a site copies at once, and also suits these requests.
     with ThreadPoolExecutor(COPIES) as pool:
         for name, key in zip(names, pool.map(fetch_key_id, names), strict=True):
             if key is not None:

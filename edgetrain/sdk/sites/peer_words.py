@@ -2,6 +2,9 @@
 
 *Peers* are the partner sites whose keys the owner has pinned. They add masks to their updates that cancel out in the
 sum of all of them, so the operator can read only that sum.
+
+`policy` is the owner's rules for the site, and `rules` is their part for one task. Its `shares` list what may leave the
+site in addition to updates: `own_metrics` and `loss` are figures of this site alone.
 """
 
 from collections.abc import Iterator
@@ -10,7 +13,7 @@ from edgetrain.contracts import SitePolicy, TaskPolicy
 
 
 def describe_masking(policy: SitePolicy) -> str:
-    """Return how the updates and tallies of a site with peers leave."""
+    """Return a phrase on how a site's updates and tallies are masked. The policy must have at least one peer."""
     *others, last = policy.peers
     names = " and ".join(filter(None, [", ".join(others), last]))
     return f"masked against {names}, so that only the sum of all {len(policy.peers) + 1} sites can be read"

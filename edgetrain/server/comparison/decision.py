@@ -1,4 +1,9 @@
-"""The gate's answer: whether a version goes live, with codes for programs and a sentence for people."""
+"""The gate's answer: whether a version goes live, with codes for programs and a sentence for people.
+
+The *gate* (`gate.py`) decides whether a new version replaces the *live* one, which is being served. To *promote* a
+version makes it live. The gate compares both on *today's examples*, the current test examples. It may also consider the
+*track record*: what earlier versions of the task have reached, and on which data.
+"""
 
 from dataclasses import dataclass
 from typing import Final, Literal
@@ -13,14 +18,14 @@ Reason = Literal[
     "worse_than_constant",  # a detector that does not beat a constant box
     "overtaken",  # another version went live during a schedule's attempt
     # Today's examples do not settle it, so a person has to decide.
-    "not_comparable",
-    "inconclusive",
-    "unconfirmed_change",
+    "not_comparable",  # it was not measured, or the live version cannot be compared with it
+    "inconclusive",  # it has no score, or its results may be chance
+    "unconfirmed_change",  # its inputs or classes have changed, and the user has not accepted that
     # Its track record raises a doubt, so a person has to decide.
-    "lower_result",
-    "lacking_data",
-    "lost_class",
-    "poor_verdict",
+    "lower_result",  # it falls short of an earlier result
+    "lacking_data",  # data that an earlier version had are missing
+    "lost_class",  # it no longer recognises a class
+    "poor_verdict",  # it is judged a poor model, and no earlier result can serve as the measure
 ]
 PASSING: Final[frozenset[Reason]] = frozenset({"first_version", "no_worse", "chosen_by_person"})
 REJECTING: Final[frozenset[Reason]] = frozenset({"worse", "worse_than_constant", "overtaken"})
@@ -32,6 +37,7 @@ class Decision:
 
     #: Any doubts from the track record, and then the result on today's examples. Programs read these, and never `why`.
     reasons: tuple[Reason, ...]
+    #: The explanation for people.
     why: str
     #: What to do before another training, if the reasons show that.
     remedy: str = ""

@@ -2,6 +2,9 @@
 
 Every step gets a `RoundStores`. It holds S3 and DynamoDB in a deployment, and local stand-ins in a simulation, so both
 run the same steps. The *quorum* is the smallest number of accepted updates with which a round counts.
+
+A data *index* lists a data set's clients and files. A *spec* (`task.json`) describes a program's inputs, labels and
+weights. A run `is_protected` if it has differential privacy, for whole clients or for single examples.
 """
 
 from collections.abc import Callable, Sequence
@@ -54,6 +57,7 @@ class RoundStores:
     tickets: TicketStore
     measures: Measures = field(default_factory=Measures)
     keeper: MaskKeeper | None = None
+    #: The stores of sites and of devices, if the step has access to them.
     sites: SiteStore | None = None
     devices: DeviceStore | None = None
     #: Whether the steps run in the user's own process, where a task's trainer may run, too.
@@ -151,7 +155,10 @@ def read_spec(stores: RoundStores, task: str, program_id: str) -> TaskSpec:
 
 
 def read_exchanged_spec(stores: RoundStores, run: RunRecord) -> TaskSpec:
-    """Return the task's spec with all tensors of the run's global models and updates, also the auxiliary ones."""
+    """Return the task's spec with all tensors of the run's global models and updates, also the auxiliary ones.
+
+    *Auxiliary* tensors are those that a strategy or an optimiser adds, such as SCAFFOLD's control variates.
+    """
     return read_spec(stores, run.task, run.program_id).exchanged(run.client)
 
 
@@ -166,6 +173,7 @@ def require_privacy(stores: RoundStores, run_input: RunInput) -> None:
 
     Several steps check this, because the budget may have been set after the run started.
     """
+    # Only privacy for whole clients satisfies a budget here, and `example_privacy` does not.
     if run_input.privacy is None:
         refuse_without_privacy(stores.state_table.privacy_budget(run_input.task))
 
@@ -186,8 +194,8 @@ def require_quorum(
         site_reasons = by_cause(
             (refusal.client, f"{refusal.error}: {refusal.message}") for refusal in refused if refusal.kind == "site"
         )
-        # Sites are all named with their causes. Other clients are grouped by cause, and the first of each group is
-        # named.
+        # If sites were refused, the message names all of them with their causes, and no other client. Otherwise the
+        # clients are grouped by cause, and the first of each group is named.
         reasons = site_reasons or "; ".join(
             f"{cause.clients[0]} {cause.error}: {cause.message}"
             + (f" (and {len(cause.clients) - 1} more)" if len(cause.clients) > 1 else "")

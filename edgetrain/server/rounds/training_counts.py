@@ -17,7 +17,8 @@ from edgetrain.storage.base import ObjectStore, find_record, write_record
 def has_training_counts(run: RunRecord) -> bool:
     """Return whether a run's sums may describe all that its model has learned.
 
-    A base version has learned from other rows.
+    Only a learner's updates are such sums. Devices or sites have to train, because imported data are known anyway.
+    A run with differential privacy (`is_protected`) keeps no counts, and a base version has learned from other rows.
     """
     return run.learner is not None and run.trains_at_owners and not run.is_protected and run.input.base_version is None
 
@@ -34,6 +35,7 @@ def record_training_counts(runs: ObjectStore, run_id: str, number: int, counts: 
         histogram.model_copy(update={"bins": dict(Counter(histogram.bins) | Counter(known.get(histogram.name, {})))})
         for histogram in counts.histograms
     )
+    # `Counts` was made for a device's answers. Here `answers` is the number of rows, as the fullest histogram has it.
     joined = Counts(answers=max((histogram.total for histogram in histograms), default=1), histograms=histograms)
     write_record(runs, keys.training_counts(run_id, number), joined)
 

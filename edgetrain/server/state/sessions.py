@@ -51,6 +51,7 @@ class RoleSessions:
         Raises:
             TransientError: STS is busy or unreachable.
         """
+        # Only the tags decide what a session may do, so a cached one is reused whatever its name.
         wanted = tuple(sorted(tags.items()))
         session = self._sessions.get(wanted)
         if session is None or session.expires - self._clock() < SPARE_SECONDS:
@@ -61,10 +62,12 @@ class RoleSessions:
         return session.keys
 
     def _assume(self, name: str, tags: Mapping[str, str]) -> RoleSession:
+        # `translated` turns throttling and broken connections into `TransientError`.
         with translated(f"session {name}"):
             reply = self._sts.assume_role(
                 RoleArn=self._role_arn,
                 RoleSessionName=name[: limits.SESSION_NAME_CHARACTERS],
+                # This is the longest session that AWS gives to a caller that is itself a role.
                 DurationSeconds=limits.CHAINED_SESSION_SECONDS,
                 Tags=[{"Key": key, "Value": value} for key, value in tags.items()],
             )["Credentials"]
@@ -122,6 +125,7 @@ class _ActingCredentials(Credentials):
 
 
 class _ActingProvider(CredentialProvider):
+    # botocore's name for the source of the credentials.
     METHOD = "acting"
 
     def load(self) -> Credentials:

@@ -3,6 +3,12 @@
 A function that runs out of memory is killed in the middle of a run, so it is better to refuse the run at its start and
 name the setting to raise. The estimates count how many copies of the model a function holds at once. They are lower
 bounds: activations are counted only for heavy frozen layers, so a run that passes may still need more.
+
+*Frozen layers* are a model's first layers if they are not trained, and their outputs are *features*. They are *heavy*
+if they take so much computation that the build has recorded a `FrozenCost`, as for a large pretrained backbone. A
+*trainer* is a task's own training code, and a *learner* computes a model from sums over the examples. *Auxiliary
+tensors* travel with the weights, and `spec.exchanged` describes all tensors of an update. `run_input.functions` is the
+number of clients that Lambda functions train in a round, and `index` describes their imported data.
 """
 
 from collections.abc import Iterator
@@ -89,6 +95,7 @@ def check_example_memory(
     """
     examples = 0 if run_input.is_evaluation else count_largest_client(run_input, index)
     # An example is counted as float32, or by the average size of a stored test example if that is smaller.
+    # Labels are counted only if an example has numbers for each of its steps or pixels.
     numbers = spec.x.size + (spec.y[0].size if spec.has_shaped_numbers else 0)
     example_bytes = min(4 * numbers, index.test.size // max(index.test_examples, 1))  # images are stored as bytes
     needed = client_mb(run_input, spec, client) + examples * example_bytes // limits.MIB
@@ -115,6 +122,7 @@ def estimate_frozen_memory(
     features = 2 * limits.KEPT_FEATURES_BYTES  # the cache, and those that inference reads from it at once
     # `spec.seen` is one example's output of the frozen layers, in float32 of four bytes.
     common = FROZEN_MARGIN * (cost.memory_bytes + features + 4 * spec.program_batch * spec.seen.size)
+    # A detector is also measured on training images. The largest client's number of examples stands in for those.
     measured = index.test_examples + max(index.validation_examples, largest if spec.kind == "detection" else 0)
     training = largest * spec.x.size + 4 * batch * spec.seen.size
     measuring = measured * spec.x.size
@@ -144,6 +152,7 @@ def _check_update(run_input: RunInput, exchanged: TaskSpec) -> None:
 def _compute_update_share(run_input: RunInput) -> float:
     """Return the least size of an encoded update, in copies of the model."""
     if run_input.secure_aggregation:
+        # A masked number takes 6 or 8 bytes, in place of the 4 of a float32.
         fewest_bytes: int = min(get_args(MaskedBytes))
         return fewest_bytes / DTYPE_BYTES["F32"]
     if run_input.update_format == "int8":
@@ -154,6 +163,7 @@ def _compute_update_share(run_input: RunInput) -> float:
 def client_mb(run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> int:
     """Return the least megabytes with which a function trains a client."""
     if spec.learner is not None:
+        # For boosted trees, a process also keeps a cache between rounds.
         cache = limits.LEARNER_CACHE_BYTES if spec.is_standalone else 0
         # Each sum is an int64 of eight bytes.
         return _megabytes(spec, CLIENT_COPIES) + ceil((SUMS_COPIES * 8 * spec.learner.sums + cache) / limits.MIB)
@@ -163,9 +173,9 @@ def client_mb(run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> in
 def server_mb(spec: TaskSpec, client: ClientSettings) -> int:
     """Return the least megabytes of the other functions that hold the whole model.
 
-    Besides the global model, freezing takes the weights in LiteRT's order and the finished file,
-    and evaluating the engine's weights.
-    A trainer's weights without auxiliary tensors are only copied, in parts.
+    They hold the global model. Writing a version's `model.tflite` adds two copies: the weights in LiteRT's order, and
+    the finished file. Evaluating adds one, the engine's weights. Only the larger need counts. A trainer's weights
+    without auxiliary tensors are only copied, in parts.
     """
     if spec.trainer is not None and not spec.frozen and not client.auxiliary_groups:
         return RUNTIME_MB

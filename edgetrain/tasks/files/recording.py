@@ -1,8 +1,9 @@
 """Record the facts on which a task's file and its models depend, while they are executed (ADR 29).
 
 A fact is something outside the process that can be observed again, such as a file's content or an environment variable
-(`observations`). `memory` uses the facts to decide whether the file would give the same task again. They are collected
-in three ways:
+(`observations`). The module `memory` uses them to decide whether the file would give the same task again, so that a
+later process need not import Keras. A `Fact` is a kind with its arguments, such as `("content", path)`, and `observe`
+returns its current checksum. Facts are collected in three ways:
 
 - Python's audit events report opened files, listed folders and executed code.
 - Functions without such an event, such as `os.stat`, are replaced for a while by ones that report their calls.
@@ -10,6 +11,10 @@ in three ways:
 
 If the code does something that cannot be observed again, such as using the network, the recording gives up and keeps
 the reason as its `obstacle`. The code itself runs on unaffected.
+
+A file is *installed* if it belongs to Python, a package or Edgetrain, and is otherwise the *user's*. `recordable` lists
+the installed modules that the code may import (`MODULES`), the audit events that change a file (`CHANGES`), and the
+other events at which a recording gives up (`EVENTS`).
 """
 
 import builtins
@@ -35,18 +40,21 @@ from edgetrain.common.phases import THREAD
 from edgetrain.tasks.files.observations import LOG_LEVEL, Fact, is_installed, observe
 from edgetrain.tasks.files.recordable import CHANGES, EVENTS, MODULES, names_in
 
-#: What these modules open is no input of a task. The modules that it imports are recorded separately,
-#: and Keras asks for the free memory, and a line of progress for the terminal's settings.
+#: What these modules do is not recorded, because it is no input of a task. Imports are recorded separately, `linecache`
+#: reads sources for tracebacks, Keras asks `psutil` for the free memory, and Edgetrain's line of progress reads the
+#: terminal's settings.
 SILENT: Final = re.compile(r"importlib\.(_bootstrap|metadata)|(linecache|tempfile|psutil|edgetrain\.common\.phases)\b")
-#: These only look for a task's sources, whose checksum is compared separately.
+#: These modules use `os.stat` and `os.getcwd` only to look for a task's sources, whose checksum is compared separately.
+#: Those calls are not recorded.
 FINDING: Final = (
     "edgetrain.tasks.files.loading",
     "edgetrain.tasks.files.beside",
     "edgetrain.common.text.python_sources",
 )
-#: These draw unseeded numbers only for names.
+#: The packages of Keras. They may ask the system for a random seed, because they use such numbers only for names.
 OF_KERAS: Final = ("keras", "tensorflow")
-#: Module -> its functions that read the file which is their first argument in C. A dot follows the name of a class.
+#: Module -> its functions that open a file in C, and so cause no audit event. The file is their first argument. A name
+#: with a dot is a method of a class.
 READERS: Final = {
     "h5py": ("File.__init__",),
     "safetensors": ("safe_open",),
@@ -55,6 +63,7 @@ READERS: Final = {
 }
 #: Audit events that do not matter, and that Keras causes all the time.
 FREQUENT: Final = frozenset(("builtins.id", "object.__getattr__", "object.__setattr__", "sys._getframe"))
+#: The flags with which opening a file counts as writing it.
 WRITING: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 UNSEEDED: Final = "draws random numbers without a seed"
 
@@ -80,11 +89,13 @@ class Recording:
         # Python's path before the task's code has run, which is the one that a later process observes.
         self._path = [*sys.path]
         self._keras = _state_of_keras()
-        self._variables: set[str] = {LOG_LEVEL}  # those that the code has set
+        # The environment variables that are not recorded: those that the code has set, and TensorFlow's log level.
+        self._variables: set[str] = {LOG_LEVEL}
         # The temporary files and folders that the code has made.
         self._temporary: tuple[str, ...] = ()
         # The global generators that have no seed yet: the function that returns each one's state, and its last state.
         self._unseeded: dict[Callable[[], Any], Any] = {}
+        # The functions that are replaced at the moment, each as its owner and its name.
         self._replaced: set[tuple[Any, str]] = set()
         # Undoes the replacements of functions. It is None outside the block of `running`.
         self._stack: ExitStack | None = None
@@ -101,12 +112,15 @@ class Recording:
     @contextmanager
     def running(self) -> Iterator[None]:
         """Record during the block."""
+        # A recording may have several blocks. If Keras was imported or its settings were changed between them, other
+        # code has done that, and the facts do not cover it.
         if _state_of_keras() != self._keras:
             self._give_up("shares Keras with other code")
         if self.obstacle is not None:
             yield
             return
-        tempfile.gettempdir()  # its first call tries several folders
+        # The first call of this function writes a trial file, and must not count as the task's doing.
+        tempfile.gettempdir()
         self._note_generators([random.getstate, _state_of_numpy])
         self._replaced.clear()
         with ExitStack() as self._stack:
@@ -120,7 +134,8 @@ class Recording:
                 self._stack = None
         self._check_generators()
         self._keras = _state_of_keras()
-        if has_keras():  # its first import writes them
+        # Keras's file of settings is observed only now, because its first import writes that file.
+        if has_keras():
             self._add("settings of Keras")
 
     def _add(self, *fact: str) -> None:
@@ -130,6 +145,7 @@ class Recording:
             self._give_up(f"depends on something that has changed meanwhile ({' '.join(fact)})")
 
     def _give_up(self, obstacle: str) -> None:
+        """Mark the facts as incomplete. Only the first obstacle is kept."""
         self.obstacle = self.obstacle or obstacle
 
     def _report(self, listener: Callable[..., None], /, *arguments: Any, **keywords: Any) -> None:
@@ -169,6 +185,7 @@ class Recording:
             self._variables.add(os.fsdecode(arguments[0]))
         elif event in ("tempfile.mkstemp", "tempfile.mkdtemp") and Path(arguments[0]).name:
             self._temporary += (os.fsdecode(arguments[0]),)
+        # Unpickling causes this event, and may run any code.
         elif event.endswith(".find_class"):
             self._report(self._give_up, "reads pickled objects")
         elif event == "exec" and isinstance(code := arguments[0], CodeType) and self._is_users_file(code.co_filename):
@@ -203,6 +220,7 @@ class Recording:
         return None if path == os.devnull or path.startswith(self._temporary) else path
 
     def _on_use(self, kind: str, file_argument: Any) -> None:
+        """Record a fact of this `kind` about a file or a folder, such as its `content`, `status` or `listing`."""
         if (path := self._path_of(file_argument)) is not None:
             self._add(kind, path)
 
@@ -247,6 +265,7 @@ class Recording:
         self._watch(type(os.environ), "__iter__", lambda _: self._give_up("lists the environment variables"))
         self._watch(os, "urandom", self._on_system_seed)
         self._watch(random, "_urandom", self._on_system_seed)  # the source of `SystemRandom`, and so of NumPy's seeds
+        # A generator that is seeded without a value takes one from the system.
         self._watch(
             random.Random, "seed", lambda _, a=None, *_more, **_named: self._on_system_seed() if a is None else None
         )
@@ -270,6 +289,7 @@ class Recording:
                 self._watch(owner, name, self._on_tensorflow_access, is_access)
 
     def _on_stat(self, path: Any = None, *_more: Any, dir_fd: int | None = None, **_named: Any) -> None:
+        # Such a path is relative to an open folder, which a later process cannot find again.
         if dir_fd is not None:
             self._give_up("finds files by a folder's descriptor")
         if _caller() not in FINDING:
@@ -378,6 +398,8 @@ class Recording:
             sys.path[:] = now
         for folder in (*added, str(self.file.parent)):
             self._add("module", top, folder)
+        # A module of the user's that other code has loaded ran outside this recording, so its facts are unknown. One
+        # that is not loaded yet may turn out to be the user's, and is noted as this code's own.
         for part in _with_packages(name, members):
             if part in sys.modules and part not in self.modules and self._is_users_module(sys.modules[part]):
                 self._give_up(f"imports {part}, which other code has imported before")
@@ -387,11 +409,13 @@ class Recording:
     def _after_import(self, name: str, members: Sequence[str]) -> None:
         """Record the files of a module that the user's code has imported, or give up if it cannot be observed."""
         top = name.partition(".")[0]
+        # An installed module has no facts of its own, but has to be one whose effects can be observed.
         if top in sys.modules and not self._is_users_module(sys.modules[top]):
             if top not in MODULES:
                 self._give_up(f"imports {top}")
             return
         for part in _with_packages(name, [*members, *getattr(sys.modules.get(name), "__all__", ())]):
+            # A submodule is looked for in the folders of its package.
             if folders := [*getattr(sys.modules.get(part.rpartition(".")[0]), "__path__", ())]:
                 self._add("module", part, *folders)
             if part in sys.modules:
@@ -400,6 +424,8 @@ class Recording:
                 if not file.endswith(".py"):
                     self._give_up(f"imports {part}, which is compiled")
                 self._add("content", file)
+        # The absence of a module is a fact that `_before_import` has recorded. The cause of any other failure is
+        # unknown.
         if name not in sys.modules and not _is_missing(name, str(self.file.parent)):
             self._give_up(f"fails to import {name}")
 
@@ -492,6 +518,7 @@ def _is_missing(name: str, folder: str) -> bool:
 
 
 def _state_of_numpy() -> object:
+    """Return the state of NumPy's global generator, in a form that `!=` can compare."""
     return [np.asarray(part).tobytes() for part in np.random.get_state()]
 
 

@@ -1,4 +1,6 @@
-"""EfficientNet-B0 as a Keras model, from the weights that timm publishes. Only `build_network` imports TensorFlow.
+"""EfficientNet-B0 as a Keras model, from the weights that timm publishes.
+
+Keras is imported inside the functions, so that importing this module does not load TensorFlow.
 
 M. Tan, Q. V. Le: "EfficientNet: Rethinking Model Scaling for Convolutional Neural Networks" (ICML 2019).
 
@@ -31,6 +33,9 @@ QUADRATURE_POINTS: Final = 32
 def build_network(side: int) -> Any:
     """Return the model of `edgetrain.tasks.backbones.efficientnet`.
 
+    It turns images [side, side, 3] with pixels from 0 to 255 into one vector of features. That joins the averaged
+    channels of several depths: of the last depthwise convolution in each later stage, and of the final convolution.
+
     Raises:
         PackageMissing: see `HubWeights.read`.
     """
@@ -44,6 +49,7 @@ def build_network(side: int) -> Any:
     variance = [(255 * one) ** 2 for one in PIXEL_DEVIATION]
     x = layers.Normalization(mean=mean, variance=variance, name="pixels")(image)
     x = _convolve(x, weights, "conv_stem", "bn1", "silu", stride=2)
+    # The feature maps that are pooled, and for each the usual means of its channels, on which it is centred.
     maps = []
     means = []
     for stage, (blocks, stride) in enumerate(STAGES):
@@ -56,6 +62,7 @@ def build_network(side: int) -> Any:
     means.append(expected_activation(weights, "bn2"))
     model = Model(image, pool_features(maps, means, LAST_WEIGHT), name="backbone")
     model.trainable = False
+    # This attaches the licence notice to the model, and the backbone's name to its layers.
     EFFICIENTNET.mark(model)
     return model
 
@@ -126,6 +133,7 @@ def _convolve(
     settings = {"strides": stride, "padding": "valid" if stride > 1 else "same", "activation": activation, "name": name}
     # PyTorch's kernels are [out, in, height, width]. Keras's are [height, width, in, out], and depthwise ones [height,
     # width, channels, 1].
+    # The initial zeros are replaced below, so no random weights need to be drawn.
     if convolution.endswith("conv_dw"):
         layer = layers.DepthwiseConv2D(size, depthwise_initializer="zeros", **settings)
         axes = (2, 3, 0, 1)

@@ -2,7 +2,11 @@
 
 The function that trains (`TRAIN`) reads the owner's data, but has no route to the internet. The courier (`COURIER`)
 talks to the operator, but cannot read the data. They exchange files through the bucket: the courier writes to the inbox
-and reads the outbox, and the trainer does the reverse.
+and reads the outbox, and the function that trains does the reverse.
+
+A *site* is a data owner's own AWS account that takes part in an operator's runs. In `Objects`, `reads` includes
+listing, and `writes_parts` allows multipart uploads. The store deletes an object by listing and deleting its S3
+versions, so those two grants come in pairs. `CONTROL` is only listed, because its switches are the names of its keys.
 """
 
 from collections.abc import Sequence
@@ -36,6 +40,7 @@ IDENTITY, CONTROL, INBOX, OUTBOX, AUDIT, NOTES, WAKES = (
         layout.WAKES,
     )
 )
+# The pieces of a large download that have arrived so far.
 PARTS: Final = f"{layout.PARTS}*"
 # The grants of the function that the operator invokes. It has access only to the records of wake-ups.
 WAKE: Final = Objects(reads=(WAKES,), writes=(WAKES,))
@@ -65,6 +70,7 @@ NO_FLOW_LOGS_REASON: Final = (
 def create_site_bucket(scope: Construct) -> s3.Bucket:
     """Create the site's bucket, whose audit log cannot be replaced or deleted, even after the stack is gone."""
     rules = tuple(s3.LifecycleRule(prefix=prefix, expiration=TEMPORARY_LIFETIME) for prefix in layout.TEMPORARY)
+    # Without a KMS key, the bucket is encrypted with S3's own keys.
     bucket = create_private_bucket(scope, "Bucket", key=None, rules=rules)
     bucket.add_to_resource_policy(deny_overwrites(bucket, AUDIT))
     bucket.add_to_resource_policy(
@@ -109,6 +115,7 @@ def create_isolated_network(scope: Construct, own: s3.IBucket, data: Sequence[s3
         subnet_configuration=[ec2.SubnetConfiguration(name="Closed", subnet_type=ec2.SubnetType.PRIVATE_ISOLATED)],
         restrict_default_security_group=False,  # nothing is in that group, and the restriction would add a function
     )
+    # This cdk-nag rule asks for flow logs.
     acknowledge(vpc, {"AwsSolutions-VPC7": NO_FLOW_LOGS_REASON})
     endpoint = vpc.add_gateway_endpoint("S3", service=ec2.GatewayVpcEndpointAwsService.S3)
     for actions, buckets in (

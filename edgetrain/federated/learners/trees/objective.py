@@ -4,6 +4,17 @@ Clients sum integers, so each example's gradient and Hessian, its *terms*, are r
 works only if they are about 1, and the labels' scale is not known in advance. So a run's first round sums labels and
 weights exactly (`start`), and each later round divides them by the `Scales` that the round before it has measured
 (`adjust`).
+
+A *score* is one raw output of the forest for an example: a predicted number, or a logit. `scores` is [examples,
+outputs], and a *residual* is a label minus its score. The forest's `bias` is the constant with which each score starts.
+Its `deviation` is the largest scale that the residuals have had, and 0 in a new forest. *Moments* are exact sums from
+which `read_moments` gives a mean and a deviation.
+
+An argument `labels` is a total of `sum_labels` over the clients. An argument `terms` is a total of the rows of
+`compute_terms`: the number of examples, and then for each score the gradient, the Hessian and the squared gradient.
+
+`compute_exp`, `compute_log` and `sum_in_order` replace NumPy's functions, because they give the same bits on every
+processor. Only the reported loss uses NumPy's.
 """
 
 from dataclasses import replace
@@ -28,9 +39,10 @@ from edgetrain.federated.learners.trees.quantiles import MIN_NORMAL
 
 #: The integer for a typical gradient. One that is more than 65,536 times as large is clipped.
 UNIT: Final = 2**16
+#: The bound of that clipping, in steps of 1 / `UNIT`.
 MAX_TERM: Final = 2**32
-#: The least ratio of Hessian to gradient. A confident mistake, as of a base version on changed data,
-#: has almost no Hessian.
+#: The least ratio of Hessian to gradient. A confident mistake, as of a base version on changed data, has almost no
+#: Hessian. A leaf's value is a gradient divided by a Hessian, and would then be huge.
 MIN_CURVATURE: Final = 1 / 8
 #: The least share of a scale that remains after a round.
 MIN_SCALE_CHANGE: Final = 1 / 16
@@ -59,6 +71,7 @@ class Objective:
     def __init__(self, spec: TaskSpec) -> None:
         self.has_classes = spec.kind == "classification"
         self.has_numbers = spec.kind == "regression"
+        #: The number of classes, or else of an example's labels. `outputs` is the number of its scores.
         self.labels = len(spec.labels) if self.has_classes else spec.y[0].size
         self.is_binary = self.has_classes and self.labels == 2
         self.outputs = 1 if self.is_binary else self.labels
@@ -95,13 +108,16 @@ class Objective:
         # of their frequencies, and a base version keeps its bias.
         if self.has_numbers:
             bias += means[1:]
+            # If all residuals are equal, the size of the bias serves as their scale, or 1 if that is 0.
             scale = np.where(deviations[1:] > 0, deviations[1:], np.where(bias == 0, 1, np.abs(bias)))
         elif is_new and self.has_classes:
+            # The frequencies include the classes' weights: those that the task states, or the balancing.
             fixed = 1.0 if self._class_weight in (None, "balanced") else np.array(self._class_weight)
             weighted = np.maximum(counts * fixed / class_scale, MIN_NORMAL)
             logits = compute_log(np.maximum(weighted / weighted.max(), 1e-9))
             bias = logits[1:] - logits[0] if self.is_binary else logits
         elif is_new:
+            # Each label is a separate yes or no, and starts from its log odds.
             bias = compute_log(counts / np.maximum(labels[0] - counts, 0.5))
         scales = _make_scales(scale, np.where(means[:1] > 0, means[:1], 1), class_scale)
         deviation = np.where(forest.deviation > 0, forest.deviation, scales.residual_scale)
@@ -119,6 +135,7 @@ class Objective:
             # `terms[3::3]` are the squared gradients, and `terms[2::3]` the Hessians, which for numbers are the
             # weights. So the factor is the root mean square of the residuals in the current scale.
             residual *= np.sqrt(np.maximum(terms[3::3] / np.maximum(terms[2::3], 1), MIN_SCALE_CHANGE**2))
+        # The factor is the mean of this round's scaled weights, which should be 1.
         weight *= max(labels[1] / labels[0] / UNIT, MIN_SCALE_CHANGE)
         # The scale of the classes is the running mean over the rounds.
         return _make_scales(residual, weight, classes + (self._measure_classes(labels) - classes) / round_number)
@@ -126,9 +143,11 @@ class Objective:
     def measure_unexplained(self, forest: Forest, scales: Scales, terms: Float64) -> float:
         """Return the share of the labels' variance that the forest has left, given the sum of a round's terms."""
         if self.has_numbers:
+            # This is the residuals' variance relative to the largest that they have had, averaged over the scores.
             left = sum_in_order(np.square(scales.residual_scale.astype(np.float64) / forest.deviation)) / self.outputs
         else:
             # The Hessian p (1 - p) is a class's variance. Its mean now is compared with that of the bias alone.
+            # A Hessian does not depend on the label, so any label will do.
             _, first, _ = self.differentiate(forest.bias[None].astype(np.float64), np.zeros((1, 1), np.float32))
             left = sum_in_order(terms[2::3]) / max(UNIT * terms[0] * sum_in_order(first[0]), 1)
         return float(np.clip(left, 0, 1))
@@ -146,6 +165,7 @@ class Objective:
         if not self.has_numbers:
             hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient))
         gradient *= weights[:, None] / scales.residual_scale
+        # Column 0 stays 1, so that its sum counts the examples.
         terms = np.ones((len(y), count_terms(self.outputs)), np.int64)
         for offset, term in enumerate((gradient, hessian * weights[:, None], gradient * gradient), 1):
             terms[:, offset::3] = _round_terms(term)
@@ -172,8 +192,10 @@ class Objective:
 
 
 def _make_scales(*scales: Array) -> Scales:
+    """Return the scales as positive, finite float32 numbers, so that dividing by them is safe."""
     return Scales(*(np.clip(one, MIN_NORMAL, MAX_FLOAT).astype(np.float32) for one in scales))
 
 
 def _round_terms(terms: Float64) -> Int64:
+    """Return terms as clipped integers, in steps of 1 / `UNIT`."""
     return np.asarray(np.rint(np.clip(terms * UNIT, -MAX_TERM, MAX_TERM)), np.int64)

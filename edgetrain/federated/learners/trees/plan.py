@@ -1,8 +1,11 @@
 """The plan of a round of boosted trees: which histograms the clients fill.
 
 Histograms of every feature in every leaf would make updates too large, so the server chooses some (`planning.py`). The
-plan travels in the model's `WORK` tensors, and also fixes the layout of the sums: first a row for each leaf
-(`count_terms`), and then a row for each bin (`count_channels`).
+plan travels in the model's tensors with the prefix `WORK`, which are never published. It also fixes the layout of the
+sums: first a row for each leaf (`count_terms`), and then a row for each bin (`count_channels`).
+
+A *score* is one raw output of the forest, such as a class's logit, and `outputs` is their number. A *feature* is an
+input, which is a number or a category. A category's *code* is the number of its value.
 """
 
 from dataclasses import dataclass
@@ -37,6 +40,10 @@ class Plan:
     Each histogram has a `feature` and a number of `bins`.
     A category's bin is its code. A number's bin is the first whose edge it does not exceed,
     and a missing number's is the last.
+
+    The axes are those of `LAYOUT`. `leaves` are nodes of the forest, and a leaf's row in `scores` lists the scores that
+    its histograms cover. `histograms` and `bins` are counts: `feature` and `bins` list the histograms leaf by leaf, and
+    `edges` has one entry for each bin, histogram by histogram.
     """
 
     rounds_left: Array
@@ -51,11 +58,14 @@ class Plan:
     def read(cls, model: Model, forest: Forest, features: int, room: int) -> Self:
         """Return a model's plan.
 
+        `features` is the number of features, and `room` the number of integers that an update has for the plan's sums.
+
         Raises:
             DataInvalid: it does not fit the forest, the number of features, or the `room` for sums.
         """
         outputs = len(forest.bias)
         plan = cls(**read_tensors(model, LAYOUT, {"M": min(outputs, MAX_SCORES)}, WORK))
+        # Each keyword names the tensor that the error blames. `is_within` checks for numbers from 0 to below its bound.
         require_valid(
             rounds_left=0 < len(plan.rounds_left) <= len(forest.roots),
             scores=is_within(plan.scores, outputs),
@@ -64,6 +74,7 @@ class Plan:
             bins=is_within(plan.bins - 1, room) and plan.bins.sum() == len(plan.edges),
             edges=len(plan.leaves) * count_terms(outputs) + len(plan.edges) * count_channels(outputs) <= room,
         )
+        # This check indexes the forest by the number of growing trees, so it comes after the one above.
         require_valid(leaves=np.array_equal(plan.leaves, list_leaves(forest, len(plan.rounds_left))))
         return plan
 
@@ -72,7 +83,10 @@ class Plan:
         return {WORK + name: getattr(self, name).astype(kind) for name, (kind, _) in LAYOUT.items()}
 
     def divide_sums(self, sums: Int64, outputs: int) -> tuple[Int64, Int64]:
-        """Return views of the sums by leaf and of those by bin."""
+        """Return views of the sums by leaf and of those by bin.
+
+        They are [leaves, `count_terms`] and [bins, `count_channels`]. Any further numbers in `sums` are left out.
+        """
         terms = count_terms(outputs)
         channels = count_channels(outputs)
         middle = len(self.leaves) * terms
@@ -93,4 +107,5 @@ def count_channels(outputs: int) -> int:
 def list_leaves(forest: Forest, trees: int) -> Array:
     """Return the leaves of the last `trees` trees."""
     nodes = np.arange(forest.roots[-trees:].min(), len(forest.left))
+    # A leaf is a node that leads to itself.
     return np.asarray(nodes[forest.left[nodes] == nodes])

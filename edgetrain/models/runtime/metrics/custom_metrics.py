@@ -3,6 +3,8 @@
 Such functions are written with Keras, which does not run where models are evaluated. So they are compiled into the
 training program, as its signature `measure`. That takes batches of a fixed size, so the last batch is padded and
 masked.
+
+A *signature* is a named entry point of the program's LiteRT file.
 """
 
 from collections.abc import Callable
@@ -29,8 +31,10 @@ def own_metrics(
     """
     size = spec.program_batch
     (y,) = spec.y
+    # The mask is 1 for each real example. It stays 0 in the rows that pad the last batch.
     inputs = {y.name: labels, signatures.LOGITS: answers, signatures.MASK: np.ones(len(labels))}
-    # Such a program needs weights. Here they only leave out padding: classes and examples are not weighted.
+    # The program of a task with weighted labels has an input for the weights. Here they only leave out the padded steps
+    # of sequences: classes and examples are not weighted.
     if spec.weighted:
         inputs[SAMPLE_WEIGHT] = weighting_of(labels, spec.steps, counted).of(np.arange(len(labels)))
     totals = np.zeros(len(spec.own_metrics))
@@ -40,5 +44,6 @@ def own_metrics(
         for name, rows in inputs.items():
             arguments[name][:count] = rows[begin : begin + count]
         results = run(**arguments)
+        # Each result is the mean over the batch's real examples, so it is weighted by their number.
         totals += [count * float(results[signatures.metric(i)]) for i in range(len(totals))]
     return dict(zip(spec.own_metrics, (totals / len(labels)).tolist(), strict=True))

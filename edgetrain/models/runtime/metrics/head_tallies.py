@@ -2,6 +2,11 @@
 
 A tally is a vector of counts and sums that clients can add up, and from which the metrics follow (`tallies.py`). Each
 head is counted as if it were a separate model, in parts that are named `HEAD/PART`.
+
+A `Part` is a named section of a tally; its `count` returns the numbers for a sample of labels and answers, with a given
+number of bins in each histogram. A `Formula` computes a metric from a part's sums, the number of rows, and
+`only_defined`, which leaves out what would divide by 0. A metric's *recipe* is the pair of both. The *verdict* on a
+model compares each head with its *constant answer*, the best one that ignores the input.
 """
 
 from collections.abc import Iterator, Mapping
@@ -18,12 +23,14 @@ from edgetrain.models.runtime.metrics.tally_parts import Formula, Part, recipe_o
 def find_head_recipe(spec: TaskSpec, metric: str) -> tuple[Part, Formula] | None:
     """Return what clients count for a metric of one head, and its formula; None for any other metric."""
     head = next((one for one in spec.heads if metric in one.metrics), None)
+    # `head.metrics` maps a metric's name in the task to its plain name, such as `accuracy`.
     return None if head is None else _adapt_recipe(spec, head, head.metrics[metric])
 
 
 def list_verdict_parts(spec: TaskSpec) -> Iterator[Part]:
     """Yield for each head the part from which its constant answer follows."""
     for head in spec.heads:
+        # A head without a loss has no labels, and is not judged.
         if head.has_loss:
             # Only the part is wanted: that of R² has the sums of each number, and that of the balanced accuracy the
             # counts of each class.
@@ -42,5 +49,6 @@ def _adapt_recipe(spec: TaskSpec, head: Head, metric: str) -> tuple[Part, Formul
     adapted = replace(
         part, name=f"{head.name}/{part.name}", count=lambda sample, bins: part.count(sample.heads[head.name], bins)
     )
-    # The tally's rows are examples, and the head's are their steps.
+    # The tally's rows are examples. A head with a class for each step or pixel counts each of these as a row;
+    # `head.steps` is their shape, and () for any other head.
     return adapted, lambda sums, rows, only_defined: formula(sums, rows * prod(head.steps), only_defined)

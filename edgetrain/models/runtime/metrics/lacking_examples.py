@@ -2,6 +2,10 @@
 
 Sites and devices leave such examples out, and report only their number. The model could never answer them correctly, so
 ignoring them would flatter it. They count as wrong, in those metrics that can be corrected without the model's answers.
+
+`Omissions` has those reports: `wrong` is the number of such test examples, and `lacking_classes` the most classes that
+the task lacks at one owner. `known` is the `Assessment` on the other examples: its scores, their confidence intervals,
+and the scores of a constant answer (`baseline`).
 """
 
 from collections.abc import Mapping
@@ -44,8 +48,9 @@ def find_factors(spec: TaskSpec, known: Assessment, omissions: Omissions | None)
     # The balanced accuracy is a mean over classes, to which each lacking class adds a recall of 0.
     if classes := len(known.list_tested_classes()):
         factors[BALANCED] = classes / (classes + omissions.lacking_classes)
+    # A task may also use Keras's short names, such as `acc`.
     factors |= {short: factors[name] for short, name in SHORT_METRICS.items() if name in factors}
-    # A user's code may mean something else by a name.
+    # Metrics that the task's own code computes may mean something else by the same name, so they get no factor.
     return {name: factor for name, factor in factors.items() if name not in (*spec.evaluated, *spec.own_metrics)}
 
 
@@ -63,6 +68,7 @@ def correct_assessment(
     values = {**metrics, **scores}
     intervals = dict(known.intervals)
     for name in intervals.keys() & factors.keys():
+        # Wilson's interval is for a share of examples, which the balanced accuracy is not. Its interval is scaled.
         if name == BALANCED:
             intervals[name] = intervals[name][0] * factors[name], intervals[name][1] * factors[name]
         else:

@@ -3,6 +3,9 @@
 Our arrays have a fixed number of rows for each image, and pad the unused ones. The trainer's `train` gets the true
 objects without that padding. Its `predict` may answer as Ultralytics, torchvision or `transformers` do, and these
 answers are converted back into padded rows.
+
+A *crowd* is one box around a group of objects, as in COCO. *Candidates* are the possible objects in one image, before
+the final ones are selected. `Misused` is the error for a fault in the user's code.
 """
 
 from collections.abc import Iterator, Mapping
@@ -51,6 +54,7 @@ def read_predictions(spec: TaskSpec, returned: Any) -> Iterator[Candidates]:
         try:
             for box_format, outputs in _split_batch(batch):
                 yield read_candidates(box_format, outputs, len(spec.labels), spec.x.shape)
+        # The messages of `_split_batch` and `read_candidates` are worded to complete this sentence.
         except (TypeError, ValueError) as error:
             raise Misused(f"the boxes of predict have {error}") from error
 
@@ -58,16 +62,18 @@ def read_predictions(spec: TaskSpec, returned: Any) -> Iterator[Candidates]:
 def pad_detections(spec: TaskSpec, returned: Any, images: int) -> Array:
     """Return [images, most, 6]: the best detections as `Detection.row` has them, then rows of -1.
 
-    All are NaN if a number was not finite.
+    A row is (class, score, xmin, ymin, xmax, ymax), and `most` is `limits.MAX_DETECTIONS`. If `predict` has returned a
+    number that is not finite, the whole result is NaN, and nothing is raised.
 
     Raises:
         Misused: they are for another number of images, or see `read_predictions`.
     """
+    # A detection has as many numbers as a true object, although they have other meanings.
     rows = np.full((images, limits.MAX_DETECTIONS, OBJECT_NUMBERS), -1.0)
     count = 0
     try:
         for count, candidates in enumerate(read_predictions(spec, returned), 1):
-            # Surplus images are only counted, for the message below. The 0.0 keeps detections of any score.
+            # Surplus images are only counted, for the message below. The 0.0 keeps any score above 0.
             if count <= images and (found := select_detections(candidates, 0.0, limits.MAX_DETECTIONS)):
                 rows[count - 1, : len(found)] = [one.row() for one in found]
     except ModelDiverged:

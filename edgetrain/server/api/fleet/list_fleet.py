@@ -1,4 +1,9 @@
-"""`GET /devices` and `GET /sites`: list them in pages, by name. A request reads a bounded number of rows."""
+"""`GET /devices` and `GET /sites`: list them in pages, by name. A request reads a bounded number of rows.
+
+`Fleet` gives access to all devices and sites of the deployment, whereas `query.fleet` is the name of one group of
+devices. A page's `next` is what the caller passes to get the following page. `fresh` makes a response that must not be
+cached. `check_operator(request, "fleet")` also admits a script that has the scope `fleet`.
+"""
 
 from typing import Any
 
@@ -11,7 +16,8 @@ from edgetrain.server.api.fleet.messages import DeviceList, SiteList
 from edgetrain.server.api.http import Request, Response, fresh, read_query, shown
 from edgetrain.server.api.queries import DevicesQuery, FleetQuery
 
-#: What separates name and id in a sort key, and in `next`, where it needs no escape.
+#: The separator between a device's name and its id in the sort key of the index of names. In `next` it is replaced by
+#: `IN_URL`, which needs no escape in a URL.
 IN_KEY = row_keys.dynamo_device_name("", "")
 IN_URL = "~"
 
@@ -26,6 +32,7 @@ def list_devices(fleet: Fleet, request: Request) -> Response:
     query = read_query(request, DevicesQuery)
     if (filtered := _search(fleet, query)) is not None:
         rows, last = filtered
+        # These pages are ordered by id, so the prefix can only be applied afterwards, and may leave a page empty.
         rows = [row for row in rows if row.name.startswith(query.prefix or "")]
         entries = fleet.device_entries(rows) if query.id is None else tuple(map(fleet.describe_with_history, rows))
         return fresh(DeviceList(devices=entries, next=last, is_complete=True))
@@ -56,6 +63,7 @@ def _search(fleet: Fleet, query: DevicesQuery) -> tuple[list[DeviceRow], str | N
     if query.id is not None:
         return [row for row in fleet.devices.devices_by_id([query.id]) if not row.is_site], None
     if query.health is not None:
+        # `troubled` also includes the devices that are silent or absent.
         return fleet.find_unhealthy(query.limit, query.next, with_missing=query.health == "troubled")
     if query.fleet is not None:
         fleet.devices.names.catch_up()  # adds some of the devices that an earlier version has not indexed

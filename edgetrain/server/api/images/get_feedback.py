@@ -1,4 +1,8 @@
-"""`GET /feedback/{task}/{id}`: return one piece of feedback with the URL of its image."""
+"""`GET /feedback/{task}/{id}`: return one piece of feedback with the URL of its image.
+
+*Feedback* is an image with corrected labels that a user or a device has sent. A *reviewer* decides whether it is used
+for training. `shown` quotes and shortens a caller's text for an error message.
+"""
 
 from collections.abc import Callable
 from datetime import datetime, timedelta
@@ -21,6 +25,7 @@ def get_feedback(store: FeedbackStore, now: Callable[[], datetime], request: Req
         RequestRefused: the caller is not a reviewer, or there is no feedback with this id.
     """
     check_reviewer(request)
+    # The route has no query parameters, and this refuses any that were sent.
     parameters(request)
     return Response(200, shown_feedback(store, found_feedback(store, request), now()), {"Cache-Control": NO_STORE})
 
@@ -39,6 +44,7 @@ def found_feedback(store: FeedbackStore, request: Request) -> Feedback:
     task = checked_task(request.path["task"])
     feedback_id = request.path["id"]
     try:
+        # A malformed id gets the same answer as an unknown one, without a look-up.
         if is_id(feedback_id):
             return store.get(task, feedback_id)
     except FeedbackNotFound:

@@ -33,8 +33,12 @@ def download_model(
     file = read_query(request, DownloadQuery).file
     task = request.path["task"]
     version = checked_version(request.path["version"])
+    # The manifest also lists the ONNX files that were attached after publication. A deleted version keeps its manifest,
+    # so it is refused separately.
     manifest = catalogue.with_attached(task, version)
     catalogue.refuse_deleted(task, version)
+    # The caller may be a person in the operators' group, or a script with the scope `release` or `admin`. Unless an
+    # operator has decided otherwise, a version that was ever rolled out to devices is open, too.
     if not belongs(request, [OPERATORS], "release") and not is_open(manifest, store.get, get_run):
         raise RequestRefused(
             f"only operators may download version {version} of task {task}, because it can reveal the data of sites or "

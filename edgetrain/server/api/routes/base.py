@@ -16,30 +16,36 @@ from edgetrain.common.layer_names import Extra
 from edgetrain.contracts import Contract
 from edgetrain.server.api.refusals import UPDATES, code_of_update
 
-#: One whole vCPU: an image is decoded, scaled and encoded again while the caller waits.
+#: The memory of functions that receive images. It gives one whole vCPU, because an image is decoded, scaled and encoded
+#: again while the caller waits.
 DETECT_MB: Final = limits.LAMBDA_VCPU_MB
 SMALL_MB: Final = 512
 
-# Variables that name stores. A name grants nothing.
+# Environment variables for `Function.variables`. They only name a resource; access to it needs a grant as well.
 DATA = "DATA_BUCKET"
 RUNS = "RUNS_BUCKET"
 MODELS = "MODELS_BUCKET"
 STATE_TABLE = "LEDGER_TABLE"
 MACHINE: Final = "STATE_MACHINE_ARN"
 
-#: Functions that accept changes record the token: `edgetrain.server.api.callers`.
+# Grants on rows of the state table.
+
+#: A device's token is valid for only one change, so functions that accept changes record it as spent
+#: (`edgetrain.server.api.callers`).
 SPENDS: Final = Rows(actions=("PutItem",), partitions=(row_keys.dynamo_spent("*"),))
-#: Functions that create, use or cancel codes: `edgetrain.server.state.fleet.codes`.
-#: These rows do not let anybody enrol.
+#: For functions that create, use or cancel the codes with which devices and sites enrol. These rows only say which code
+#: of a name is the valid one, so they do not suffice to enrol (`edgetrain.server.state.fleet.codes`).
 CHOOSES_CODES: Final = Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_NEWEST_CODES,))
 #: The stack gives this grant and `CHANGES_TABLE` to each function with a recorded route.
 #: `serve_route` then records its calls.
 RECORDS_CHANGES: Final = Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_CHANGES,))
-#: Functions that clients poll count them: `edgetrain.server.api.rounds.pacing`.
+#: Functions that clients poll count those clients, and read when schedules need them awake, to choose their pauses
+#: (`edgetrain.server.api.rounds.pacing`).
 PACES: Final = (
     Rows(actions=("PutItem", "Query"), partitions=(row_keys.DYNAMO_POLLERS,)),
     Rows(actions=("Query",), partitions=(row_keys.DYNAMO_APPOINTMENTS,)),
 )
+#: A header of requests, for `ApiRoute.headers`.
 PART_BYTES: Final = {
     "X-Part-Bytes": (
         f"Upload a larger update in parts of this size, from {limits.MIN_PART_BYTES} to {limits.TRANSFER_PART_BYTES}"
@@ -80,14 +86,14 @@ class Function:
     machine: Literal["FederatedTraining", "Promotion", "CentralTraining"] = "FederatedTraining"
     #: Whether it may send heartbeats and results to the executions that wait for a round's clients.
     answers_rounds: bool = False
-    #: Its actions with the publisher's key.
+    #: Its actions with the publisher's KMS key, which signs roll-outs to devices.
     publisher: tuple[Literal["GetPublicKey", "Sign"], ...] = ()
-    # Whether it may call the mask keeper, read the account's quota of concurrent functions, and invoke the functions
-    # that wake sites.
+    # Whether it may call the mask keeper of secure aggregation, read the account's quota of concurrent functions, and
+    # invoke the functions that wake sites.
     asks_keeper: bool = False
     reads_quota: bool = False
     wakes_sites: bool = False
-    #: Whether X-Ray traces its calls. False if idle devices call it.
+    #: Whether X-Ray traces its calls. False if idle devices call it, because their many traces would cost money.
     is_traced: bool = True
 
 
@@ -122,7 +128,7 @@ class Records:
 
 CHANGES_NOTHING: Final = Records(why_not="it only computes an answer")
 CLIENTS_WORK: Final = Records(why_not="it is a client's regular work, which has its own rows")
-#: docs/central.md#feedback promises that.
+#: docs/central.md#feedback promises that feedback is anonymous, and a record would name the caller.
 NAMELESS: Final = Records(why_not="feedback is stored without its sender's name, and only its review has an effect")
 
 
@@ -174,7 +180,8 @@ class ApiRoute:
 #: The scopes of the routes for people who send feedback or train in a browser.
 CONTRIBUTORS: Final = ("contribute", "admin")
 
-# Groups of error codes.
+# Groups of error codes for `ApiRoute.errors`. They are for routes that use a store, name a task, call an endpoint, or
+# receive a detector's labelled objects, an image, feedback on an image, or a client's update.
 
 STORED: Final = ("storage_unavailable",)
 OF_TASK: Final = ("task_not_found", *STORED)

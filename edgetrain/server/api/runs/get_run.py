@@ -16,6 +16,9 @@ from edgetrain.server.api.runs.watched_rounds import WatchedRounds
 def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     """Return the finished rounds after the round `after`, and the round in progress.
 
+    An answer has a limited number of rounds, and `more` says that further ones are ready. Only administrators get the
+    names of clients, and whether the run has diverged.
+
     Raises:
         RequestRefused: there is no such run, or the parameter is wrong.
     """
@@ -26,7 +29,11 @@ def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     done = measured_rounds(state.row)
     admin = is_admin(request)
     finished = rounds.finished(row.run_id, range(after + 1, min(after + limits.ROUNDS_PAGE, done) + 1), admin=admin)
+    # `finished` may end early if reading takes too long. A round whose record was deleted is None, and still counts
+    # here, so that it is not requested again.
     last = after + len(finished)
+    # `entry` has the status from the run's row, and `find_number` its number in the index of runs. `described` adds the
+    # strategy, the privacy loss and the result of the round `done`.
     entry = rounds.described(runs.entry(state, runs.find_number(row), admin=admin), done, admin=admin)
     reply = WatchedRun(
         run=entry.model_copy(update={"has_diverged": admin and rounds.has_diverged(state)}),

@@ -27,20 +27,27 @@ def launch_run(access: Launched, request: Request) -> Response:
 
     A body with only a `run_id` resumes that run.
 
+    So does a whole input whose `run_id` exists, if it is that run's input. The answer's `how` is `started`, `attached`
+    if the execution was already in progress, or `complete`.
+
     Raises:
         RequestRefused: the caller is not an administrator, the input is wrong, its task has no training program,
             its `run_id` belongs to a run with another input, or it is the only field and no such run exists.
     """
     check_admin(request)
+    # This route has no query parameters, and the call refuses any that were sent.
     parameters(request)
+    # The body becomes an execution's input, whose size Step Functions limits.
     check_size(request.body, limits.STATE_PAYLOAD_BYTES)
     run_input = json_object(request.body, EXPECTED)
     try:
         if run_input.keys() == ResumeRequest.model_fields.keys():
             started = resume_run(access, str(run_input["run_id"]))
         else:
+            # Despite its name, this checks that the task has a training program, and not that it has been trained.
             check_trained(access.models, parse_input(run_input).task)
             started = start_or_resume(access, run_input)
+    # These errors are the caller's fault. As a `RequestRefused` with a code, each becomes an HTTP error.
     except RunNotFound as error:
         raise RequestRefused(f"there is no run {shown(str(run_input['run_id']))}", code="run_not_found") from error
     except (InvalidRunInput, TaskNotFound) as error:

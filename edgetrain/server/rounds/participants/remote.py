@@ -2,6 +2,9 @@
 
 `build_open_round` gathers all that a remote client needs to train. A client that joins gets a *ticket*, a row in the
 state table that later holds its receipt or refusal. `collect_tickets` reads these rows.
+
+A *cohort* is the stored record of a round's clients and base model. With `is_last`, a request is about the *last
+evaluation*: after the last round, clients measure its result on their test sets, and send tallies in place of updates.
 """
 
 import secrets
@@ -65,11 +68,14 @@ def collect_tickets(
 
     def judge(ticket: TicketRow) -> Receipt | Refusal | None:
         return (
+            # `judge_receipt` compares a receipt with the stored update. The None means that a remote client has no
+            # entry in the cohort.
             ticket.refusal if ticket.receipt is None else judge_receipt(stores, cohort, None, ticket.receipt, checked)
         )
 
     verdicts = map_at_once(judge, tickets, choose_concurrency(stores))
-    # Sites are left out, because `Sites.collect` refuses each silent one by name.
+    # A ticket in the state GIVEN has neither an update nor a refusal. Sites are left out, because `Sites.collect`
+    # refuses each silent one by name.
     unanswered = tuple(ticket for ticket in tickets if ticket.state == "GIVEN" and ticket.kind != "site")
     return CollectedUpdates(
         tuple(verdict for verdict in verdicts if verdict is not None), tickets=len(tickets), unanswered=unanswered
@@ -86,10 +92,13 @@ def build_open_round(
     """
     cohort = _read_cohort(stores, run, request.round, now)
     model = cohort.base
+    # A run that only evaluates a version has no closed round, and measures its base.
     if request.is_last and not run.input.is_evaluation:
         model = read_record(stores.runs, keys.closed_round(run.run_id, request.round), ClosedRound).next
     run_input = run.input
     seats = invitations.count_seats(run.input)
+    # `code` identifies the file of a strategy that the user has written. A *trainer* is a task's own training code,
+    # which takes the place of the compiled program and may come with further files.
     code = None if run.client.strategy is None else run.client.strategy.code
     program = keys.PROGRAM_FILE if run.trainer is None else keys.TRAINER_FILE
     trainer = None if run.trainer is None else read_spec(stores, run.task, run.program_id).trainer
@@ -103,6 +112,7 @@ def build_open_round(
         **make_round_terms(run, cohort).terms(),
         # The ids of the round's tickets are derived from this secret.
         secret=secrets.token_hex(SECRET_BYTES),
+        # With this token, the API lets Step Functions continue once the `goal`, a number of updates, is reached.
         task_token=request.task_token,
         goal=run_input.device_goal or run_input.devices,
         # There may be more seats than the goal, because some devices drop out. `share` is the fraction of the available
@@ -121,6 +131,7 @@ def build_open_round(
         weights=describe_stored_file(stores.runs, model.key, model.sha256),
         device_rounds=get_max_device_rounds(run),
         # Only measuring needs a client that applies the model's thresholds, so a round of training does not require it.
+        # A feature is something that a client has to support in order to join.
         program_features=tuple(name for name in run.program_features if request.is_last or name != THRESHOLDS),
         has_thresholds=THRESHOLDS in run.program_features,
     )

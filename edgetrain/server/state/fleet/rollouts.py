@@ -2,6 +2,16 @@
 
 The publisher signs an order (`RolloutOrder`) for each roll-out and each rollback.
 The percentage of devices is stored in the state table without a signature, so halting a roll-out needs none.
+
+The *publisher* is the deployment's signing key in KMS. An order names a `version` for the selected devices, and a
+`previous` one for the others. A *halted* roll-out returns all devices to the previous one. *Stages* raise the
+percentage step by step, by a `StagePlan`. A roll-out is *settled* once it has reached all devices and passed its
+stages. An order is *renewed* by signing it again with a higher `sequence`. Devices are still selected by the
+`first_order`.
+
+A *manifest* lists a version's files with their checksums. A version from a *trainer*, which is a task's own training
+code, runs as an ONNX file. That may have been *attached* after publication, so that the stored manifest does not list
+it.
 """
 
 import base64
@@ -35,7 +45,10 @@ from edgetrain.storage.base import ObjectStore, find_record, read_record, read_v
 
 @dataclass(frozen=True)
 class Rollouts:
-    """The roll-outs of one deployment."""
+    """The roll-outs of one deployment.
+
+    `devices` has the state table's rows of devices and roll-outs, and `models` is ModelsBucket.
+    """
 
     devices: DeviceStore
     models: ObjectStore
@@ -105,10 +118,13 @@ class Rollouts:
         if comparison is None and not self.has_begun(manifest, plan) and (replaced := self.find_replaced(manifest)):
             comparison = read_comparison(self.models.get, manifest, replaced)
         warning = warn_about(manifest, comparison, read_onnx_caveats(manifest, self.models.get))
+        # Devices that run an unfinished roll-out's version may meet other inputs or classes in the new one, so the
+        # warning names those differences, too.
         if (on_trial := find_change(self.models.get, manifest, self.find_on_trial(manifest))) is not None:
             warning = f"{warning or ''} {on_trial.summary}".strip()
         key = next((entry.key for entry in manifest.files if entry.name == keys.SPEC_FILE), None)
         spec = None if key is None or is_detector(manifest) else read_record(self.models, key, TaskSpec)
+        # Earlier devices refuse a detector that averages overlapping boxes (see `_mark_needs`).
         averages = any(
             read_record(self.models, entry.key, DetectorSpec).average_iou is not None
             for entry in manifest.files
@@ -164,6 +180,8 @@ class Rollouts:
             rollback = set_percent(self._sign_order(current, task, previous, None), 100, candidates, self.now())
             return _mark_needs(rollback, current, None).model_copy(update={"rolled_back": current.ordered.version})
 
+        # A rollback pauses a schedule that retrains the task, and the API may still serve the rejected version. The
+        # result reports both.
         schedules = self.devices.schedules.schedules(task)
         candidates = self._find_candidates(task)
         stored = self.devices.change_rollout(task, changed)
@@ -179,14 +197,16 @@ class Rollouts:
         """Add the signature that devices need to versions which earlier releases of Edgetrain have rolled out.
 
         Devices get a manifest without the names of the sites that trained the version. Earlier releases signed only the
-        full manifest, so devices would refuse the anonymous one.
+        full manifest, so devices would refuse the anonymous one. `say` gets a line for each version that is signed now,
+        or cannot be.
         """
         orders = [rollout.ordered for rollout in self.devices.rollouts()]
         versions = [(order.task, number) for order in orders for number in (order.version, order.previous) if number]
         for task, version in versions:
             key = partial(keys.model_file, task, version)
             if self.models.find(key(keys.MANIFEST_FILE)) is None or self.models.find(key(keys.SIGNATURE_FILE)) is None:
-                continue  # nothing shows that this is what was rolled out
+                # Without its first signature, nothing shows that the stored manifest is the one that was rolled out.
+                continue
             stored = self.models.get(key(keys.MANIFEST_FILE))
             if self.models.find(key(choose_signature_file(stored, anonymize_manifest(stored)))) is None:
                 try:
@@ -257,6 +277,7 @@ class Rollouts:
             stages = current.stages
             percent = current.percent
         else:
+            # The stages record which classes the new version adds or removes.
             change = None if comparison is None else comparison.interface_change
             classes = () if change is None else change.added_classes + change.removed_classes
             stages = Stages(plan=plan, index=0, began_at=rollout.changed_at, changed_classes=classes or None)
@@ -284,7 +305,11 @@ class Rollouts:
 
 
 def list_signed_manifests(stored: bytes, models: ObjectStore) -> dict[str, bytes]:
-    """Return a stored manifest and the form that devices get, each by the name of the file with its signature."""
+    """Return a stored manifest and the form that devices get, each by the name of the file with its signature.
+
+    Devices get the manifest without the names of sites, and with the attached files. If that changes nothing, the
+    result has only one entry.
+    """
     offered = add_attached_files(anonymize_manifest(stored), models.get)
     return {keys.SIGNATURE_FILE: stored, choose_signature_file(stored, offered): offered}
 

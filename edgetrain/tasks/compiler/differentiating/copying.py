@@ -1,4 +1,8 @@
-"""Copy TensorFlow's operators from one graph into another, and replace some of them."""
+"""Copy TensorFlow's operators from one graph into another, and replace some of them.
+
+A training step is first traced with its gradients, and then copied into the training program's graph. On the way,
+operators that LiteRT lacks or runs slowly are replaced by others that give the same numbers.
+"""
 
 from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any, Final
@@ -12,10 +16,11 @@ Operation = Any
 #: Computes an operator's outputs from its inputs, which are tensors of the new graph.
 #: An output that nothing uses may be None.
 Replacement = Callable[[Operation, Sequence[Tensor]], Sequence[Tensor]]
-#: Stands for the type of a `BiasAdd` along the second of three axes.
-#: Replacing all would rename them, and so change programs' ids.
+#: The key in `replacements` for a `BiasAdd` along the second of three axes, which the converter lacks. It is not a real
+#: operator's type. Replacing every `BiasAdd` would change the operators' names in existing programs, and so the
+#: programs' ids, which are hashes of their bytes.
 BIAS_OF_STEPS: Final = "BiasAddOfSteps"
-#: Examples, steps and channels.
+#: The number of axes of a batch of series: examples, channels and steps.
 SERIES_RANK: Final = 3
 
 
@@ -39,6 +44,7 @@ def copied(
         results = _result_of(operation, inputs, arguments, replacements)
         for old, new in zip(operation.outputs, results, strict=True):
             if new is not None:
+                # A replacement may know less about the shape than the original did.
                 new.set_shape(old.shape)
                 copies[old.name] = new
     return [copies[output.name] for output in outputs]
@@ -63,8 +69,10 @@ def _result_of(
     arguments: Mapping[str, Tensor],
     replacements: Mapping[str, Replacement],
 ) -> Sequence[Tensor]:
+    """Return an operator's outputs in the current graph: an argument, a replacement's results, or those of a copy."""
     if operation.type == "Placeholder":
         return [arguments[operation.name]]
+    # NCHW means that the channels are on the second axis.
     is_of_steps = operation.type == "BiasAdd" and operation.get_attr("data_format") == b"NCHW"
     kind = BIAS_OF_STEPS if is_of_steps and inputs[0].shape.rank == SERIES_RANK else operation.type
     if kind in replacements:

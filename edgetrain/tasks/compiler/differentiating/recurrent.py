@@ -1,4 +1,10 @@
-"""Trace Keras's recurrent layers as scans: their cells are called once, whatever the length of the sequences."""
+"""Trace Keras's recurrent layers as scans: their cells are called once, whatever the length of the sequences.
+
+A *scan* (`scans.py`) applies one traced step to each position of sequences, and passes states from one step to the
+next. It later becomes a loop in the training program. Keras's alternative is to *unroll* a layer, which repeats the
+cell's operators for every step. Keras's sequences are [examples, steps, ...], and a scan's are [steps, examples, ...].
+A *row* is a sequence's slice for one step. A *mask* marks the steps that are not padding.
+"""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -33,11 +39,14 @@ def scanning(layer: Any) -> Callable[..., Results]:
     inner_loop = layer.inner_loop
     is_unrolled = layer.unroll
 
+    # While `replaced_rnn` is in force, Keras calls this in place of its own function `rnn`, which it passes as
+    # `keras_rnn`.
     def rnn(keras_rnn: Callable[..., Results], cell: Cell, inputs: Any, states: Any, **settings: Any) -> Results:
         mask = settings.pop("mask", None)
-        if settings.pop("go_backwards", False):  # unrolled, Keras would mask the wrong steps
+        # The sequences are reversed here, also for unrolling, in which Keras would mask the wrong steps.
+        if settings.pop("go_backwards", False):
             inputs, mask = tree.map_structure(lambda one: None if one is None else tf.reverse(one, [1]), (inputs, mask))
-        # `is_taping` is true while a `GradientTape` records, and the layer is then unrolled too.
+        # A scan is not used while a `GradientTape` records (`is_taping`): the layer is then unrolled too.
         scanned = None if is_unrolled or is_taping() else _scanned(layer, cell, inputs, states, mask, settings)
         return scanned or keras_rnn(cell, inputs, states, mask=mask, **settings)
 
@@ -50,13 +59,17 @@ def scanning(layer: Any) -> Callable[..., Results]:
 
 
 def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | None, settings: Any) -> Results | None:
-    """Return the results of Keras's `rnn`, or None if a scan cannot compute them."""
+    """Return the results of Keras's `rnn`, or None if a scan cannot compute them.
+
+    `settings` are that function's other keyword arguments.
+    """
     if tree.is_nested(inputs) or not _are_plain([inputs, *tree.flatten(states)]):
         return None
     first = tree.flatten(states)
     sequences = [_swapped(inputs)]
 
     def called(before: Tensors, rows: Tensors) -> tuple[Tensors, Tensors]:
+        """Call the cell with flat lists, as a scan passes them, and return its new states and its output."""
         output, after = cell(rows[0], tuple(tree.pack_sequence_as(states, before)))
         return tree.flatten(after), [output]
 
@@ -71,6 +84,7 @@ def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | No
         first = first if is_zeroed else [*first, tf.zeros(output.shape)]
         sequences.append(_swapped(tf.cast(tf.cast(mask, tf.bool), tf.float32)))
         step = ScanStep.of(partial(_masked, called, count), first, sequences)
+    # The third result has sums that only the scan of a gradient uses.
     last, (outputs,), _ = scan(step, first, sequences)
     # If the output is also a state, as in an LSTM, its last value is taken from there. The loops then need not keep the
     # outputs of all steps for it.
@@ -107,13 +121,16 @@ def _pure_step(
     A loop's step may only compute an output and new states of the same shapes. If the trace has also added losses or
     changed variables or attributes, that is undone, so that the layer can be unrolled instead.
     """
+    # The model is traced in Keras's stateless scope, which collects added losses and new values of variables. `stores`
+    # has those values, and the attributes of the layer and of those within it.
     scope = get_stateless_scope()
     stores = [scope.state_mapping, *(vars(one) for one in layers_within(layer))]
     before = [dict(store) for store in stores]
     losses = len(scope.losses)
     try:
         step = ScanStep.of(called, states, sequences)
-    except (TypeError, ValueError):  # such as several outputs; unrolling raises what is an error there, too
+    # A cell with several outputs fails here, for example. If it has a real fault, unrolling raises the error again.
+    except (TypeError, ValueError):
         step = None
     changed = [
         new for store, old in zip(stores, before, strict=True) for key, new in store.items() if new is not old.get(key)
@@ -133,7 +150,11 @@ def _pure_step(
 
 
 def _fits(step: ScanStep) -> bool:
-    """Return whether a loop can repeat a step's operators."""
+    """Return whether a loop can repeat a step's operators.
+
+    The states must keep their shapes. No operator may draw random numbers (`numbers_for` counts them), have a state of
+    its own, or call a function.
+    """
     return (
         _are_plain([*step.new_states, *step.outputs])
         and [state.shape for state in step.new_states] == [state.shape for state in step.states]
@@ -143,6 +164,7 @@ def _fits(step: ScanStep) -> bool:
 
 
 def _are_plain(tensors: Sequence[Tensor]) -> bool:
+    """Return whether all tensors are float32 with known shapes, as a scan needs them."""
     return all(tensor.dtype == tf.float32 and tensor.shape.is_fully_defined() for tensor in tensors)
 
 

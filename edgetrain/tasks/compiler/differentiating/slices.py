@@ -1,4 +1,9 @@
-"""The gradient of a slice: the slice's gradient, surrounded by zeros."""
+"""The gradient of a slice: the slice's gradient, surrounded by zeros.
+
+TensorFlow computes it with the operator `StridedSliceGrad`. When `copying` copies a traced step into the training
+program, `REPLACEMENTS` makes it use reshapes, pads and slices instead, which LiteRT runs. `d` is the gradient of the
+loss with respect to the slice.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -53,7 +58,10 @@ def _axes(
 
 
 def _put(d: Tensor, axis: int, places: range, extent: int) -> Tensor:
-    """Move the rows of an axis back to their positions, with zeros between them."""
+    """Move the rows of an axis back to their positions, with zeros between them.
+
+    `places` are the positions that the slice took on this axis, and `extent` is the axis's original length.
+    """
     if places.step < 0:
         d = tf.reverse(d, [axis])
         places = places[::-1]

@@ -6,6 +6,16 @@ relu and their gradients are computed only for the pooled part.
 In the shapes below, H and W are an image's height and width (W' after the convolution), B is the batch, kh and kw are
 the kernel's extents, and cin and cout the channels. Before a pool, the kernel is multiplied by `SCALE`, which `ops`
 explains.
+
+The blocks here compute a layer and its gradients with matrix products, because XNNPACK, LiteRT's fast backend, has no
+convolution with filters that change. Images are in the *layout of rows*, [H, W B, channels]. `weights` has the kernel
+[kh, kw, cin, cout], and then the bias if there is one. `d` is the gradient of the loss with respect to a block's
+output.
+
+`shift_concat` puts shifted copies of a tensor side by side on the channels, and `shift_sum` adds shifted groups of
+channels. `matmul_apart` equals `matmul`, but reshapes its operands so that the converter keeps a fast operator.
+`positive` is 1 for numbers above 0, and otherwise 0. `relu` has to know whether its input is a sum (`of_sum`), because
+the converter would lose it directly after a product.
 """
 
 from dataclasses import dataclass, field
@@ -33,7 +43,11 @@ from edgetrain.tasks.compiler.lowering.pooling import Pool, pool_gradient, pool_
 
 @dataclass(frozen=True)
 class Kernel:
-    """Kernel size and padding before the image; `out` is the shape after the convolution."""
+    """The geometry of a convolution.
+
+    `height` and `width` are the kernel's size, and `top` and `left` the padding before the image. `source` is the
+    input's shape, and `out` the shape after the convolution, before any pool.
+    """
 
     height: int
     width: int
@@ -50,6 +64,8 @@ class ConvBlock:
     x_h = the kernel's columns of x side by side, of shape [H, W' B, kw cin]
     z   = x_h K, with K of shape [kw cin, kh cout]
     out = sum over the kernel's rows i of z's group i, shifted by i
+
+    `relu` says whether a relu follows. `saved` has the tensors that `forward` keeps for `backward`.
     """
 
     weight_names: tuple[str, ...]
@@ -76,6 +92,7 @@ class ConvBlock:
     def _finish(self, z: Tensor, weights: list[Tensor], saved: dict[str, Tensor]) -> Tensor:
         """Apply pool, bias and relu to the convolution's result `z`, and keep `saved` and more for `backward`."""
         if self.pool:
+            # `mask` is 1 at each window's maxima, and `share` is 1 / their number, so that they share the gradient.
             peak, mask, share = pool_max(z, self.kernel.out, self.pool)
             z = peak * (1 / SCALE)
             saved = saved | {"mask": mask, "share": share}
@@ -115,6 +132,7 @@ class ConvBlock:
     def _spread_back(self, gathered: Tensor, kernel: Tensor) -> Tensor:
         """Multiply [H, W' B, kh cout] by the kernel as [kh cout, kw cin]."""
         k = self.kernel
+        # Such a kernel is [kw cin, cout] as it is stored, so the product can do the transposing.
         if k.height == 1:
             return matmul_transposed(gathered, tf.reshape(kernel, [-1, k.out.channels]))
         matrix = tf.reshape(tf.transpose(kernel, [0, 3, 1, 2]), [k.height * k.out.channels, -1])
@@ -178,7 +196,11 @@ class FirstConvBlock(ConvBlock):
         return a
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """Return the kernel's gradient, dK = (spread)^T cut^T dz."""
+        """Return the kernel's gradient, dK = (spread)^T cut^T dz.
+
+        `cut` has the input's patches, `spread` is the matrix of `_spread`, and dz is the gradient before pool, bias and
+        relu. The bias's gradient follows the kernel's, and that of the input is None.
+        """
         k = self.kernel
         out = self.kernel.out
         step = (self.pool.height, self.pool.width) if self.pool else (1, 1)

@@ -1,8 +1,14 @@
 """The block for convolutions of 3x3 and 5x5 at stride 1 by Winograd's minimal filtering.
 
-This needs a third of the multiplications. An image is cut into tiles that overlap; tile and kernel are transformed,
-multiplied point by point, and transformed back. The matrices (`models/runtime/native/matrices.py`) are extended to
-include cutting, padding and joining, so that only products remain.
+An image is cut into tiles that overlap; tile and kernel are transformed, multiplied point by point, and transformed
+back. Apart from the transforms, this needs at best a fifth of the multiplications for 3x3, and a sixth for 5x5. The
+matrices (`models/runtime/native/matrices.py`) are extended to include cutting, padding and joining, so that only
+products remain.
+
+A *block* computes a Keras layer, here with the relu and the max-pool after it, and has a hand-written backward pass.
+Its `weights` are the kernel [kh, kw, cin, cout] and, if there is one, the bias. Images are stored in the *layout of
+rows*, [H, W B, channels], in which the B examples of a pixel are adjacent. A `Kernel` has the kernel's extents, the
+padding at the `top` and the `left`, and the shapes of the input (`source`) and of the result before pooling (`out`).
 """
 
 from dataclasses import dataclass
@@ -21,6 +27,7 @@ Matrix = npt.NDArray[np.float32]
 # A tile's side in the input, and after the transform: one number for each interpolation point, and one for infinity.
 # The shapes below call it `points`.
 TILE: Final = len(POINTS) + 1
+#: Both the input and the result need this many channels, or the plain convolution is used.
 MIN_CHANNELS: Final = 8
 #: Positions of the result: for a smaller image the transforms are too small to be efficient.
 MIN_PLACES: Final = 100
@@ -32,8 +39,8 @@ MAX_FILTERS: Final = 128 * 128
 class Axis:
     """The matrices along one axis of an image.
 
-    `cut` [points * tiles, extent] turns the image into transformed tiles, `join` turns the tiles into the result, and
-    `filters` [points, kernel's extent] transforms the kernel.
+    `cut` [points * tiles, extent] turns the image into transformed tiles, `join` [result's extent, points * tiles]
+    turns the tiles into the result, and `filters` [points, kernel's extent] transforms the kernel.
     """
 
     tiles: int
@@ -47,6 +54,7 @@ def is_worth_it(kernel: Kernel) -> bool:
     size = kernel.height
     out = kernel.out
     channels = kernel.source.channels
+    # `METHODS` has the supported pairs of a kernel's size and a tile's size.
     if size != kernel.width or (size, TILE) not in METHODS or min(channels, out.channels) < MIN_CHANNELS:
         return False
     if out.height * out.width < MIN_PLACES:
@@ -73,6 +81,9 @@ class WinogradConvBlock(ConvBlock):
         # the tiles down.
         tiles = _transform_both_axes(down.cut, right.cut, tf.reshape(x, [k.source.height, k.source.width, -1]))
         tiles = tf.reshape(tiles, [TILE, down.tiles, TILE, right.tiles * out.batch, k.source.channels])
+        # The max-pool finds its maxima in values that are multiplied by `SCALE` (see `ops`). `_finish` pools, removes
+        # that factor, and applies bias and relu, so `backward` needs no such factor. It also keeps the tiles in
+        # `saved`.
         filters = self._filters(weights[0] * (SCALE if self.pool else 1.0))
         z = tf.reshape(matmul(tiles, filters), [TILE * down.tiles, TILE * right.tiles, -1])
         return self._finish(
@@ -84,6 +95,8 @@ class WinogradConvBlock(ConvBlock):
         k = self.kernel
         out = k.out
         down, right = self._axes()
+        # `d` is the gradient of the activation. `_begin` takes it back through relu, bias and pool. `bias` is a list
+        # with the bias's gradient, or empty.
         d, bias = self._begin(d, weights)
         d = _transform_both_axes(down.join.T, right.join.T, tf.reshape(d, [out.height, out.width, -1]))
         d = tf.reshape(d, [TILE, down.tiles, TILE, right.tiles * out.batch, out.channels])
