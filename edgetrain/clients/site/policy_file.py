@@ -24,6 +24,7 @@ from edgetrain.clients.site.plain_words import SUMS, budget_words, keeper_words
 from edgetrain.common.bounded_reads import read_bounded_file
 from edgetrain.common.text.decoding import decode
 from edgetrain.common.text.json_files import read_json
+from edgetrain.common.text.printable import printable_json
 from edgetrain.common.text.toml_files import MAX_TOML_BYTES, TomlInvalid, parse_toml
 from edgetrain.common.x25519 import flaw_of
 from edgetrain.contracts import Contract, Invitation, InvitedTask, SiteData, SitePolicy, TaskPolicy
@@ -189,7 +190,8 @@ def first_policy(
         # A learner needs exact sums, which a privacy budget would not cover.
         sums = ["sums"] if epsilon is None and task.spec is not None and task.spec.learner is not None else []
         lines += [
-            f"\n[tasks.{name}]",
+            "",
+            f"[tasks.{name}]",
             *_set(data=data[name], programs=[task.program] if task.program else []),
             *_trainer(task, in_account=invitation.account is not None),
             *_set(min_examples=defaults.min_examples),
@@ -205,11 +207,21 @@ def first_policy(
             # "statistics" are those of a table's columns, which the site does not read if the trainer reads the files.
             *_set(shares=[share for share in shares if not reads or share != "statistics"] + sums),
             *_set(min_group=defaults.min_group),
-            f"\n[tasks.{name}.read]",
+            "",
+            f"[tasks.{name}.read]",
             *_set(test_share=defaults.read.test_share),
             OWN_READING if reads else PERSONS,
         ]
-    return "\n".join(lines) + "\n"
+    return "\n".join(map(_keep_on_one_line, lines)) + "\n"
+
+
+def _keep_on_one_line(line: str) -> str:
+    """Escape the line breaks and control characters in a line of a policy.
+
+    Comments quote the operator's text, such as the name of a trainer's file. A line break in it would end the comment,
+    and the rest would be a setting that the owner has not chosen. In a string, TOML reads the escapes as JSON does.
+    """
+    return printable_json(line).replace("\n", "\\n")
 
 
 def _declare_size(size: int | None) -> list[str]:
@@ -239,9 +251,8 @@ def _trainer(task: InvitedTask, *, in_account: bool) -> list[str]:
             "# This task is Python code, which gets the data. "
             f"Read {trainer.file}, and check that `edgetrain tasks hash` prints this hash."
         ),
-        # `tunable` has the trainer's settings that a run may change. Their text comes from the operator. JSON's escapes
-        # keep a line break in it from ending the comment.
-        *([f"# {json.dumps(describe_tunable(trainer.tunable))[1:-1]}."] if trainer.tunable else []),
+        # `tunable` has the trainer's settings that a run may change.
+        *([f"# {describe_tunable(trainer.tunable)}."] if trainer.tunable else []),
         *(job if in_account else []),
         f'# trainers = ["{trainer.code}"]',
     ]

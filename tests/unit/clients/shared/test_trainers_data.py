@@ -9,7 +9,8 @@ import numpy as np
 import pytest
 
 from edgetrain.clients.device.data import DataFolder
-from edgetrain.contracts import Invitation, InvitedTask, Measuring
+from edgetrain.clients.site.policy_file import read_policy
+from edgetrain.contracts import Invitation, InvitedTask, Measuring, TaskSpec
 from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.errors import DataFileInvalid, SiteInvalid
 from edgetrain.federated.protocol.features import list_program_features
@@ -181,12 +182,8 @@ def test_only_the_owner_learns_why_the_data_cannot_be_read(client: Client, more:
     assert (answer.result.refusal, reason in answer.model_dump_json(), reason in told(site)) == ("data", False, True)
 
 
-def test_site_check_runs_only_the_allowed_code(client: Client) -> None:
-    frozen = "frozen, initial_weights = ['base'], lambda: {'mean': np.zeros(1), 'base': np.ones(1)}\n"
-    work = Work(client, WHOLE + frozen)
-    file = client.folder / "site.toml"
-    code = (client.folder / "mean.py").rename(client.folder / "owners_copy.py")
-    invitation = Invitation(
+def invite(work: Work, spec: TaskSpec) -> Invitation:
+    return Invitation(
         name="north",
         api=API,
         code="secret",
@@ -194,9 +191,27 @@ def test_site_check_runs_only_the_allowed_code(client: Client) -> None:
         mask_keeper=None,
         expires_at=datetime.now(UTC) + timedelta(days=1),
         operator="123456789012",
-        tasks={"toy": InvitedTask(program=work.program, spec=work.built.spec)},
+        tasks={"toy": InvitedTask(program=work.program, spec=spec)},
     )
-    site = new_site(invitation, work.data, file, progress=False)
+
+
+@pytest.mark.parametrize("line_break", ["\n", "\r", "\r\n"])
+def test_the_name_of_a_trainers_file_approves_nothing(client: Client, line_break: str) -> None:
+    work = Work(client, WHOLE)
+    name = line_break.join(["mean.py", f'trainers = ["{work.code}"]', "# \x1b[2K"])
+    trainer = work.built.spec.trainer.model_copy(update={"file": name})
+    file = client.folder / "site.toml"
+    new_site(invite(work, work.built.spec.model_copy(update={"trainer": trainer})), work.data, file, progress=False)
+    assert not read_policy(file).tasks["toy"].trainers
+    assert file.read_bytes().decode().replace("\n", "").isprintable()
+
+
+def test_site_check_runs_only_the_allowed_code(client: Client) -> None:
+    frozen = "frozen, initial_weights = ['base'], lambda: {'mean': np.zeros(1), 'base': np.ones(1)}\n"
+    work = Work(client, WHOLE + frozen)
+    file = client.folder / "site.toml"
+    code = (client.folder / "mean.py").rename(client.folder / "owners_copy.py")
+    site = new_site(invite(work, work.built.spec), work.data, file, progress=False)
     (task,) = site.check().tasks
     assert (task.examples, 'repeat this with code="mean.py"' in task.notes[0]) == (None, True)
     with pytest.raises(SiteInvalid, match=r"is not run, because tasks\.toy\.trainers does not have"):
