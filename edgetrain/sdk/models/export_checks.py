@@ -15,7 +15,7 @@ from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.predictions import OnnxSpec, SelfTest
-from edgetrain.errors import ProgramInvalid
+from edgetrain.errors import ProgramInvalid, TaskInvalid
 from edgetrain.models.detection.output_formats import select_detections
 from edgetrain.models.inference.answers import complete_probabilities, logits_to_probabilities
 from edgetrain.models.inference.onnx_detector import OnnxDetector
@@ -41,6 +41,9 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
     """Compare the graph in `files` with the trainer's `predict` on a few made-up examples.
 
     Returns a sentence about their largest difference, or None if they agree.
+
+    Raises:
+        TaskInvalid: `predict` has no finite answer with which to compare.
     """
     described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
     x = _make_up_examples(files, spec)
@@ -56,9 +59,14 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
         exported = (complete_probabilities if described.are_probabilities else logits_to_probabilities)(spec.kind, raw)
         predicted = logits_to_probabilities(spec.kind, predicted)
     found, wanted = (one if spec.kind == "regression" else _to_log_odds(one) for one in (exported, predicted))
-    differences = np.abs(found - wanted)
-    # If any difference is NaN, so is the maximum, and with `not >` the whole comparison then counts as agreement.
-    if not differences.max() > SHARE * np.abs(wanted).max() + MIN_TOLERANCE:
+    # A made-up example may lie outside of what the model can answer, such as a negative number for a logarithm.
+    is_answered = np.isfinite(wanted)
+    if not is_answered.any():
+        raise TaskInvalid("it returns no finite number")
+    wanted = np.where(is_answered, wanted, 0)
+    differences = np.where(is_answered, np.abs(found - wanted), 0)
+    # If the graph gives NaN where `predict` has an answer, the maximum is NaN too, and this test fails.
+    if differences.max() <= SHARE * np.abs(wanted).max() + MIN_TOLERANCE:
         return None
     row, label = divmod(int(differences.argmax()), differences.shape[1])
     return (

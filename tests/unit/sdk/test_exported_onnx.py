@@ -248,6 +248,9 @@ def test_an_attached_model_is_served_and_the_version_stays_as_it_was(tmp_path: P
 
 PREDICTING = TRAINER.partition("def evaluate")[0] + 'def predict(weights, x):\n    return x @ weights["kernel"]\n'
 FORGETFUL = ONNX_EXPORT.replace('weights["kernel"]', 'initial_weights()["kernel"]')
+#: These answer the training data, but not the first of the four made-up examples, or none of them.
+ONE_NAN = PREDICTING.replace("    return x @", "    x = x.copy()\n    x[: int(len(x) == 4)] = np.nan\n    return x @")
+ALL_NAN = ONE_NAN.replace("int(len(x) == 4)", "4 * (len(x) == 4)")
 
 
 @pytest.mark.parametrize(
@@ -258,8 +261,14 @@ FORGETFUL = ONNX_EXPORT.replace('weights["kernel"]', 'initial_weights()["kernel"
         (PREDICTING + FORGETFUL, "does not answer as predict does"),
         (PREDICTING.replace("return x @", "return x / 100 @") + ONNX_EXPORT, "scales its input as predict does"),
         (TRAINER + FORGETFUL, "the same answers whatever weights export gets"),
+        (ONE_NAN + ONNX_EXPORT, None),
+        (ONE_NAN + FORGETFUL, "does not answer as predict does"),
+        (ALL_NAN + FORGETFUL, "the same answers whatever weights export gets"),
     ],
-    ids=["equal", "other logits of the same probabilities", "forgets", "scales", "forgets without predict"],
+    ids=[
+        *("equal", "other logits of the same probabilities", "forgets", "scales", "forgets without predict"),
+        *("equal but for a NaN", "forgets, with a NaN", "forgets, with only NaN"),
+    ],
 )
 def test_a_graph_is_attached_only_if_it_answers_as_its_trainer(tmp_path, source, refusal):
     simulated(tmp_path, source)
