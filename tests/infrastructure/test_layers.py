@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 import zipfile
@@ -61,7 +62,6 @@ PACKAGES_OF = {
     "write_training_report": ("numpy",),
     "reserve_privacy": ("numpy",),
     "register_model": ("numpy",),
-    "start_promotion": ("numpy",),
     "keep_masks": ("numpy", "safetensors", "cryptography"),
     **dict.fromkeys(
         ("train_client", "evaluate_model", "score_model", "promote_result", "plan_run"),
@@ -220,6 +220,17 @@ def test_the_code_layer_has_one_engine_and_nothing_for_operators(archives: Layer
         "edgetrain/deployment/packaging/",
     )
     assert [name for name in names if name.startswith(for_operators)] == []
+
+
+def test_the_code_layer_has_just_the_modules_of_a_device_that_functions_import(archives: LayerArchives) -> None:
+    with zipfile.ZipFile(archives.code) as layer:
+        sources = {name: layer.read(name).decode() for name in layer.namelist() if name.endswith(".py")}
+    # Only a site on a server runs this loop.
+    del sources["python/edgetrain/clients/site/serving.py"]
+    statement = re.compile(r"^ *from edgetrain\.clients\.device(?:\.| import )(\w+)", re.MULTILINE)
+    imported = {module for source in sources.values() for module in statement.findall(source)}
+    present = {Path(name).stem for name in sources if "/clients/device/" in name}
+    assert present == {"__init__", *imported}
 
 
 @pytest.fixture(scope="module")

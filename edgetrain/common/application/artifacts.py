@@ -20,9 +20,16 @@ def _packages(*names: str) -> tuple[str, ...]:
 _CORE: Final = ("edgetrain/*.py", *_packages("contracts", "common", "inputs", "federated", "models"))
 #: The code that builds a training program. A change to it invalidates the cached programs.
 PROGRAM: Final = (*_CORE, *_packages("tasks"))
+#: A site in Lambda enrols and calls the API as a device does, with these modules. No function needs the others.
+_DEVICE_MODULES: Final = ("__init__", "api", "disk", "enrolling", "home", "http", "identity", "queue", "transfers")
 #: The code layer of all Lambda functions. To read its data, a site needs `datasets` and the definition of a task,
 #: but not its compiler.
-FUNCTIONS: Final = (*_CORE, *_packages("storage", "tasks/*.py", "datasets", "clients", "server", "deployment/handlers"))
+FUNCTIONS: Final = (
+    *_CORE,
+    *_packages("storage", "tasks/*.py", "datasets", "server", "deployment/handlers"),
+    *_packages("clients/*.py", "clients/shared", "clients/site"),
+    *_packages(*(f"clients/device/{module}.py" for module in _DEVICE_MODULES)),
+)
 #: The build contexts of the Dockerfile's three targets.
 SERVING_IMAGE: Final = (
     *_CORE,
@@ -41,7 +48,14 @@ TRAINING_IMAGE: Final = (
     "requirements/train-gpu.lock",
     "LICENSE",
 )
-SITE_IMAGE: Final = (*FUNCTIONS, "training_jobs/*.py", "training_jobs/site", DOCKERFILE, "requirements/site.lock")
+SITE_IMAGE: Final = (
+    *FUNCTIONS,
+    *_packages("clients/device"),
+    "training_jobs/*.py",
+    "training_jobs/site",
+    DOCKERFILE,
+    "requirements/site.lock",
+)
 #: What a notebook instance gets in addition to the CDK application, so that `make` installs there as in a clone.
 NOTEBOOK_INSTANCE: Final = (
     "edgetrain",
