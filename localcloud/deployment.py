@@ -379,7 +379,7 @@ def _deploy_stack(clients: _Clients, stack: StackArtifact, progress: Progress) -
         else:
             clients.cloudformation.update_stack(**request)
             # This is reported only after the call, because the call raises for a stack without changes.
-            progress(f"updated stack {stack.name}")
+            progress(f"updating stack {stack.name}")
     except ClientError as error:
         message = error.response["Error"].get("Message", str(error))
         if existing is not None and message == "No updates are to be performed.":

@@ -9,7 +9,7 @@ an item's key, or a request's *slot*. A request replaces the earlier one in its 
 
 import json
 from collections.abc import Callable, Iterator, Mapping
-from decimal import Decimal
+from decimal import Context, Decimal
 from typing import Any, Final
 
 from localcloud.durable import KeptRequests, Row, Store
@@ -20,6 +20,8 @@ from localcloud.place import ACCOUNT, REGION
 from localcloud.wsgi import Environ, Reply, Request
 
 TABLE: Final = "table"
+#: DynamoDB's numbers have up to 38 digits, whereas Python's default context rounds to 28.
+NUMBERS: Final = Context(prec=38)
 #: Operations that configure a table -> whether the last request replaces all earlier ones.
 SETTINGS: Final = {
     "CreateTable": True,
@@ -96,14 +98,19 @@ class TableKeeper:
         self._requests.make_again(answer)
         numbers = [int(row.name) for row in self._store.rows(TABLE) if row.name.isdecimal()]
         self._next = max(numbers, default=0) + 1
-        count = 0
-        for row in self._store.rows(ITEM):
+        rows = list(self._store.rows(ITEM))
+        for row in rows:
             table = tables().get(row.owner)
             if table is None:
                 raise StoreUnreadable(f"the store has items of table {row.owner} and no table of that name")
-            _take_in(table, json.loads(row.text))
-            count += 1
-        return count
+            attributes = json.loads(row.text)
+            _take_in(table, attributes)
+            # Earlier releases rounded a long number in a row's name. Under that name, the row would outlive its item.
+            if row.name != identity_of(row.owner, attributes)[1]:
+                with self._store.together():
+                    self._store.delete(ITEM, row.owner, row.name)
+                    self._keep_item(row.owner, attributes)
+        return len(rows)
 
 
 def _take_in(table: Any, attributes: Mapping[str, Any]) -> None:
@@ -150,7 +157,7 @@ def _key(hash_key: DynamoType, range_key: DynamoType | None) -> str:
 
 def _key_part(value: DynamoType) -> list[str]:
     text = value.value.decode("latin-1") if isinstance(value.value, bytes) else str(value.value)
-    return [value.type, str(Decimal(text).normalize()) if value.type == "N" else text]
+    return [value.type, str(Decimal(text).normalize(NUMBERS)) if value.type == "N" else text]
 
 
 def _row(table: Any, item: Any) -> Row:

@@ -25,7 +25,8 @@ TYPES: Final = frozenset(
     }
 )
 #: The weight of an entry in `Accept-Encoding`, as in `gzip;q=0.5`. A weight of 0 refuses the encoding.
-WEIGHT: Final = re.compile(r";\s*q=([0-9.]+)")
+#: One that is not a number is ignored.
+WEIGHT: Final = re.compile(r";\s*q=([0-9]*\.?[0-9]+)")
 
 
 def accepts_gzip(accept_encoding: str) -> bool:

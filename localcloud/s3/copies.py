@@ -81,7 +81,10 @@ def copy_object(request: Request, address: Address, taken: Taken, store: BlobSto
     is_same = source.bucket_name == address.bucket and source.name == address.key
     # Copying the current version onto itself is allowed only if the request changes something about it.
     changes = (
-        replaces or description.storage_class != source.storage_class or request.header("x-amz-server-side-encryption")
+        replaces
+        or description.storage_class != source.storage_class
+        or description.redirect is not None
+        or request.header("x-amz-server-side-encryption")
     )
     if is_same and not changes and source is objects.current_object(bucket, address.key):
         raise invalid_request(

@@ -132,6 +132,7 @@ def test_text_is_compressed_for_clients_that_accept_it(web, site):
     ("body", "kind", "more", "asked"),
     [
         (SCRIPT, "text/javascript", {}, "gzip;q=0"),
+        (SCRIPT, "text/javascript", {}, "br;q=., gzip;q=0.0.0"),
         (SCRIPT, "text/javascript", {}, "br"),
         (SCRIPT[:999], "text/javascript", {}, "gzip"),
         (SCRIPT, "image/png", {}, "gzip"),

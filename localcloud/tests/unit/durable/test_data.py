@@ -1,11 +1,13 @@
 """The next process finds exactly the data in buckets and tables."""
 
 import json
+from decimal import Context
 from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
 
+from localcloud import dynamodb_keeping
 from localcloud.errors import StoreUnreadable
 from localcloud.tests.helpers.durable import Data
 
@@ -192,6 +194,25 @@ def test_items_whatever_wrote_them(data):
     assert again.items() == before
     again.dynamodb.delete_item(TableName="t", Key=key("1.00"))
     assert again.again().came_back == (0, 3)
+
+
+def test_keys_that_differ_in_their_38th_digit_are_two_items(data):
+    data.make_table()
+    numbers = ["1" * 37 + last for last in "12"]
+    for number in numbers:
+        data.dynamodb.put_item(TableName="t", Item=key(number))
+    assert [item["n"]["N"] for item in data.again().items()] == numbers
+
+
+def test_an_item_that_was_saved_under_a_rounded_key_stays_deleted(data, monkeypatch):
+    data.make_table()
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(dynamodb_keeping, "NUMBERS", Context(prec=28))
+        data.dynamodb.put_item(TableName="t", Item=key("1" * 38))
+    again = data.again().again()
+    assert [item["n"]["N"] for item in again.items()] == ["1" * 38]
+    again.dynamodb.delete_item(TableName="t", Key=key("1" * 38))
+    assert again.again().items() == []
 
 
 def test_tables_their_settings_and_their_end(data):

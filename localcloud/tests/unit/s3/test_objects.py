@@ -202,6 +202,8 @@ def test_a_copy(s3, bucket):
     assert (new["Body"].read(), new["Metadata"]) == (BODY, {"b": "2"})
     itself = {"Bucket": bucket, "Key": "k", "CopySource": {"Bucket": bucket, "Key": "k"}}
     assert refused(s3.client.copy_object, **itself) == ("InvalidRequest", 400)
+    s3.client.copy_object(**itself, WebsiteRedirectLocation="/new")
+    assert s3.client.head_object(Bucket=bucket, Key="k")["WebsiteRedirectLocation"] == "/new"
 
 
 def test_an_upload_in_parts(s3, bucket):
