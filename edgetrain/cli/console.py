@@ -5,6 +5,10 @@ If a stream is not a terminal, there are no colours and no live updates.
 
 This module is itself a `Reporter` (`edgetrain.common.reporter`): commands pass it to the Python API as `progress`,
 which then calls `note` and `counting`.
+
+Text may come from files or devices, so `PlainConsole` and `printable_json` keep control characters from reaching the
+terminal. Messages often advise a command, such as `edgetrain runs list`. `completed` (`advice.py`) appends to that
+command the options with which the user has chosen the cloud, site or device, such as `--cloud aws`.
 """
 
 import json
@@ -28,6 +32,7 @@ if TYPE_CHECKING:
 
 #: Maximum width of tables in a pipe or a file, unless COLUMNS is set.
 WIDTH_WITHOUT_TERMINAL = 160
+#: Whether the running command has `--verbose`. `application.py` sets it for each command.
 IS_VERBOSE = ContextVar("verbose", default=False)
 
 
@@ -42,6 +47,7 @@ def stderr() -> "Console":
 
 
 def _console(stream: TextIO) -> "Console":
+    """Create a console that writes to `stream`. A width of None lets Rich take it from the terminal or from COLUMNS."""
     from edgetrain.cli.plain_console import PlainConsole
 
     width = None if stream.isatty() or "COLUMNS" in os.environ else WIDTH_WITHOUT_TERMINAL
@@ -72,9 +78,9 @@ def result(text: str) -> None:
 
 
 def result_with_advice(text: str) -> None:
-    """Print a line of a command's result that advises a command.
+    """Print a line of a command's result, and complete the commands that it advises.
 
-    Other results are printed as they are, because they may quote users.
+    `result` completes nothing, because other results may quote what users have written.
     """
     result(completed(text))
 
@@ -82,7 +88,10 @@ def result_with_advice(text: str) -> None:
 # With this mark, long work that gets `note` as its callback may draw its progress on standard error.
 @on_standard_error
 def note(text: str) -> None:
-    """Print a line of progress, or a hint, to standard error. A `Detail` needs `--verbose`."""
+    """Print a line of progress, or a hint, to standard error.
+
+    Text of the type `Detail`, a subclass of `str`, is printed only with `--verbose`.
+    """
     if IS_VERBOSE.get() or not isinstance(text, Detail):
         stderr().print(completed(text), soft_wrap=True)
 
@@ -110,6 +119,7 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[object]], *, right: Se
 def fit_numbers(drawn: "Table") -> "Table":
     """Make each column at least as wide as its numbers, so that a narrow terminal folds only headings and words."""
     for column in drawn.columns:
+        # The pattern matches cells such as `-1,234.5`, `$0.12`, `3/10`, `1e-05` and `12 %`.
         numbers = (cell for cell in map(str, column.cells) if re.fullmatch(r"[-+$]?[\d.,/]+(e[-+]?\d+)?( %)?", cell))
         column.min_width = max(map(len, numbers), default=None)
     return drawn
@@ -117,9 +127,9 @@ def fit_numbers(drawn: "Table") -> "Table":
 
 @contextmanager
 def counting(title: str) -> Iterator[Callable[[int, int], None]]:
-    """Show a progress bar on a terminal, or one line elsewhere.
+    """Show a progress bar on a terminal, or print only the title elsewhere.
 
-    Yields a function that takes the done and the total number.
+    Yields a function that the work calls with the number of finished items and the total number.
     """
     console = stderr()
     if not console.is_interactive:

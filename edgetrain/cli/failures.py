@@ -2,6 +2,9 @@
 
 The code is 2 if the user can fix the command, its input or the AWS credentials, and 1 for any other failure. Errors of
 botocore are recognised by the name of their module, because a device's installation has no botocore to import.
+
+`report` in `application.py` is the main caller. It passes the exception through `explained`, prints `sentence_of` the
+result (with `--json` also its `code_of`), and exits with its `exit_code`.
 """
 
 import re
@@ -10,6 +13,7 @@ from edgetrain import errors
 from edgetrain.common.installation import install_command
 from edgetrain.errors import EdgetrainError, ExtraMissing
 
+# The exit codes.
 DONE = 0
 FAILED = 1
 USERS_MISTAKE = 2
@@ -47,6 +51,7 @@ NOT_ON_DEVICES = frozenset(
 
 def exit_code(error: BaseException) -> int:
     """Return 2 for a user error, 1 for any other failure."""
+    # The parser's errors, such as an unknown option, bring their own `exit_code`.
     if isinstance(error, USER_MISTAKES) or getattr(error, "exit_code", None) == USERS_MISTAKE:
         return USERS_MISTAKE
     return FAILED if _explain_credentials(error) is None else USERS_MISTAKE
@@ -68,6 +73,7 @@ def _explain_throttling(error: Exception) -> Exception | None:
 
     `error` may be botocore's own, or the transient error into which Edgetrain has translated it.
     """
+    # A translated error has botocore's as its cause. The result keeps the translated error's class.
     is_translated = type(error) in (errors.TransientError, errors.FunctionUnavailable)
     cause = error.__cause__ if is_translated else error
     if not type(cause).__module__.startswith("botocore"):  # a device has no botocore
@@ -92,7 +98,7 @@ def _explain_credentials(error: BaseException) -> str | None:
 
 
 def code_of(error: BaseException) -> str:
-    """Return the class name of an error; errors of the command-line parser are `UsageError`."""
+    """Return the `code` of an error's JSON document: its class name, or `UsageError` for an error of the parser."""
     return "UsageError" if is_parsers(error) else type(error).__name__
 
 
@@ -117,4 +123,5 @@ def is_parsers(error: BaseException) -> bool:
 
 
 def one_line(text: str) -> str:
+    """Replace each run of white space, including line ends, with one space."""
     return re.sub(r"\s+", " ", text).strip()

@@ -1,4 +1,9 @@
-"""Decide a classifier's class from its outputs and its thresholds. `web/src/decisions.ts` is the browsers' port."""
+"""Decide a classifier's class from its outputs and its thresholds. `web/src/decisions.ts` is the browsers' port.
+
+A version of a classifier may have a *threshold* between 0 and 1 for each class. The class with the largest probability
+/ threshold wins, so a smaller threshold makes the model predict that class more often. Predictions and metrics both use
+`decide_classes`, and therefore agree.
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -12,10 +17,12 @@ from edgetrain.common.array_types import Float64
 def decide_classes(
     outputs: npt.NDArray[Any], thresholds: Sequence[float] | None, *, are_logits: bool = False
 ) -> npt.NDArray[np.intp]:
-    """Return the number of the class with the largest probability / threshold, for outputs [..., classes].
+    """Return the index of the winning class for each of the `outputs` [..., classes], in an array [...].
 
-    Without thresholds that is the most likely class. In a tie the class with the smaller threshold wins,
-    and then the first. So one of two classes is predicted from its threshold on.
+    The outputs are probabilities, or with `are_logits` the inputs of a softmax. Without thresholds, the most likely
+    class wins. In a tie the class with the smaller threshold wins, and then the first. So with two classes whose
+    thresholds add up to 1, the class with the smaller one is predicted as soon as its probability reaches that
+    threshold.
     """
     if thresholds is None:
         return np.asarray(outputs.argmax(-1))

@@ -1,6 +1,10 @@
-"""Names of stacks and outputs.
+"""Names of stacks, CloudFormation outputs and environment variables that the templates and their clients share.
 
-With different prefixes of the stacks' names, one account can hold several deployments.
+The CDK code (`stacks/`, `edgetrain/deployment/constructs/`) writes these names, and the commands and the Python API
+find a deployment by them. So this module does not import the CDK.
+
+A *prefix* begins the name of each stack of a deployment. With different prefixes, one account can hold several
+deployments. A *setting* is a value of the CDK's context, which is given as `-c NAME=VALUE`.
 """
 
 import hashlib
@@ -12,14 +16,15 @@ from typing import Final
 
 from edgetrain.errors import UsageError
 
-#: Read when deploying (`-c prefix=...` has precedence) and by clients of the deployment.
+#: The variable with the prefix. Deploying reads it unless `-c prefix=...` is given, and clients read it too.
 PREFIX_VARIABLE: Final = "EDGETRAIN_PREFIX"
-#: The characters that CloudFormation allows at the start of a stack's name;
-#: short, because resource names begin with the stack's name.
+#: A valid prefix, which may be empty. It has the characters that CloudFormation allows at the start of a stack's name,
+#: and is short because resource names begin with the stack's name.
 PREFIX: Final = re.compile(r"(?:[A-Za-z][A-Za-z0-9-]{0,11})?")
-#: Begins the names of the outputs that `edgetrain.cdk.FederatedTraining` adds to a stack, which may have others.
+#: Begins the names of the outputs that `edgetrain.cdk.FederatedTraining` adds to a user's own stack, which may have
+#: other outputs too.
 OUTPUT_PREFIX: Final = "Edgetrain"
-#: Names the stack with that construct, for its clients.
+#: The variable that names such a stack for clients, as the option `--stack` does.
 STACK_VARIABLE: Final = "EDGETRAIN_STACK"
 #: The output that names the command which finishes a deployment.
 NEXT_STEP: Final = "NextStep"
@@ -29,10 +34,12 @@ SETTING_OUTPUT: Final = "Setting"
 RELEASE_OUTPUT: Final = "Release"
 #: Is set while `edgetrain deploy` runs the synthesis, which then gives no advice on the CDK's commands.
 DEPLOYING_VARIABLE: Final = "EDGETRAIN_DEPLOYING"
-#: The defaults of the settings `setup` and `coco`. The second is that of the option `--coco`, too.
+#: The variables with the defaults of the settings `setup` (add the web app, sample data and detectors) and `coco` (add
+#: the pretrained detector DETR). The second is also the default of the option `--coco`.
 SETUP_VARIABLE: Final = "EDGETRAIN_SETUP"
 COCO_VARIABLE: Final = "EDGETRAIN_COCO"
-#: Begins the web app's URL in a deployment without CloudFront. Cognito returns to this host without TLS.
+#: Begins the web app's URL in a deployment without CloudFront; the port follows. Cognito allows a redirect without TLS
+#: to this host.
 LOCAL_SITE: Final = "http://localhost:"
 #: The stack of a site, and the beginning of the outputs that `edgetrain.cdk.Site` adds to any stack.
 SITE_STACK = SITE_OUTPUT_PREFIX = "EdgetrainSite"
@@ -41,15 +48,16 @@ SITE_STACK = SITE_OUTPUT_PREFIX = "EdgetrainSite"
 SHARED_ENDPOINT: Final = "Shared"
 #: The remedy for a deployment without endpoints.
 DEPLOY_ENDPOINTS: Final = "run `edgetrain deploy -c endpoints=shared`"
-#: Ids that the endpoints' stack uses otherwise, or that the CDK leaves out of logical ids.
+#: Ids that a task's endpoint must not get: the endpoints' stack already uses them, or the CDK leaves them out of
+#: logical ids.
 TAKEN_IDS: Final = (SHARED_ENDPOINT, "Image", "Default", "Resource")
 
 
 def endpoint_id(task: str) -> str:
-    """Return the id of a task's own endpoint, such as `Objects`.
+    """Return the construct id of a task's own endpoint, such as `Objects` for the task `objects`.
 
-    Logical ids have only letters and digits. If the id in lower case would not be the task's name,
-    a hash keeps it unique.
+    Logical ids have only letters and digits, so hyphens and underscores are dropped. A hash of the task's name keeps
+    the id unique if the id in lower case is not that name, or if it is one of `TAKEN_IDS`.
     """
     # For example, the tasks `a-b` and `a_b` both give `AB`.
     words = re.sub(r"[_-]", "", task.title())
@@ -59,7 +67,10 @@ def endpoint_id(task: str) -> str:
 
 
 def make_setup_command(prefix: str, *, operator: str | None = None, has_coco: bool = True) -> str:
-    """Return the command that adds what the deployment with this prefix lacks on AWS."""
+    """Return the `edgetrain setup` command that adds what the deployment with this prefix lacks on AWS.
+
+    `operator` is the e-mail address of the person who becomes an operator. Without `has_coco`, DETR is left out.
+    """
     words = [f"{PREFIX_VARIABLE}={prefix}"] if prefix else []
     words += ["edgetrain", "setup"]
     if operator is not None:

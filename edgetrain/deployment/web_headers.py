@@ -1,9 +1,13 @@
-"""The web app's security headers, which CloudFront or `edgetrain web serve` adds to every response."""
+"""The web app's security headers, which CloudFront or `edgetrain web serve` adds to every response.
+
+Both take the headers from here, so that the page has the same rules with and without CloudFront. The callers are
+`stacks/constructs/web_site.py` and `edgetrain/sdk/cloud/local_site.py`.
+"""
 
 from typing import Final
 
-#: Those for which CloudFront has no setting. The site may use the camera, the microphone and the motion sensors,
-#: but nothing else.
+#: The headers for which CloudFront's policy of security headers has no setting. The page itself may use the camera, the
+#: microphone and the motion sensors. Location, payments and USB are forbidden.
 CUSTOM_HEADERS: Final = {
     "Permissions-Policy": (
         "camera=(self), microphone=(self), accelerometer=(self), gyroscope=(self), geolocation=(), payment=(), usb=()"
@@ -36,5 +40,5 @@ def build_content_security_policy(connects_to: list[str], shows: list[str]) -> s
 
 
 def list_bucket_origins(bucket: str, region: str) -> list[str]:
-    """Return the hosts of a bucket's presigned URLs: SDKs use one or the other."""
+    """Return the two origins that a bucket's presigned URLs may have: the regional one and the global one."""
     return [f"https://{bucket}.s3.{region}.amazonaws.com", f"https://{bucket}.s3.amazonaws.com"]

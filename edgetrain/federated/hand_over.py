@@ -1,16 +1,20 @@
 """Decide after how many rounds a run is *handed over* to a fresh execution of the state machine (docs/adr/0015).
 
 Step Functions ends an execution whose history has 25,000 events. So the first execution runs some rounds itself, and
-then starts further executions, one after another, and waits for each.
+then starts further executions, one after another, and waits for each. `limits.HISTORY_BUDGET` is half of that limit,
+and the other half is reserved for retries.
 
-These events were counted in histories without retries (tests/unit/deployment/constructs/test_hand_over.py counts
-again):
+The step `EvaluateModel` calls `hands_over_after` after each round. `edgetrain/server/validation/inputs.py` calls
+`check_history_length` before a run starts.
 
-- a round: 42, and 7 for each tile (5 of its task, 2 of its iteration), and 6 to wait for devices. Each client has its
-  own execution;
-- a hand-over: 8 (6 of the task that waits, 2 of the Choice);
-- once in a run's first execution: 25 (its start and end, StartRun, the first Choice, PublishModel, `Promote?`,
-  WriteReport, how it ended).
+The constants below were counted in histories without retries, and tests/unit/deployment/constructs/test_hand_over.py
+counts them again:
+
+- A round writes 42 events, 7 more for each tile (5 of its task, 2 of its iteration), and 6 more if it waits for
+  devices. Clients train in child executions, so their number adds no events.
+- A hand-over writes 8: 6 of the task that waits, and 2 of the Choice.
+- A run's first execution writes 25 once: its start and end, StartRun, the first Choice, PublishModel, `Promote?`,
+  WriteReport, and the states that say how it ended.
 """
 
 from typing import Final
@@ -28,8 +32,8 @@ EVENTS_PER_RUN: Final = 25
 def count_rounds_per_execution(run_input: RunInput) -> int:
     """Return the number of rounds after which a run is handed over to a new execution.
 
-    This is the requested number, or fewer if they would use over half of the budget of history events.
-    The other half is for hand-overs.
+    This is the requested number, or fewer if they would use over half of `limits.HISTORY_BUDGET`. The first execution
+    needs the rest for the hand-overs.
     """
     return max(1, min(run_input.rounds_per_execution, limits.HISTORY_BUDGET // 2 // _count_round_events(run_input)))
 
@@ -45,10 +49,10 @@ def hands_over_after(run_input: RunInput, round_number: int) -> bool:
 def check_history_length(run_input: RunInput) -> None:
     """Refuse a run whose first execution would have too many history events.
 
-    It runs some rounds, then waits for all hand-overs.
+    That execution has the longest history, because it runs its own rounds and then waits for every hand-over.
 
     Raises:
-        ValueError: the message contains what was expected.
+        ValueError: the run does not fit. The message names the settings to change.
     """
     per_execution = count_rounds_per_execution(run_input)
     # `-(-a // b)` divides and rounds up. The first execution needs no hand-over.
@@ -63,6 +67,7 @@ def check_history_length(run_input: RunInput) -> None:
 
 
 def _count_tiles(run_input: RunInput) -> int:
+    """Return the tiles of a round in which every client sends an update. The division rounds up."""
     return -(-run_input.clients_per_round // run_input.updates_per_tile)
 
 

@@ -2,6 +2,10 @@
 
 People and devices send images with the boxes that a detector should have found. Each waits until a reviewer accepts or
 rejects it, and `feedback retrain` (`retrain.py`) trains on the accepted ones.
+
+The commands only parse options and print: `deployment.feedback` (`edgetrain/sdk/feedback/`) does the work. `new_group`
+supplies two parameters of each command. `deployment` is the Python API of the cloud that the options choose, and
+`as_json` is `--json`. The docstrings of the commands are their help texts.
 """
 
 from collections.abc import Iterator, Sequence
@@ -93,6 +97,7 @@ def show(
         console.emit(FeedbackShownDocument(feedback=document, labels=shown.labels, out=str(file.absolute())))
         return
     _print_table([document])
+    # A box's edges are fractions of the image's width and height. `SIDES` has their headings: left, top, right, bottom.
     if document.objects:
         rows = [
             (box.label, *(f"{edge:.3f}" for edge in (box.xmin, box.ymin, box.xmax, box.ymax)))
@@ -123,7 +128,7 @@ def accept(
     """Accept feedback for the next training. A decision is final; repeating it has no effect."""
     if boxes is not None and len(ids) > 1:
         raise UsageError(f"--boxes applies to one image: expected one ID, not {len(ids)}")
-    # `dict.fromkeys` drops repeated ids. Each decision is made only when `_report` reaches it.
+    # `dict.fromkeys` drops repeated ids. This is a generator, so each decision is made only when `_report` reaches it.
     _report((deployment.feedback.accept(each_id, task, boxes=boxes) for each_id in dict.fromkeys(ids)), as_json)
 
 
@@ -140,7 +145,10 @@ def reject(
 
 
 def _report(decided: "Iterator[FeedbackDocument]", as_json: bool) -> None:
-    """Print a line for each decision as soon as it is stored. An error ends the command; earlier decisions remain."""
+    """Make the decisions by iterating over `decided`, and print a line for each as soon as it is stored.
+
+    With `as_json`, one document follows the last decision. An error ends the command, and earlier decisions remain.
+    """
     from edgetrain.sdk.feedback.documents import FeedbackListDocument
 
     if as_json:
@@ -151,6 +159,7 @@ def _report(decided: "Iterator[FeedbackDocument]", as_json: bool) -> None:
 
 
 def _print_table(feedback_list: "Sequence[FeedbackDocument]") -> None:
+    """Print a row for each image. The column `by` shows its sender: `person`, or `device:ID`."""
     rows = [(row.id, row.status.lower(), row.created_at, row.source, _labels_of(row)) for row in feedback_list]
     console.table(("id", "status", "sent", "by", "objects"), rows)
 
@@ -160,4 +169,5 @@ def _labels_of(feedback: "FeedbackDocument") -> str:
     return ", ".join(thing.label for thing in feedback.objects) or "nothing"
 
 
+# `edgetrain feedback retrain` has its own module, and joins the group here.
 group.command()(retrain.retrain)

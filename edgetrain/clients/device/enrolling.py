@@ -1,7 +1,12 @@
-"""Enrol a device in a deployment, with a code from its operator.
+"""Enrol a device or a site in a deployment, with a code from its operator.
 
-The code has a secret, which shows the API that the device may join. It also identifies the publisher's key, so that the
-device can check the key that the API returns: from then on it runs only models signed with that key.
+The code has two parts (`edgetrain/federated/fleet/codes.py`). Its secret shows the API that the device may join. Its
+fingerprint identifies the *publisher's key*, with which the deployment signs models and roll-outs. The device checks
+the key that the API returns against that fingerprint, and from then on runs only models signed with that key.
+
+The commands in `edgetrain/cli/commands/device.py` call `join`. A site stores its files differently, so
+`edgetrain/clients/site/membership.py` calls only `enrol_key`. The result is an `Identity`: the API's answer together
+with the API's URL.
 """
 
 from pathlib import Path
@@ -16,9 +21,9 @@ from edgetrain.federated.fleet.codes import is_publisher, secret_of
 
 
 def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
-    """Create a key in `folder`, send its public part, and store the device's identity.
+    """Create the device's private key in `folder`, send its public half to the URL `api`, and store the identity.
 
-    After an interruption, repeat the same call.
+    After an interruption, repeat the same call: it uses the key that is already there. `disk` writes the files.
 
     Raises:
         UsageError: the URL or the code is malformed, or the folder already belongs to a device.
@@ -26,7 +31,7 @@ def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
         ApiUnavailable: the API does not answer.
     """
     address = check_api_url(api)
-    secret_of(code)  # a malformed code creates no key
+    secret_of(code)  # raises for a malformed code, before a key is created
     if (folder / IDENTITY_FILE).exists():
         raise UsageError(
             f"{folder} already belongs to an enrolled device: choose another --folder, "
@@ -40,9 +45,10 @@ def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
 def enrol_key(
     http: Http, address: str, code: str, key: PrivateKey, wake: str | None = None, *, is_site: bool = False
 ) -> Identity:
-    """Enrol a key, and check that the API is the one that made the code. Raises as `join` does.
+    """Send the public half of `key` to the API at `address`, and check its publisher's key. Raises as `join` does.
 
-    `wake` is the function that wakes a site. With `is_site`, a refusal has the advice for a site's owner.
+    `wake` is the ARN of the Lambda function by which the operator wakes a site in an AWS account. It is None for
+    clients that poll. With `is_site`, the API words a refusal for a site's owner.
     """
     enrolment = enrol(http, address, secret_of(code), key, wake, is_site=is_site)
     if not is_publisher(code, read_public(enrolment.publisher_key)):

@@ -1,8 +1,13 @@
 """Split a stream of bytes, such as a camera's MJPEG, into its JPEG and PNG files.
 
-The parser follows each file's segments or chunks to find its end, so it needs no container: whatever is between two
-files is skipped, such as the headers of a multipart answer. A file that breaks off is *torn*. The search for the next
-image then resumes after the last part that was whole.
+A device reads cameras (`cameras.py`) and its standard input (`sources.py`) with `Frames`. Nothing is decoded here.
+
+A JPEG consists of *segments*, each of which begins with a *marker*: 0xFF and a code. A *scan* is the compressed data
+after a segment `START_OF_SCAN`. A PNG consists of *chunks*. A *part* is a segment or a chunk.
+
+The parser follows each file's parts to find its end, so it needs no container. It skips the *gap* between two files,
+such as the headers of a multipart answer. A file that breaks off is *torn*. The search for the next image then resumes
+within the first part that may be incomplete, because the next image may have begun there.
 """
 
 import re
@@ -24,13 +29,17 @@ from edgetrain.inputs.images.structure import (
     damaged,
 )
 
-#: After a JPEG's first marker comes one of a header: rubbish rarely has both.
+#: The beginning of an image: a PNG's signature, or a JPEG's first marker followed by the marker of a header segment.
+#: Other bytes rarely have both markers by chance.
 START: Final = re.compile(rb"\xff\xd8\xff[\xc0-\xcf\xdb\xdd\xe0-\xff]|" + re.escape(SIGNATURES[PNG]))
-#: The segments JFIF and EXIF, and a table of quantisation. Bytes with one of these were really meant as an image.
+#: A JFIF segment, an EXIF segment, or a segment with one or two quantisation tables. Bytes with one of these were
+#: really meant as an image.
 HEADER: Final = re.compile(rb"\xff(?:\xe0..JFIF|\xe1..Exif|\xdb\0[\x43\x84])", re.DOTALL)
+#: The most bytes that `START` matches.
 START_BYTES: Final = len(SIGNATURES[PNG])
-#: The number of images in a file of the Multi-Picture Format, in both byte orders.
-#: Phones append previews and gain maps like this.
+#: Finds the number of images in a file of the Multi-Picture Format, in which phones append previews and gain maps to a
+#: photograph. The number is the value of the tag 0xB001: group 1 has it if the file is little-endian, and otherwise
+#: group 2.
 IMAGES_IN_FILE: Final = re.compile(
     rb"\xff\xe2..MPF\0.{,64}?(?:\x01\xb0\x04\0\x01\0\0\0(.)\0\0\0|\xb0\x01\0\x04\0\0\0\x01\0\0\0(.))", re.DOTALL
 )
@@ -39,11 +48,12 @@ PADDING: Final = re.compile(rb"\xff+")
 MAX_PARTS: Final = 2 * limits.IMAGE_PARTS
 #: More bytes than this between two images are reported. Some phones append a short video.
 MAX_GAP_BYTES: Final = 32_000_000
+#: A complete file, or the error about a lost one. Errors are yielded and not raised, so that the stream continues.
 Frame = bytes | PictureInvalid
 
 
 class TornError(Exception):
-    """The image is not continued here."""
+    """The current image does not continue at the expected position. `Frames.read` catches this."""
 
 
 class Frames:
@@ -52,20 +62,23 @@ class Frames:
     def __init__(self, largest: int = limits.PHOTOGRAPH_BYTES) -> None:
         """An image with more than `largest` bytes is given up."""
         self._largest = largest
+        #: The unconsumed bytes. If an image has begun, they start with its first byte.
         self._bytes = bytearray()
-        #: Further images that belong to the last file.
+        #: How many of the next images are attached to the last file (`IMAGES_IN_FILE`), and will be dropped.
         self._attached = 0
+        #: Whether no file has been completed yet.
         self._is_first = True
         #: The bytes that were skipped since the last image or error.
         self._gap_bytes = 0
         self._drop(0)
 
     def _drop(self, count: int) -> None:
-        """Forget the first bytes, and look for a new image."""
+        """Forget the first `count` bytes, and reset all that is known about the current image."""
         del self._bytes[:count]
         #: Where the image's next part is expected; 0 if no image has begun.
         self._at = 0
-        #: Where the search for the next image resumes if this one is torn.
+        #: Where the search for the next image resumes if this one is torn. It is at least 1, so that the search does
+        #: not find the same image again.
         self._resume_at = 1
         # `_has_size`: the segment with a JPEG's dimensions has arrived, or a PNG's first chunk. `_in_scan`: `_at` is in
         # a JPEG's compressed data, whose length is not declared.
@@ -78,7 +91,10 @@ class Frames:
         self._parts = 0
 
     def read(self, piece: bytes, *, is_last: bool = False) -> Iterator[Frame]:
-        """Yield the files that `piece` completes, and an error for a torn file or a long gap without any."""
+        """Yield the files that `piece` completes, and an error for a torn file or a long gap without any.
+
+        `is_last` says that the stream ends with this piece. Iterate to the end: the parsing happens only then.
+        """
         self._bytes += piece
         while True:
             if not self._at:
@@ -116,6 +132,7 @@ class Frames:
         yield from self._widen_gap(skipped)
 
     def _widen_gap(self, count: int) -> Iterator[PictureInvalid]:
+        """Add `count` skipped bytes to the gap, and yield an error when it first exceeds `MAX_GAP_BYTES`."""
         was_reported = self._gap_bytes > MAX_GAP_BYTES
         self._gap_bytes += count
         if self._gap_bytes > MAX_GAP_BYTES and not was_reported:
@@ -133,7 +150,7 @@ class Frames:
             yield body
 
     def _give_up(self, error: PictureInvalid) -> Iterator[PictureInvalid]:
-        """Yield the error, unless the bytes only began like an image."""
+        """Abandon the current image, and yield the error. Bytes that only began like an image count as a gap."""
         was_image = self._has_size or self._has_header
         skipped = self._resume_at
         self._drop(skipped)
@@ -174,7 +191,7 @@ class Frames:
                 self._strays += 1
                 if self._strays > STRAY_BYTES:
                     raise TornError
-                self._at += 1 + (data[at] == 0xFF)
+                self._at += 1 + (data[at] == 0xFF)  # the pair FF 00 is skipped as a whole
                 continue
             # Any number of 0xFF may precede a marker. The last of them is its first byte.
             if marker == 0xFF and (padding := PADDING.match(data, at)):
@@ -201,7 +218,7 @@ class Frames:
             self._in_scan = marker == START_OF_SCAN
 
     def _png(self) -> bool:
-        """Follow the chunks, and return whether the last one has arrived."""
+        """Follow a PNG's chunks, and return whether the last one has arrived. Raise `TornError` at an invalid one."""
         data = self._bytes
         while len(data) >= (at := self._at) + 8:
             name = data[at + 4 : at + 8]

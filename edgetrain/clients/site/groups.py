@@ -1,16 +1,19 @@
-"""Divide a column's rows into groups of a minimum size, so that its statistics show no single row.
+"""Divide a column's rows into groups of at least `min_group` rows, so that its statistics show no single row.
 
-A site answers every question about the column from these groups.
+The operator may ask a site about its tables in order to generate a task. `describing.py` answers every such question
+from these groups, and `min_group` comes from the site's policy. The groups do not depend on a question, so comparing
+the answers to several questions shows no smaller group either.
 
-The groups do not depend on a question, so comparing the answers to several questions shows no smaller group either.
+A *gap* is a cell without a value. A value is *frequent* if at least `min_group` rows have it, and otherwise *rare*. A
+row *counts as* a value if the statistics use that value in place of the row's own.
 
 - The rows of a frequent value are a group, and so are the gaps.
-- Rarer words are one group together. Rarer numbers are sorted and cut into groups of equal size,
-  each of which counts at its rounded mean, also in sums. Exact sums would be equations for the single numbers.
+- Rare words are one group together. Rare numbers are sorted and cut into groups of nearly equal size. Each row there
+  counts as its group's rounded mean, also in sums, because exact sums would be equations for the single numbers.
 - Outliers count as the nearest other number, and have no part in a mean.
-- Rows that are too few for a group join another, because leaving them out would show how many they are.
-  Among words, they count as the most frequent one.
-  Among numbers, gaps count as the median, and rarer numbers as the nearest frequent one.
+- Rows that are too few for a group join another, because leaving them out would show how many they are. Among words,
+  they count as the most frequent one. Among numbers, gaps count as the median, and rare numbers as the nearest frequent
+  one.
 - If a column has too few values, all its rows count as gaps.
 """
 
@@ -24,7 +27,7 @@ import numpy.typing as npt
 
 Numbers = npt.NDArray[np.float64]
 Counts = npt.NDArray[np.int64]
-#: An outlier is further than this share of the other numbers' range beyond them.
+#: A number is an outlier if it is outside the range of the inner numbers by more than this fraction of that range.
 REACH: Final = 0.5
 
 
@@ -50,7 +53,10 @@ class Groups:
 
 
 def groups_of_words(counts: Counter[str], gaps: int, min_group: int) -> Groups:
-    """Return the groups of a column with these rows for each word."""
+    """Return the groups of a column of words. `counts` has the rows with each word, and `gaps` those without any.
+
+    The rare words are not listed: their rows are the part of `values` that `words` does not account for.
+    """
     rows = counts.total() + gaps
     words = {word: count for word, count in counts.most_common() if count >= min_group}
     rare = counts.total() - sum(words.values())
@@ -64,7 +70,10 @@ def groups_of_words(counts: Counter[str], gaps: int, min_group: int) -> Groups:
 
 
 def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
-    """Return the groups of a column with these numbers. Its `words` are empty."""
+    """Return the groups of a column of numbers, whose `words` are empty.
+
+    `numbers` has the value of each row that has one, and `gaps` is the number of the other rows.
+    """
     rows = len(numbers) + gaps
     if len(numbers) < min_group:
         return Groups(0, rows)
@@ -96,7 +105,8 @@ def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
     # rows `cuts[i]:cuts[i + 1]`, and its mean is that of `rare[starts[i]:ends[i]]`.
     count = len(of_rare) // min_group
     cuts = np.arange(count + 1) * len(of_rare) // count
-    # Gaps and outliers fill a group, but its mean is that of `min_group` numbers that are there.
+    # Gaps and outliers help to fill a group, but add no number to its mean. So a slice is widened to `min_group` real
+    # numbers, or to all of `rare` if that has fewer.
     starts = of_rare[cuts[:-1]].clip(max=max(len(rare) - min_group, 0))
     ends = np.maximum(of_rare[cuts[1:] - 1] + 1, starts + min_group).clip(max=len(rare))
     means = np.append(frequent, _rounded_means(rare, starts, ends))
@@ -118,10 +128,10 @@ def _without_outliers(ordered: Numbers, min_group: int) -> tuple[int, int]:
 
 
 def _rounded_means(ordered: Numbers, starts: Counts, ends: Counts) -> Numbers:
-    """Return the rounded mean of each slice of sorted numbers.
+    """Return the rounded mean of each slice `ordered[starts[i]:ends[i]]` of sorted numbers.
 
-    A mean is rounded to a power of two that lies between a quarter and a half of its slice's range. If most numbers of
-    the slice are whole, so is its mean.
+    A mean is rounded to a multiple of a step. The step is the power of two between a quarter and a half of the slice's
+    range. If most numbers of the slice are whole, the step is at least 1, so that the mean is whole too.
     """
 
     def means(numbers: Numbers) -> Numbers:
@@ -135,4 +145,5 @@ def _rounded_means(ordered: Numbers, starts: Counts, ends: Counts) -> Numbers:
     # The largest power of two that is at most half the range.
     steps = np.ldexp(1.0, np.frexp(high / 2 - low / 2)[1] - 1)
     steps = np.where(means((ordered % 1 == 0).astype(np.float64)) > 1 / 2, np.maximum(steps, 1), steps)
+    # A slice of equal numbers has no range, and keeps its number. Adding 0.0 turns -0.0 into 0.0.
     return np.where(low == high, low, np.round(means(ordered) / steps) * steps + 0.0)

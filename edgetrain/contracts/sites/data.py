@@ -1,4 +1,12 @@
-"""How the files of a site or a device are read: the table `[tasks.NAME.read]` of a site's policy."""
+"""How the files of a site or a device are read: the table `[tasks.NAME.read]` of a site's policy.
+
+The *policy* is the TOML file in which a site's *owner* says what the site may do (`policy.py`). A device keeps the same
+settings for its examples. `edgetrain/clients/shared/data.py` applies them for both.
+
+`SiteData` combines three groups of settings: its own, those of `_ExampleSettings`, and the options for parsing a table
+in `ReadingSettings`. An `optional` field defaults to None, and is then left out of the JSON. `Text` is a string that
+may be written as a number, and `Texts` is a list of these that may be written as a single value.
+"""
 
 from typing import Literal, Self
 
@@ -19,6 +27,7 @@ class _ExampleSettings(Contract):
     test_last: bool = Field(
         default=False, description="For series in tables or arrays: the latest examples are the test set."
     )
+    # The default is left out of the JSON.
     test_by: Literal["content", "position"] = Field(
         default="content",
         exclude_if=lambda by: by == "content",
@@ -61,7 +70,7 @@ class SiteData(ReadingSettings, _ExampleSettings):
         return self
 
     def name_counted(self, *, are_grouped: bool) -> str:
-        """Return the word for what a site's rules count: people, recordings or examples.
+        """Return the plural noun for the unit that a policy's minimum sizes count: people, recordings or examples.
 
         Args:
             are_grouped: Whether one file gives several examples, as a recording does.

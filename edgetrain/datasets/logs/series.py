@@ -2,6 +2,11 @@
 
 A *long table* has several series in the same columns, such as the sales of many shops, and a further column that names
 each row's series. `edgetrain/inputs/logs/series_search.py` has the rules that recognise that column.
+
+`propose.py` calls `survey_series` and `survey_zones` while it writes a new task, and `opening.py` calls
+`find_further_series` for a forecast. To *survey* is to read the first logs in order to choose a setting. A *log* is a
+table of readings over time, and its *clock* is the column or columns with the times. A *place* is a column's position.
+`Windows` has the task's settings for logs.
 """
 
 from collections import Counter
@@ -47,27 +52,36 @@ def find_further_series(
     log = replace(select_largest_series(table, known), notes=[])
     if (clock := find_log_clock(log, [*known, *taken], time_column)) is None:
         return ()
+    # A clock may have several columns, such as a date and an hour. `joined` has it in one column, at `place`. The
+    # `notation` says whether it has plain numbers, or texts that must be converted to seconds.
     joined, place = clock.join(log)
     notation = Notation.detect(joined, place) or Notation()
     times = joined.numbers(place).values
     if notation.form != "number":
         try:
             times = notation.read_seconds(joined, place, log.day_first, alone=False)
-        except DataFileInvalid:  # the survey of the clock follows, and names the cell
+        except DataFileInvalid:  # the later survey of the clock reports this error, with its cell
             return ()
+    # These are the places of the columns that cannot name a series.
     roles = {*clock.places, *map(log.find, [*known, *taken])}
     if is_forecast and time_column is None and not notation.has_dates(times):
-        # The days of one series overlap in their times of day.
-        # The survey of the clock refuses dates that cannot be read.
+        # The clock has no dates, but another column may have dates that could not be read. It must not be taken for the
+        # name of a series, although the days of one series overlap in their times of day. The later survey of the clock
+        # refuses such dates.
         roles |= {*map(log.find, list_unread_times(log))}
     return find_series_columns(log, times, roles, has_exact_times=is_forecast)
 
 
 def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> list[str]:
-    """Set `series_columns` and `series_per_client` of the logs from the first one, and return notes for the user."""
+    """Set `series_columns` and `series_per_client` of `logs` from the first log, and return notes for the user.
+
+    The series columns begin with the client column, if the log has it. Logs that join several sensors are not searched
+    for further ones.
+    """
     options = logs.options
     for _, table in islice(logs.read(options.reading, Remarks()), 1):
         clients = list_present(table, filter(None, [options.client_column]))
+        # `ignored` and `kept` are the columns of `--ignore-column` and `--keep-column`.
         taken = [*filter(None, [options.label_column]), *options.ignored, *options.kept]
         found: tuple[str, ...] = ()
         if not logs.sensors.names:
@@ -85,6 +99,7 @@ def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
     They matter only if a forecast learns the hour of the day, or if its steps are days or months and its rows are at
     midnight. Otherwise the result is empty.
     """
+    # `settings.steps` is "days" or "months" for a forecast that counts in these, and otherwise None.
     if not settings.needs_dates:
         return ()
     zones = set[str]()
@@ -95,10 +110,12 @@ def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
             return ()
         if (clock := find_log_clock(log, given=settings.time_column)) is not None:
             zones |= list_zones(*clock.join(log))
+    # `LOCAL` stands for times without a zone. With `steps`, the zones say where the days begin, which `LOCAL` cannot.
     return tuple(sorted(zones - {LOCAL} if settings.steps else zones))
 
 
 def _explain_series(columns: tuple[str, ...], count: int, *, has_clients: bool) -> str:
+    """Return the note that these columns divide the rows into `count` series, with the options that change that."""
     remedies = [] if has_clients else [f"{option('client_column', columns[0])} makes each {columns[0]} a client"]
     remedies.append(f"{option('ignore_column', columns[0])} if they are one series")
     return (

@@ -6,7 +6,11 @@ handler in `lambdas/api/` binds its route to the stores, and passes it to `serve
     stores = Stores()
     handler = serve_route(partial(list_tasks, stores.models))
 
-This module converts the event and the response, and turns expected errors into HTTP statuses.
+This module converts the event and the response, and turns expected errors into HTTP statuses. Each such error has a
+*code*, such as `body_invalid`, for which `status_of` returns the status.
+
+People sign in with Cognito, and API Gateway's JWT authoriser puts their token's claims into the event. Devices and
+sites pass the Lambda authoriser of `serve_authoriser`. A route's *key* is its method and path, such as `GET /runs`.
 """
 
 import base64
@@ -39,7 +43,8 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
 
     Errors of the caller or of a service become responses; any other exception is a bug and becomes Lambda's error.
     The log has the route, the status and the code, but nothing that the caller sent. `measures` collects the route's
-    metrics, if it has any. A function with the variable `CHANGES_TABLE` records who calls it.
+    metrics, if it has any. If the Lambda function has the environment variable `CHANGES_TABLE`, calls that change
+    something are recorded in that table with their caller, for `GET /changes`.
     """
     telemetry = Telemetry(measures or Measures())
     logger = telemetry.logger
@@ -57,6 +62,7 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
         except PictureInvalid as error:
             code = error.code
             response = refusal(error.code, str(error))
+        # `ServiceBusy` is a `TransientError` with its own code, so it has to be caught first.
         except ServiceBusy as error:
             logger.warning("a service is away", exc_info=True)
             code = error.code
@@ -86,15 +92,16 @@ def _recorded(route: Route, table: str, failed: Callable[[], None]) -> Route:
 
 
 def serve_routes(**routes: Route) -> Handler:
-    """Wrap several routes that need the same grants in one handler.
+    """Wrap several routes that need the same IAM permissions in one handler, which chooses by the request's key.
 
-    Their names are those of `edgetrain.server.api.routes`.
+    Each keyword is a route's name in `ROUTES` of `edgetrain.server.api.routes`.
     """
     from edgetrain.server.api.routes import ROUTES  # here, so that other functions start without every route's types
 
     by_key = {}
     for name, route in routes.items():
-        # A route may be declared for people, for devices, or for both.
+        # A route may be declared for people as `NAME`, for devices as `NAMEByDevice`, or both. The same function
+        # answers both.
         for declared_name in ROUTES.keys() & {name, f"{name}ByDevice"}:
             by_key[ROUTES[declared_name].key] = route
     return serve_route(lambda request: by_key[request.route](request))
@@ -141,7 +148,7 @@ def request_of(event: Mapping[str, Any]) -> Request:
         except binascii.Error as error:  # API Gateway never sends this, but others may invoke the function
             raise RequestRefused("the event's body is not base64", code="body_invalid") from error
     else:
-        # text that is not valid UTF-8 is refused by its reader
+        # `surrogatepass` keeps a lone surrogate from raising here. The code that parses the body refuses such bytes.
         content = str(body).encode("utf-8", errors="surrogatepass")
     return Request(
         headers={str(name).lower(): str(value) for name, value in (event.get("headers") or {}).items()},
@@ -155,7 +162,7 @@ def request_of(event: Mapping[str, Any]) -> Request:
 
 
 def refusal(code: str, message: str, *, retry_after: int | None = None) -> Response:
-    """Return one of the application's errors as a response."""
+    """Return the response for an error's code, with an `ErrorReply` as its body. `retry_after` is in seconds."""
     headers = {"Cache-Control": NO_STORE}
     if retry_after is not None:
         headers["Retry-After"] = str(retry_after)

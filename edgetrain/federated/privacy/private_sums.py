@@ -1,8 +1,14 @@
 """The Gaussian mechanism of a private round (DP-FedAvg; McMahan et al. 2018), with discrete noise on fixed-point sums.
 
-The aggregator's noise is one more partial sum, which `edgetrain.federated.next_model` adds to the others.
-With secure aggregation the mask keeper adds the same noise (`edgetrain.federated.masking.keeper`).
-With `where="client"`, each client adds its own.
+Each client clips its update with `privatize_update`, which `edgetrain.models.runtime.updates` calls. One of three
+parties then adds the noise:
+
+- The aggregator: `edgetrain.server.rounds.private_round` creates a `Noise`. That is one more *partial sum*, like the
+  sum of a tile's updates, and `edgetrain.federated.next_model` adds it to the others.
+- With secure aggregation, the mask keeper adds the same noise (`edgetrain.federated.masking.keeper`).
+- With `where="client"` in the run's privacy settings, each client adds its own in `privatize_update`.
+
+In the guarantee below, f is the number of fraction bits of the fixed-point format, and d the number of parameters.
 
 - Neighbouring relation: one client's update is replaced by zeros.
   If clients add the noise, it is replaced by any other update.
@@ -32,14 +38,21 @@ NOISE_CHUNK: Final = 1 << 20
 
 
 def derive_seed(secret: bytes, purpose: str, round_number: int) -> bytes:
-    """Return the seed for one purpose in one round. It reveals nothing about the other seeds."""
+    """Derive from a run's secret the seed for one purpose, such as "sum" or "clients", in one round.
+
+    A step that is retried gets the same seed, and so the same noise. One seed reveals nothing about the others.
+    """
     return hmac.digest(secret, f"{purpose}/{round_number}".encode(), "sha256")
 
 
 class Noise:
     """A partial sum of noise, drawn while it is read, or of zeros if `sigma` is 0.
 
-    The tensors in `kept`, normalisation statistics that clients keep to themselves, get no noise.
+    It reads like a file of `size` bytes with one little-endian int64 for each parameter, in the order of the tensors in
+    `specs`. A number depends only on the seed and its position, so the pieces in which it is read do not matter.
+
+    `sigma` is the standard deviation in fixed-point steps. The tensors in `kept`, normalisation statistics that clients
+    keep to themselves, get no noise.
     """
 
     def __init__(self, seed: bytes, sigma: float, specs: Sequence[TensorSpec], kept: Collection[str]) -> None:
@@ -50,10 +63,11 @@ class Noise:
         self.size = 8 * sum(spec.size for spec in specs)
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
-        """Fill `buffer` from byte `offset` on. Both are aligned to whole numbers."""
+        """Fill `buffer` with the bytes from `offset` on. The offset and the buffer's length are multiples of 8."""
         first = offset // 8
         count = len(buffer) // 8
         noise = discrete_gaussian(self._seed, first, count, self._sigma) if self._sigma else np.zeros(count, np.int64)
+        # `part` is the slice of `noise` that belongs to one of the kept tensors.
         for part, _ in locate_wanted_tensors(self._specs, self._kept, first, first + count):
             noise[part] = 0
         buffer[:] = noise.astype("<i8", copy=False).data.cast("B")
@@ -85,6 +99,7 @@ def privatize_update(
     sigma = compute_noise_deviation(
         privacy.clip_norm, privacy.noise_multiplier, number_format, sum(spec.size for spec in specs)
     )
+    # `first` is the position of a tensor's first number among all parameters, so no two tensors get the same noise.
     first = 0
     for spec in specs:
         if spec.name not in kept:
@@ -94,6 +109,7 @@ def privatize_update(
             for start in range(0, spec.size, NOISE_CHUNK):
                 stop = min(start + NOISE_CHUNK, spec.size)
                 noise = discrete_gaussian(seed, first + start, stop - start, sigma)
+                # The values are rounded to whole steps, because the noise is whole steps too.
                 sums = np.rint(values[start:stop].astype(np.float64) / step) + noise
                 # The aggregator refuses values beyond `max_abs_delta`. Clipping after the noise costs no privacy.
                 noisy[start:stop] = (sums * step).astype(np.float32).clip(-bound, bound)
