@@ -2,6 +2,13 @@
 
 A small body can mean much work, as a header that declares a huge array or image does. So each check needs only what is
 cheap to find out, such as a header or the number of lines. All checks raise `InputInvalid`.
+
+The code that reads a request's body calls these checks between its steps: mainly `reading.py` and `recordings.py` in
+`edgetrain/models/inference/`, and the encoders of tables and images. `edgetrain/limits.py` has the fixed limits.
+
+An *instance* is one input of a request: a table's row, an image or an array. A `ModelInterface` describes what the
+model's version takes: its `columns`, if it takes rows, and `most_instances`, the limit for one request. A *log* is a
+table of sensor readings over time, of which many rows make one example.
 """
 
 import io
@@ -62,7 +69,7 @@ def check_log_rows(rows: int) -> None:
 
 
 def count_lines(body: bytes) -> int:
-    """Return the number of line ends in a text, whichever kind it uses."""
+    """Return the number of line ends in a text, whether it uses LF, CR or CR LF."""
     return max(body.count(b"\n"), body.count(b"\r"))
 
 
@@ -76,14 +83,16 @@ def check_nesting(text: str) -> None:
 
 def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None:
     """Refuse parsed JSON with too many instances, or with a row that has too many columns."""
-    # Usually each instance gets one answer. The exception is a log, which reads tables but has no `columns`: its
-    # instances are the rows of one recording, and have a limit of their own.
+    # Usually each instance gets one answer. The exception is a model for logs, which reads tables but has no `columns`:
+    # its instances are the rows of one recording, and have a separate limit. Instances that are lists are complete
+    # examples, which every model except a detector takes.
     are_arrays = interface.kind != "detection" and instances and isinstance(instances[0], list)
     if are_arrays or interface.columns or not find_served_kind(interface).reads_tables:
         check_count(interface, len(instances), "arrays" if are_arrays else name_instances(interface))
     else:
         check_log_rows(len(instances))
     for row, instance in enumerate(instances):
+        # A dict is a row, by column name. `TooWide` is created only for its message.
         if isinstance(instance, dict) and len(instance) > compute_max_columns(interface):
             raise _make_too_large_error(
                 str(TooWide(f"instances, row {row}", len(instance), compute_max_columns(interface)))
@@ -118,6 +127,7 @@ def check_pixels(images: Sequence[Any]) -> None:
     pixels = 0
     for row, body in enumerate(images):
         with as_input_invalid(name_unnamed_example(row)):
+            # `essence` parses the file's structure, which includes its size, without decoding any pixels.
             header = essence(body)
         pixels += header.width * header.height
     if pixels > limits.PREDICTION_PIXELS:
@@ -128,4 +138,5 @@ def check_pixels(images: Sequence[Any]) -> None:
 
 
 def _make_too_large_error(message: str) -> InputInvalid:
+    """Return the error with the code `input_too_large`, which distinguishes it from that of a malformed request."""
     return InputInvalid(message, code=TOO_LARGE)

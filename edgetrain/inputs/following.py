@@ -1,7 +1,15 @@
 """The interfaces with which a device follows a recording while it is being made, such as a growing log.
 
-A kind of input that offers this has a `follow.py` with `make_follower(settings)`. Its `Follower` opens a `Cutter` for
-each recording. The device feeds that the new bytes or rows, and gets the examples that they complete.
+A *kind of input* is a package of `edgetrain/inputs/`. The kinds that can be followed, `logs` and `audio`, have a
+`follow.py` with `make_follower(settings)`. The settings are those of the model's version, such as its rate.
+
+The `Follower` opens a `Cutter` for each recording. The device feeds the cutter each new *piece* of bytes or rows, and
+gets the examples that the piece completes (`edgetrain/clients/device/recordings.py`). An example is a *window* of the
+recording, and the *hop* is the distance from one window's start to the next. The follower also writes a window to a
+file if the device keeps it for training (`edgetrain/clients/device/keeping.py`).
+
+An `InputOrigin` says how messages name the recording, and how to read it. An `ExampleBatch` has the examples, and the
+notes about what was skipped.
 """
 
 from abc import ABC, abstractmethod
@@ -17,12 +25,15 @@ if TYPE_CHECKING:
 
 
 class Cutter(Protocol):
-    """Cuts one recording in constant memory, whatever the sizes of its pieces.
-    A deep copy is cheap, and continues independently.
+    """Cuts one recording into examples in constant memory, whatever the sizes of its pieces.
+
+    A deep copy of a cutter is cheap, and continues independently.
     """
 
     def feed(self, piece: Any, /) -> ExampleBatch:
-        """Return the examples that further bytes complete, or further rows in a `Table` if the `Follower` has a `form`.
+        """Add the next piece, and return the examples that it completes.
+
+        The piece is a `Table` of rows if the `Follower` has a `form`, and otherwise bytes.
 
         Raises:
             InputInvalid, DataFileInvalid: nothing of the piece can be read.
@@ -32,19 +43,20 @@ class Cutter(Protocol):
         """Return the examples that the end of the recording completes. Raises as `feed` does."""
 
     def continue_with(self, settings: Any, /) -> None:
-        """Cut the rest of the recording for a version with other settings."""
+        """Cut the rest of the recording with other settings, because the device now runs another version."""
 
 
 class Follower(ABC):
-    """The result of `make_follower(settings)` in a kind's `follow.py`.
+    """What a device needs to follow recordings for one version. A kind's `make_follower(settings)` returns it.
 
     Attributes:
-        settings: those of the version.
-        form: the columns of a recording that is a table.
-        rows_per_hop: how many rows an example stands for when a device compares its answers with its refused rows.
+        settings: the version's settings for its input.
+        form: the expected columns if a recording is a table, and otherwise None.
+        rows_per_hop: how many rows an answer stands for. A device compares its answers with its refused rows to judge
+            its health, and so counts both in rows.
         window_seconds: the length of an example.
-        hop_seconds: the time from its start to that of the next.
-        ending: that of the files from `write_example`.
+        hop_seconds: the time from the start of an example to the start of the next.
+        ending: the file name extension for the files from `write_example`, with its dot.
     """
 
     settings: InputSettings
@@ -64,14 +76,14 @@ class Follower(ABC):
 
     @abstractmethod
     def write_example(self, x: Array, label: tuple[str, str]) -> bytes:
-        """Return a file from which training reads this example.
+        """Return the content of a file from which training reads the example `x`.
 
-        A table also gets the `label`, which is a column's name and its value.
+        `label` is a column's name and its value. It is written into the file only if that is a table.
         """
 
     def tag_example(self, _label_column: str, /) -> str:
-        """Return what the name of a file from `write_example` needs for training to recognise it.
+        """Return the tag that the name of a file from `write_example` must contain, so that training recognises it.
 
-        That is either nothing, or some text and a dash.
+        A tag is either empty, as by default, or some text and a dash.
         """
         return ""

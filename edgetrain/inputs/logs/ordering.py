@@ -1,8 +1,15 @@
 """Give each row of a log a time of its own, in rising order.
 
 Loggers write rows late, write them twice, and round their times so that many rows share one. `Timeline` holds rows back
-until no late row can come before them, drops the copies, and spaces rows with equal times evenly. Their mean would
-remove the signal (ADR 81). The result does not depend on the pieces in which the rows arrive.
+until no late row can come before them, drops the copies, and spaces rows with equal times evenly. Averaging such rows
+instead would remove the signal (ADR 81). The result does not depend on the pieces in which the rows arrive.
+
+This is the step between parsing the rows (`rows.py`) and cutting them into windows. `cutter.py` uses it for
+predictions, and `edgetrain/datasets/logs/labelled.py` for training.
+
+A *log* is a table of sensor readings, with a column for each *channel*. A *sample* is the task's unit of time, 1 / rate
+seconds. A *group* is the rows that share a time, and a *step* is the time from one group to the next. A *gap* is a step
+of more than `max_gap` samples, which no window spans. To *release* rows is to return them to the caller.
 """
 
 import math
@@ -17,15 +24,16 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.aligning import SlowReadings, merge_simultaneous
 from edgetrain.inputs.logs.spec import Windows
 
-#: A row may be this many samples late. After an older one, the clock counts as restarted.
+#: A row may be this many samples older than the newest row. If it is older still, the clock counts as restarted.
 MAX_DELAY: Final = 10.5
 #: Up to this many equal rows with one time are one row that was written again.
 MAX_COPIES: Final = 3
 #: A step of the clock is unusual if it is this many times as long as its neighbour.
 UNUSUAL: Final = 1.5
-#: Rounding to more seconds than this can hide a gap.
+#: In seconds. Times that are rounded more coarsely than this can hide a gap.
 MAX_TICK: Final = 1.5
 
+# Remarks for the user, which are the keys of `Timeline.counts`.
 LATE: Final = "Rows that came late, and were put in order"
 RESTARTS: Final = "Jumps of the clock backwards, which no window spans"
 COPIES: Final = "Skipped rows that repeat the previous one"
@@ -38,7 +46,10 @@ class ClockStandsStill(DataFileInvalid):
 
 
 class Rows(NamedTuple):
-    """Rising `seconds` [n] with their `values` [n, channels]. If they `are_last`, later rows do not continue them."""
+    """Released rows: rising `seconds` [n] with their `values` [n, channels + labels].
+
+    `are_last` is True if later rows do not continue them, because the log has ended or its clock has restarted.
+    """
 
     seconds: Array
     values: Array
@@ -49,20 +60,24 @@ class Timeline:
     """Sorts late rows, drops copies, and spaces rows that share a time. `counts` says how often it did each."""
 
     def __init__(self, settings: Windows, labels: int = 0) -> None:
-        """A row has the channels of the settings, and then this number of labels."""
+        """A row's values are the channels of the settings, followed by `labels` further numbers."""
         self._settings = settings
         self._period = 1 / settings.rate
         self._max_gap = settings.max_gap
+        # This repeats a slow sensor's latest reading in the rows that lack one.
         self._slow = SlowReadings(settings)
         # The rows that are held back, sorted by time.
         self._seconds: Array = np.empty(0)
         self._values: Array = np.empty((0, len(settings.channels) + labels))
-        #: The seconds from the last released time to the next, and the rows that had it.
+        #: The last released group's step to the next group in seconds, and its number of rows. `_space` needs them.
         self._previous = math.inf, 1
         self.counts = Counter[str]()
 
     def feed(self, seconds: Array, values: Array) -> list[Rows]:
-        """Add rows, and return those whose times no later row can change.
+        """Add rows with `seconds` [n] and `values` [n, channels + labels], and return those that are now final.
+
+        The list has one item that `are_last` for each restart of the clock, and then one more. An item may have no
+        rows.
 
         Raises:
             DataFileInvalid: the clock stands still.
@@ -80,6 +95,7 @@ class Timeline:
                 elif time >= newest - MAX_DELAY * self._period:
                     self.counts[LATE] += 1
                 else:
+                    # All rows before the restart are released, and a new sequence begins with this row.
                     self.counts[RESTARTS] += 1
                     self._insert(seconds[begin:row], values[begin:row])
                     released.append(self.finish())
@@ -95,6 +111,7 @@ class Timeline:
         return rows
 
     def _insert(self, seconds: Array, values: Array) -> None:
+        """Merge rows into those that wait. Rows with equal times keep the order in which they arrived."""
         seconds = np.concatenate([self._seconds, seconds])
         values = np.concatenate([self._values, values])
         order = np.argsort(seconds, kind="stable")
@@ -136,6 +153,7 @@ class Timeline:
         rows = Rows(starts[groups] + places * spacings[groups], self._values[firsts[groups] + places], are_last)
         self.counts[COPIES] += taken - len(groups)
         self.counts[SHARED] += int(sizes[sizes > 1].sum())
+        # A group is coarse if it has enough rows to hide a gap, and covers more than `MAX_TICK` seconds.
         self.counts[COARSE] += int(sizes[(sizes > self._max_gap) & (sizes * spacings[:ready] > MAX_TICK)].sum())
         self._seconds = self._seconds[taken:]
         self._values = self._values[taken:]

@@ -3,6 +3,14 @@
 `datasets/tables/survey.py` keeps a `ColumnSurvey` for each column while it generates a task. `add` collects what a
 table's cells are: numbers, words, dates, or numbers with a unit. `proposal` then returns a `Number`, `Category`, `Date`
 or `Text`, or else the reason why the column is left out.
+
+A `place` is a column's position. A *gap* is a cell without a value, and a *word* is a cell that is neither a gap nor a
+number. `plain` returns the form in which texts are compared, which ignores letter case and extra spaces. A *clock* is a
+column that says when each row was recorded; it is left out, because later rows will have other times. Free text is
+hashed into *buckets*, each of which is one input of the model.
+
+A reason is a phrase about the column, such as "it is empty". Some are a `Note`: a string with a code, by which
+`explain_left_out` chooses its advice.
 """
 
 import math
@@ -58,18 +66,19 @@ MAX_CATEGORIES: Final = 100
 FEW: Final = 20
 #: Different words that a survey remembers.
 REMEMBERED: Final = 1_000
-#: A column with a smaller share of words is one of numbers with mistakes.
+#: If words are less than this fraction of a column's values, it is a column of numbers with mistakes.
 STRAY: Final = 0.1
-#: A number after a currency sign, or before a unit.
+#: A number after a currency sign, which is group 1, or before a unit, which is group 2.
 WITH_UNIT: Final = re.compile(r"[-(]?([$€£¥₹]) ?[-\d.,' ]+\)?|[-+\d.,' ]*\d ?([^\d\s.,:/+-][^\d\s]{0,7})")
-#: Parts of a date -> the days that the dates have to cover, so that later ones are like them.
+#: A part of a date -> the days that the dates must cover for it to become an input, so that later dates resemble them.
+#: `TREND` is the year.
 SPANS: Final = {"weekday": 13, "season": 360, TREND: 720}
 #: A log shows no daily cycle if all its times are within this many days, or if no recording lasts this many seconds.
 MIN_LOGGED_DAYS: Final = 2
 MIN_RECORDING: Final = DAY / 4
 #: The variance that rounding alone can give equal numbers, relative to their square.
 ROUNDING: Final = 1e-20
-#: Digits of a mean after the first digit of the standard deviation.
+#: A mean and a standard deviation keep this many digits after the deviation's first digit.
 DIGITS: Final = 3
 #: The fewest buckets to which `choose_buckets` goes down.
 MIN_BUCKETS: Final = 256
@@ -107,9 +116,9 @@ def explain_left_out(name: str, reason: str) -> str:
 
 
 def choose_buckets(cells: int) -> int:
-    """Return the buckets for each column of text, if they have this many cells together.
+    """Return the number of buckets for each column of text, if these columns have `cells` cells together.
 
-    The table can then still double.
+    The default is halved until twice as many cells would fit into `MAX_TEXT_INPUTS`, so that the table can grow.
     """
     buckets = BUCKETS
     while buckets > MIN_BUCKETS and 2 * cells * buckets > MAX_TEXT_INPUTS:
@@ -118,9 +127,10 @@ def choose_buckets(cells: int) -> int:
 
 
 def choose_max_categories(surveys: Iterable["ColumnSurvey"], rows: int, *, has_trees: bool) -> int:
-    """Return the most categories of a column that the user has not asked for.
+    """Return how many categories a column may have to become an input without `--keep-column`.
 
-    Trees split a column as one feature, so only memory limits them: large columns may take as much of it as text.
+    A network has the fixed limit `MAX_CATEGORIES`. Trees split a column as one feature, so only memory limits them: the
+    wide columns of all `rows` may have as many inputs together as text may have.
     """
     if not has_trees:
         return MAX_CATEGORIES
@@ -135,7 +145,10 @@ def choose_max_categories(surveys: Iterable["ColumnSurvey"], rows: int, *, has_t
 
 
 def date_parts(days: float, *, has_times: bool) -> list[str]:
-    """Return the parts that a model can learn from dates that cover this many days."""
+    """Return the parts that a model can learn from dates that cover this many days.
+
+    `has_times` says that some of the dates have a time of day.
+    """
     parts = [part for part, span in SPANS.items() if days >= span]
     return ["hour", *parts] if has_times else parts
 
@@ -192,7 +205,11 @@ class Spread:
 
 @dataclass
 class ColumnSurvey:
-    """What the cells of a column are. `is_kept`: the user wants it as an input; `is_text`: as free text."""
+    """Collects what the cells of one column are, over all tables.
+
+    `is_kept` means that the user wants the column as an input (`--keep-column`), which overrides most reasons to leave
+    it out. `is_text` means that the user wants it as free text (`--text-column`).
+    """
 
     name: str
     is_kept: bool = False
@@ -201,34 +218,38 @@ class ColumnSurvey:
     is_sample: bool = False
     #: Whether a table's type says that it has categories.
     is_categorical: bool = False
-    #: Codes that are equal as numbers (`find_twins`), in a table without words.
+    #: Spellings such as `007` that are separate codes, although they equal another cell as numbers (`find_twins`). They
+    #: are collected only from tables in which the column has no words.
     twins: list[str] = field(default_factory=list)
+    #: The decimal marks and thousands separators of its numbers.
     marks: WrittenMarks = field(default_factory=WrittenMarks)
     # The numbers of its cells with a value, and of those without one.
     values: int = 0
     gaps: int = 0
     numbers: Spread = field(default_factory=Spread)
-    #: Its different texts by their plain form, and how many different ones each table has, added up.
+    #: Its different texts: the plain form -> the first spelling. At most `REMEMBERED` + 1 are kept.
     texts: dict[str, str] = field(default_factory=dict)
+    #: The sum of each table's number of different texts. A text that is in two tables counts twice.
     different: int = 0
-    #: The beginning of a message about its first word, and one about numbers with two readings.
+    #: The beginning of an error message about its first word, which names the file and the cell. Empty without words.
     word: str = ""
+    #: An error message if its decimal mark is ambiguous, so that its numbers may have been misread.
     doubt: str = ""
     #: The beginning of a message about its first number that no model can take.
     too_large: str = ""
-    #: Why each table's numbers are not measurements, or None.
+    #: For each table with enough rows and only numbers: why these are not measurements, as with ids, or else None.
     reasons: list[str | None] = field(default_factory=list)
-    #: Its tables whose words are all dates, or all have one unit: the dates' cells with their clients,
-    #: and the numbers by unit.
+    #: For each table whose words look like dates: a table with only this column, and the `clients` of `add`.
     dates: list[tuple[Table, Array | None]] = field(default_factory=list)
+    #: A unit -> the statistics of the numbers with it, from the tables whose first word is a number with a unit.
     units: dict[str, Spread] = field(default_factory=dict)
-    #: Its values in tables in which they are the numbers of a clock.
+    #: How many of its values are in tables in which the column is a clock of numbers.
     clock_values: int = 0
     #: Whether the proposal leaves out the year of its dates, because it only rises.
     drops_year: bool = False
 
     def add(self, table: Table, place: int, clients: Array | None = None) -> None:
-        """Add a table's cells. `clients` has a number for each row, if the table is that of several."""
+        """Add the cells of the column at `place`. If the table has several clients, `clients` numbers each row's."""
         numbers = table.numbers(place)
         words = numbers.words
         self.is_categorical = self.is_categorical or place in table.categorical
@@ -250,6 +271,7 @@ class ColumnSurvey:
             if len(texts) and len(table) >= COUNTED:
                 self.reasons.append(not_measured(table, place))
         else:
+            # If the first rows of a large table already have too many different words, only these rows are searched.
             head = table.rows(slice(FIRST_ROWS))
             if len(table) <= FIRST_ROWS or not _has_too_many_words(head.columns[place][words[:FIRST_ROWS]]):
                 head = table  # otherwise further texts would not be remembered anyway
@@ -282,6 +304,7 @@ class ColumnSurvey:
             return IS_EMPTY
         if self.is_categorical or (self.twins and count <= (MAX_CATEGORIES if self.has_leading_zeros else FEW)):
             return self._category(max_categories)
+        # The column is a clock if it was one in tables that have more than half of its values.
         clock = IS_CLOCK if 2 * self.clock_values > self.values and not self.is_kept else None
         if not words:
             if self.doubt:
@@ -289,13 +312,15 @@ class ColumnSurvey:
             # A reason counts only if every table has given one.
             reason = self.reasons[0] if self.reasons and all(self.reasons) and not self.is_kept else None
             return reason or clock or Number(self.name, *self.numbers.scale, gaps, "", *self.marks.common)
+        # The tables in which it looked like dates have enough rows for all its values.
         if sum(len(table) for table, _ in self.dates) >= self.values:
             return self._date()
         # There is a single unit, and every value is a number with it.
         if (count > FEW or self.is_sample) and [spread.count for spread in self.units.values()] == [self.values]:
             ((unit, spread),) = self.units.items()
             return clock or Number(self.name, *spread.scale, gaps, unit, *self.marks.common)
-        # A few words among many different numbers are more likely gaps or typos than categories.
+        # A few words among many different numbers are more likely gaps or typos than categories. The words are few if
+        # they are under `STRAY` of the values, or if there are at most `COUNTED` different ones.
         mostly_differ = 2 * min(count, self.numbers.count) > self.values
         if (count > FEW or (self.is_sample and mostly_differ)) and (
             words < STRAY * self.values or sum(not is_number(text) for text in self.texts.values()) <= COUNTED
@@ -307,7 +332,7 @@ class ColumnSurvey:
 
     @property
     def words(self) -> list[str]:
-        """Return its different values, with one spelling of yes and one of no."""
+        """Return the column's different values, with one spelling of yes and one of no."""
         return [*dict.fromkeys(one_spelling(self.texts.values()).values())]
 
     @property
@@ -321,16 +346,21 @@ class ColumnSurvey:
             raise DataFileInvalid(f"{self.too_large}: {TOO_LARGE_NUMBER}{for_gaps()}")
 
     def _find_too_large(self, table: Table, place: int) -> None:
+        """Remember the first cell whose number no model can take, for `check_sizes`."""
         rows = np.flatnonzero(find_too_large(table.numbers(place).values))
         if len(rows) and not self.too_large:
             self.too_large = table.cell(int(rows[0]), place)
 
     def _count_clock(self, values: Array, clients: Array | None) -> None:
+        """Add a table's numbers to `clock_values` if they look like a clock."""
         if is_clock(self.name, values, clients):
             self.clock_values += int((~np.isnan(values)).sum())
 
     def _with_twins(self, table: Table, place: int, numbers: list[str]) -> list[str]:
-        """Return the different numbers of a column without words, with each spelling of those that are codes."""
+        """Return the different texts of a column without words, and record its twins.
+
+        `numbers` has one spelling of each different number. It is the result unless twins add further spellings.
+        """
         different_texts, codes = index_words(table, place)
         texts = [*dict.fromkeys(different_texts[code] for code in np.unique(codes[~table.numbers(place).gaps]))]
         self.twins += [text for text in texts if text not in numbers]
@@ -359,6 +389,8 @@ class ColumnSurvey:
         # First find the order of day and month and the zone, then read all dates by these, and choose the parts by
         # their span.
         cells = [cell for table, _ in self.dates for cell in _list_date_forms(table.columns[0])]
+        # `orders` has True if a date shows that the day is first, False if one shows that the month is, and None if one
+        # can be read both ways. An order that the user has given (`day_first`) has precedence.
         orders = day_orders(cells).keys()
         day_first = self.dates[0][0].day_first
         if day_first is None and orders == {None}:
@@ -384,7 +416,8 @@ class ColumnSurvey:
             longest = max(longest, measure_duration(seconds, clients))
         days = (years.high - years.low) * YEAR / DAY
         parts = date_parts(math.inf if self.is_kept else days, has_times=has_times)
-        # Dates in order are the clock of a log. Its cycles come again, but its year does not.
+        # If most rows are in the order of their dates, the column is the clock of a log. Its cycles, such as the
+        # weekday, come again in later rows, but its year does not.
         if 2 * ordered > self.values + self.gaps and not self.is_kept:
             if days < MIN_LOGGED_DAYS or longest < MIN_RECORDING:
                 return IS_CLOCK

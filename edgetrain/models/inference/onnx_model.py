@@ -2,6 +2,10 @@
 
 A trainer is a user's own training code, for example in PyTorch. Its versions have no `model.tflite`, so the predictor
 uses `OnnxModel` in place of `FrozenModel`. Users export the graph themselves, so its input and output are checked here.
+
+`FrozenModel` is the class that runs a `model.tflite`. The *graph* is the ONNX model's computation, and a *side* is the
+length of one axis of its input. `onnx_detector.py` builds on this class for detectors. `ProgramInvalid` means that the
+model is at fault, and `DataInvalid` that the example is.
 """
 
 import re
@@ -17,7 +21,7 @@ from edgetrain.common.usage_reports import disable_usage_reports
 from edgetrain.contracts.predictions import ImageInput
 from edgetrain.errors import DataInvalid, ProgramInvalid
 
-#: The types of an input, by their names in ONNX Runtime.
+#: ONNX Runtime's name of each supported input type -> NumPy's type.
 INPUT_TYPES: Final = {
     f"tensor({name})": np.dtype({"float": "float32", "double": "float64"}.get(name, name))
     for name in ("float", "double", "float16", "int64", "int32", "int16", "int8", "uint8", "bool")
@@ -26,8 +30,8 @@ INPUT_TYPES: Final = {
 MAX_EXACT_INTEGER: Final = 2**24
 #: ONNX Runtime's log level for fatal errors only. Other messages may quote an input.
 FATAL_LOG_LEVEL: Final = 4
-#: The file and the C++ function that an error of ONNX Runtime names.
-#: They would crowd the reason out of a device's report.
+#: Matches the model's path, or the source file and C++ function, that an error of ONNX Runtime names. They are removed,
+#: because they would crowd the reason out of a device's report.
 ERROR_ORIGIN: Final = re.compile(
     r"^.*?Load model from .*? failed:|\S+\.(?:cc|h):\d+ [^()]*::[^()]*\([^()]*\)(?: const)? "
 )
@@ -61,10 +65,14 @@ class OnnxModel:
         shape: tuple[int, ...] | None = None,
         image: ImageInput | None = None,
     ) -> None:
-        """Load a file or its bytes. `shape` is the examples', for the axes whose length the graph leaves open.
+        """Load the model, and work out how an example becomes the graph's input.
 
-        With an `image`, examples are pixels from 0 to 255 as [height, width, colours],
-        which are scaled and arranged for the graph.
+        Args:
+            model: The file, or its bytes.
+            threads: The threads that one operator of the graph may use.
+            shape: The shape of the task's examples, if it is known. It fixes the axes that the graph leaves open.
+            image: The trainer's `image_input`, if it has one. Examples are then pixels from 0 to 255 as [height, width,
+                colours], which are scaled and arranged for the graph.
 
         Raises:
             ProgramInvalid: it cannot be loaded here, or does not take one array of such examples.
@@ -98,7 +106,7 @@ class OnnxModel:
         self.outputs: tuple[str, ...] = tuple(one.name for one in self._session.get_outputs())
 
     def run(self, example: Array, output: str) -> Array:
-        """Return an output for one example.
+        """Return the output with this name for one example, as float32 and without the batch axis.
 
         Raises:
             DataInvalid: the example has fractions in place of whole numbers, or an id that an embedding lacks.
@@ -135,6 +143,7 @@ class OnnxModel:
             scaled = (example.reshape(self.shape).astype(np.float32) / 255 - mean) / std
             example = np.moveaxis(scaled, -1, 0) if self._has_colours_first else scaled
         if self._type.kind != "f":
+            # The input is a boolean ("b") or an integer. A value must fit that type, and be exact in float32.
             levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
             low = max(levels[0], 1 - MAX_EXACT_INTEGER)
             high = min(levels[1], MAX_EXACT_INTEGER - 1)
@@ -143,7 +152,7 @@ class OnnxModel:
                 raise DataInvalid(
                     f"number {position} is {example.flat[position]:g}: expected a whole number from {low:,} to {high:,}"
                 )
-        with np.errstate(over="ignore"):  # the answer is then not finite
+        with np.errstate(over="ignore"):  # a value too large for float16 becomes infinite
             return example.astype(self._type, copy=False)
 
 
@@ -165,11 +174,12 @@ def _find_example_shape(sides: list[int | str | None], wanted: tuple[int, ...] |
         if len(fixed) != len(example_sides):
             raise ProgramInvalid(f"{takes}: expected a fixed length of each axis but the first; pad the examples")
         return fixed
+    # The shapes agree in every axis that the graph fixes.
     if len(example_sides) == len(wanted) and all(
         side == size or not isinstance(side, int) for side, size in zip(example_sides, wanted, strict=True)
     ):
         return wanted
-    # Axes of length 1 do not change the order of the numbers.
+    # The shapes differ only by axes of length 1. These do not change the order of the numbers, so a reshape is enough.
     if len(fixed) == len(example_sides) and [side for side in fixed if side != 1] == [
         side for side in wanted if side != 1
     ]:
@@ -192,6 +202,7 @@ def _find_image_layout(
         raise ProgramInvalid(f"{keys.ONNX_FILE} takes {dtype}: expected floats, because the file has image_input")
     height, width = image.size
     for colours in (3, 1) if wanted is None else wanted[-1:]:
+        # Each possible shape of the input -> whether it has the colours first. The first that fits is chosen.
         layouts = {
             (1, colours, height, width): True,
             (1, height, width, colours): False,
@@ -211,4 +222,5 @@ def _find_image_layout(
 
 
 def _format_on_one_line(error: Exception) -> str:
+    """Return the message of an error of ONNX Runtime on one line, without its `ERROR_ORIGIN`."""
     return ERROR_ORIGIN.sub("", " ".join(str(error).split()))

@@ -2,6 +2,11 @@
 
 On AWS, a site or the mask keeper lives in another account than the operator. The embedded cloud imitates that with one
 more process for each account. `data_dir` is always the data directory of the first account, the operator's.
+
+The commands `edgetrain up` and `edgetrain env` call this for `--account`. So do `keeper_account.py` and
+`edgetrain/sdk/sites/in_account.py`, which deploy a mask keeper and a site. `edgetrain.deployment.process` manages the
+processes. `account` is an id of 12 digits, and `FIRST` has the id of the first account. A `Connection` has the URL,
+region and credentials from which an account's AWS clients are made.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -50,6 +55,7 @@ def connect_account(data_dir: Path, account: str) -> Connection:
     running = process.status(folder)
     if running is not None:
         return _connection(running)
+    # The account is not running. The advice depends on whether it is the first, a stopped one, or unknown.
     if account == FIRST.account:
         raise CloudNotRunning(no_cloud(folder))
     known = list(process.additional_accounts(data_dir))
@@ -67,12 +73,10 @@ def connect_account(data_dir: Path, account: str) -> Connection:
 def deploy_to_account(
     data_dir: Path, account: str, context: Mapping[str, str], stacks: Sequence[str], say: Callable[[str], None]
 ) -> Connection:
-    """Deploy these stacks of the application, and their dependencies, to an additional account.
+    """Deploy these stacks of the application, and their dependencies, to an additional account, and connect to it.
 
-    Start the account unless it runs.
-
-    The application is synthesised with `context`, unless the cached assembly is current.
-    Several threads may call this at once.
+    The account is started unless it runs. The application is synthesised with the CDK settings in `context`, unless the
+    cached assembly is current. `say` receives lines of progress. Several threads may call this at once.
 
     Raises:
         UsageError: the id or a value of the context is invalid.

@@ -1,4 +1,13 @@
-"""Lists the devices and browsers that take part in rounds, and lifts suspensions."""
+"""List the devices and browsers that take part in rounds, and lift their suspensions.
+
+The methods `clients` and `restore` in `public.py` call this; the first is behind `edgetrain devices clients`.
+
+Two stores in the state table are joined here. `DeviceStore` has a row for each enrolled device, and none for browsers.
+`TicketStore` has a *check-in* row for each task and each client that has asked for work on that task.
+
+A client can be suspended in two ways. An operator suspends a device for all tasks, which sets `suspended_at` in the
+device's row. Refused updates suspend a client automatically for one task, which sets `set_aside_at` in its check-in.
+"""
 
 from collections.abc import Iterable
 from datetime import UTC, datetime
@@ -14,7 +23,7 @@ from edgetrain.server.state.fleet.tickets import TicketStore
 
 
 def list_clients(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str]) -> ClientsDocument:
-    """List the clients that have asked for work for these tasks, by task and client."""
+    """List the clients that have asked for work on these tasks, sorted by task and then by client."""
     enrolled = devices.devices()
     names = {row.device: row.name for row in enrolled}
     suspensions = {row.device: row.suspended_at for row in enrolled}
@@ -40,9 +49,10 @@ def list_clients(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str
 
 
 def restore(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str], named: str) -> RestoredDocument:
-    """Lift the suspension of a client, by its id or its device's name, and reset its count of refused updates.
+    """Lift the suspensions of the client whose id or device name is `named`.
 
-    A suspension by an operator is lifted for all tasks.
+    An operator's suspension is lifted for all tasks. An automatic one is lifted in each of `tasks`, where the count of
+    refused updates is reset too. If several devices match, all are restored, and the result names the first.
 
     Raises:
         DeviceNotFound: these tasks have no client with this id or name.
@@ -58,8 +68,8 @@ def restore(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str], na
         # This raises a more helpful error if the name is a fleet's.
         refuse_fleet(devices, named)
         raise DeviceNotFound(f"no client is named {named!r}: `edgetrain devices clients` lists all clients")
-    # There are two kinds of suspension. An operator's is in the device's row, and suspending with None lifts it. One
-    # for refused updates belongs to a task, and `restore_client` returns the tasks in which it has lifted one.
+    # Suspending with None lifts an operator's suspension. `restore_client` lifts the automatic ones, and returns the
+    # tasks in which there was one.
     by_operator = [devices.suspend(row.device, None).device for row in enrolled if row.suspended_at is not None]
     lifted = {client: restore_client(tickets, tasks, client) for client in clients}
     if by_operator:

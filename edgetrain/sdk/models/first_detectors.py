@@ -1,7 +1,11 @@
 """Make the pretrained detectors of a new deployment live from this machine, for `Deployment.setup`.
 
-They are a small one for the task `objects`, and DETR for the task `coco`. `edgetrain.server.setup.detectors` does the
-work; this module gives it the files and the clients.
+There are two: a small one for the task `objects`, and DETR for the task `coco`. DETR is a large detector of the 80
+classes of the COCO data set, whose weights are downloaded from the Hugging Face hub. `edgetrain.server.setup.detectors`
+does the work; this module gives it the detectors' files and the AWS clients.
+
+A `Connection` creates AWS clients, and a `Federation` has the deployment's stores and its stacks' `outputs`. The
+*shared endpoint* is the SageMaker endpoint for all tasks that have none of their own. `say` receives lines of progress.
 """
 
 from dataclasses import dataclass
@@ -41,7 +45,10 @@ class CocoOutcome:
 
 
 def describe_coco(say: Progress) -> PretrainedDetector:
-    """Return DETR as the detector of task `coco`. Loading it may download and convert its weights."""
+    """Return DETR as the detector of task `coco`. Loading it may download and convert its weights.
+
+    With `fail_fast`, a hub that does not answer is given up after one time-out, and is not retried for minutes.
+    """
     return describe_detr(lambda: detr_files(say, COCO_TASK, fail_fast=True))
 
 
@@ -56,18 +63,22 @@ def serve_small_detector(connection: Connection, federation: Federation, say: Pr
 
 
 def serve_coco(connection: Connection, federation: Federation, say: Progress, *, is_wanted: bool = True) -> CocoOutcome:
-    """Register and promote DETR as task `coco`. A failure is returned, because the deployment works without it."""
+    """Register and promote DETR as task `coco`. A failure is returned, because the deployment works without it.
+
+    If `is_wanted` is False, nothing is downloaded or changed, and the result only reports the present state.
+    """
     if federation.outputs.shared_endpoint is None:
         return CocoOutcome("no_endpoint")
     detectors = _connect_detectors(connection, federation, say)
     try:
         return CocoOutcome(detectors.serve_coco(describe_coco(say), is_wanted=is_wanted))
-    # Some systems have no client of the hub, which is an ImportError.
+    # An `ImportError` means that the hub's client is not installed, as on some systems.
     except (EdgetrainError, BotoCoreError, ClientError, OSError, ImportError) as error:
         return CocoOutcome("failed", " ".join(str(error).split()))
 
 
 def _connect_detectors(connection: Connection, federation: Federation, say: Progress) -> FirstDetectors:
+    """Create the service that registers and promotes the detectors, with this machine's credentials."""
     outputs = federation.outputs
     return FirstDetectors(
         data=federation.data,

@@ -1,7 +1,14 @@
 """Write a model into a user's folder without harming the user's files.
 
+`edgetrain models download` and `edgetrain simulate --save` write through `update_model_folder`. The code that later
+loads such a folder takes the files' names from here, and finds the model with `find_version_folder`.
+
 Only files that Edgetrain has written there, and that the user has not changed, are replaced or removed. They are called
-its *own* files here. A hidden record in the folder has their checksums, and is exchanged together with them.
+its *own* files here. The *record*, the hidden `RECORD_FILE`, maps their relative paths to their SHA-256 checksums, and
+is replaced together with them. Folders from earlier releases have no record, so their own files are guessed.
+
+New files are first *staged*: written to a hidden folder, from which `update_folder` moves them into place. A *trainer*
+is a user's own training code, whose `export` function writes further files, such as a `model.onnx`.
 """
 
 import json
@@ -24,9 +31,9 @@ from edgetrain.storage.base import Record
 RECORD_FILE: Final = ".edgetrain-saved.json"
 REPORT_FILE: Final = "report.html"
 HISTORY_FILE: Final = "history.csv"
-#: It says which model each client has in the subfolder `clients`.
+#: The table that says which model each client has in the subfolder `clients`.
 CHOICES_FILE: Final = "personal_models.csv"
-#: The subfolder of a saved simulation that has objects of the bucket for models, by their keys.
+#: The subfolder in which a saved simulation keeps what a deployment keeps in ModelsBucket, with the keys as paths.
 BUCKET: Final = "models"
 #: The subfolder for what a trainer's `export` writes.
 EXPORT_FOLDER: Final = "export"
@@ -36,7 +43,7 @@ EXPORTED_FILE: Final = "exported.json"
 ONNX_FILES: Final = (keys.ONNX_FILE, keys.SELF_TEST_FILE, keys.ONNX_SPEC_FILE)
 #: Two folders have the same model if these files are equal.
 DEFINING_FILES: Final = (keys.SPEC_FILE, keys.WEIGHTS_FILE, keys.MODEL_FILE)
-#: Edgetrain would take a file with one of these names for a part of the model, so none may stay from another one.
+#: Edgetrain would take a file with one of these names for a part of the model, so none may remain from another model.
 PARTS: Final = (
     *DEFINING_FILES,
     keys.MANIFEST_FILE,
@@ -81,12 +88,12 @@ def check_replaceable(folder: Path, names: Collection[str]) -> None:
 
 
 def find_version_folder(folder: Path) -> Path:
-    """Return the folder with a saved model's own files.
+    """Return the folder that has a saved model's files, which is usually `folder` itself.
 
-    Some simulations of earlier releases have them only among their versions.
+    Some simulations of earlier releases have these files only in a version's folder below `BUCKET`.
 
     Raises:
-        UsageError: there is no model.
+        UsageError: there is no model, or there are several versions and none at the top.
     """
     if any((folder / name).is_file() for name in (keys.WEIGHTS_FILE, keys.MODEL_FILE)):
         return folder
@@ -116,7 +123,10 @@ def find_own_files(folder: Path) -> dict[str, str]:
 
 
 def list_staying_files(folder: Path, staged: Path) -> list[str]:
-    """Return Edgetrain's files in a folder if it has the model that is `staged`. Its other formats then stay."""
+    """Return the folder's own files if it already has the model that is in `staged`, and otherwise none.
+
+    Saving the same model again keeps the files of its other formats, so `USAGE.md` has to describe these too.
+    """
     own = find_own_files(folder)
     defining = _hash_present(staged, DEFINING_FILES)
     return [*own] if all(own.get(name) == defining.get(name) for name in DEFINING_FILES) else []
@@ -143,10 +153,14 @@ def read_checksums(folder: Path) -> dict[str, str] | None:
 
 
 def _spare_users_files(folder: Path, update: FolderUpdate) -> None:
-    """Decide what an update removes, or refuse it.
+    """Decide which files a filled update removes, and complete its record; or refuse the update.
 
-    This runs while the folder is locked, so another saver cannot come between.
+    This runs while the folder is locked, so no other process can save a model there in between.
+
+    Raises:
+        UsageError: a file of the user's is in the way.
     """
+    # `staged` has the checksums of the new files, and `own` those of the folder's own files, by relative path.
     staged = read_checksums(update.staged) or {}
     own = find_own_files(folder)
     if read_checksums(folder) is None and read_task_name(folder) is not None:
@@ -166,7 +180,10 @@ def _spare_users_files(folder: Path, update: FolderUpdate) -> None:
 
 
 def _is_trainers_export(name: str, staged: Collection[str]) -> bool:
-    """Return whether a file comes from a trainer's `export`, whose code may change while the weights stay."""
+    """Return whether the model is a trainer's, and the file comes from its `export`.
+
+    Such a file is not kept even for the same model, because that code may change while the weights stay.
+    """
     is_exported = name in (*ONNX_FILES, EXPORTED_FILE) or EXPORT_FOLDER in Path(name).parts[:-1]
     return is_exported and keys.TRAINER_FILE in staged
 
@@ -207,7 +224,7 @@ def _list_earlier_export(folder: Path) -> list[str]:
 
 
 def _parse(file: Path, kind: type[Record]) -> Record | None:
-    """Return the record in a file, or None if the file is missing or is another program's."""
+    """Return a JSON file as the pydantic model `kind`, or None if the file is missing or is another program's."""
     try:
         return kind.model_validate_json(file.read_bytes()) if file.is_file() else None
     except ValueError:
@@ -215,12 +232,15 @@ def _parse(file: Path, kind: type[Record]) -> Record | None:
 
 
 def _hash_present(folder: Path, names: Iterable[str]) -> dict[str, str]:
+    """Return the SHA-256 of each of the named files that exists, by name."""
     return {name: sha256_of_file(folder / name) for name in names if (folder / name).is_file()}
 
 
 def _has_content(file: Path, sha256: str | None) -> bool:
+    """Return whether the file exists and has this checksum. With None, the answer is False."""
     return sha256 is not None and file.is_file() and sha256_of_file(file) == sha256
 
 
 def _write_record(staged: Path, checksums: Mapping[str, str]) -> None:
+    """Write the record into the staged folder, so that it reaches the user's folder together with the files."""
     write_files(staged, {RECORD_FILE: (json.dumps(checksums, indent=2, sort_keys=True) + "\n").encode()})

@@ -1,7 +1,12 @@
-"""Change peers and shares in a policy's file, and let a running server follow these changes.
+"""Change the peers and shares in a site's policy file, and let a running site follow these changes.
 
-*Peers* are the partner sites whose public keys the owner has pinned, and against which the site masks its updates.
-*Shares* are the kinds of results that may leave the site. An edit keeps all other lines and comments of the file.
+The *policy* is the TOML file in which a site's owner says what the site may do. *Peers* are the partner sites whose
+public keys the owner has pinned there, and against which the site masks its updates. *Shares* are the kinds of results
+that may leave the site in addition to updates, such as `metrics`.
+
+`owner.py` calls `set_peer` and `add_shares`. An edit keeps all other lines and comments of the file, and holds a lock
+on its folder so that two edits cannot overwrite each other. `serving.py` calls `follow_policy` for a site that runs on
+its owner's server.
 """
 
 import tomllib
@@ -17,13 +22,14 @@ from edgetrain.contracts import SitePolicy
 from edgetrain.errors import SiteInvalid
 from edgetrain.ids import is_id
 
+#: The comment that is written above the first peer, and removed with the last.
 HEADING: Final = (
     "# This site works only together with exactly these peers, and masks against them (`edgetrain site peers`)."
 )
 
 
 def set_peer(file: Path, name: str, key: str | None) -> None:
-    """Pin a peer's key, in place of its earlier one; or without a key, unpin it.
+    """Pin a peer's public key, which replaces its earlier one. If `key` is None, remove the peer.
 
     Raises:
         SiteInvalid: the name or the key cannot be used, or the edit would change another setting. Nothing was changed.
@@ -54,6 +60,7 @@ def add_shares(file: Path, task: str, added: Sequence[str]) -> None:
     """
     import tomlkit  # here, so that a site or a device starts without it
 
+    # This works on plain settings, and also on tomlkit's document, which keeps the comments.
     def change(settings: Any) -> None:
         shares = settings["tasks"][task].setdefault("shares", [])
         shares.extend([share for share in added if share not in shares])
@@ -70,9 +77,16 @@ def add_shares(file: Path, task: str, added: Sequence[str]) -> None:
 def _rewrite_policy(
     file: Path, change: Callable[[dict[str, Any]], None], edit: Callable[[str], str], by_hand: str
 ) -> None:
-    """Apply `edit` to a policy's text, if that has exactly the effect that `change` has on its settings.
+    """Edit a policy's text, and save it only if the edit has exactly the intended effect on its settings.
 
-    Otherwise the file stays as it is, and the error tells the owner how to change it `by_hand`.
+    Args:
+        file: The policy. If it has Windows line ends, it keeps them.
+        change: Makes the intended change in the parsed settings, in place.
+        edit: Returns the text with the same change.
+        by_hand: Ends the error's advice on how to make the change by hand.
+
+    Raises:
+        SiteInvalid: the changed policy is invalid, or the two results differ. The file stays as it is.
     """
     original = decode(file.read_bytes(), str(file))
     text = original.replace("\r\n", "\n").replace("\r", "\n")
@@ -90,10 +104,11 @@ def _rewrite_policy(
 
 
 def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) -> Callable[[], SitePolicy]:
-    """Return a function that returns the policy, with the peers and shares that its file has at that time.
+    """Return a function that rereads `file` at each call, and returns `policy` with the file's peers and shares.
 
-    While the file is invalid, they stay as they are. Shares follow only if no other setting has changed, because the
-    owner may have agreed to them only together with that setting.
+    All other settings stay as they were at the start. While the file is invalid, the peers and shares stay too. New
+    shares apply only if no other setting has changed, because the owner may have agreed to them only together with that
+    setting. `say` receives a line about each change and each new error.
     """
     fault = ""  # the last error that was reported, so that it is not repeated at each call
 
@@ -120,6 +135,7 @@ def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) ->
 
 
 def _omit_shares(policy: SitePolicy) -> dict[str, Any]:
+    """Return all settings except the tasks' shares, for a comparison."""
     return policy.model_dump(exclude={"tasks": {"__all__": {"shares"}}})
 
 
@@ -145,6 +161,7 @@ def _edit_peer(text: str, name: str, key: str | None) -> str:
 
 
 def _parse_settings(text: str) -> dict[str, object] | None:
+    """Return the settings in a policy's text, with empty `peers` if it has none. Return None if it is not TOML."""
     try:
         return {"peers": {}, **tomllib.loads(text)}
     except tomllib.TOMLDecodeError:

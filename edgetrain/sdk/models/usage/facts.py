@@ -1,4 +1,12 @@
-"""`usage.json`: a model's inputs and outputs, with every default stated, for programs that do not have Edgetrain."""
+"""Collect the content of `usage.json`: a model's inputs and outputs, for programs that do not have Edgetrain.
+
+`page.py` writes this file next to a saved model, together with `USAGE.md`. The sample programs on that page
+(`programs.py`) read it, so a renamed key has to change there too. Every default is stated explicitly.
+
+A model for tables gets the key "columns", which says how a row's cells become the numbers of an example. A model for
+*logs*, which are sensor readings over time, gets "windows", which says how consecutive rows become one example. A *gap*
+is a cell without a value.
+"""
 
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass
@@ -26,8 +34,11 @@ EXAMPLE_READING: Final = 100
 class ModelFiles:
     """What a model's folder has.
 
-    `names` are its files, `output` is the output that all its formats have, and `parts` are the answers in that output.
-    `takes_columns` says whether its `model.onnx` has an input for each column.
+    Attributes:
+        names: the names of its files.
+        output: the name of the output that all its formats have.
+        parts: the answers within that output: one, or one for each head of the model.
+        takes_columns: whether its `model.onnx` has an input for each column, in place of one encoded example.
     """
 
     names: Collection[str]
@@ -56,9 +67,10 @@ def collect_facts(spec: TaskSpec, files: ModelFiles) -> dict[str, Any]:
 
 
 def describe_windows(settings: Windows) -> dict[str, Any]:
-    """Return what a program needs to cut a log's rows into windows."""
+    """Return what a program needs to cut a log's rows into windows. `Windows` explains the single settings."""
     facts = {
         **settings.model_dump(mode="json", include={"channels", "rate", "length", "time_column", "max_gap"}),
+        # "step" is the time of one sample in words, and "hop" is the samples from one prediction to the next.
         "step": settings.describe_samples(1),
         "hop": settings.answer_hop,
         "ahead": settings.ahead,
@@ -73,25 +85,31 @@ def describe_windows(settings: Windows) -> dict[str, Any]:
         facts["has_short_dates"] = settings.has_short_dates
         facts["day_first"] = bool(settings.day_first)
     if settings.steps:
+        # The days or months of one step, and the working days as numbers from 0 for Monday.
         facts["step_size"] = settings.calendar.size
         facts["weekdays"] = settings.calendar.working_days
     return facts
 
 
 def list_example_rows(settings: Windows) -> list[dict[str, Any]]:
-    """Return one row of a log, or a window's rows if their dates decide their places. A forecast's series is steady."""
+    """Return the example input of a model for logs: one row, or all rows of a window if they need their own dates.
+
+    They need them if the task counts its steps in days or months. All rows have the same readings.
+    """
     row = settings.make_example()
     if settings.is_forecast:
         row[settings.channels[0]] = EXAMPLE_READING
     if not settings.steps:
         return [row]
-    # Positions begin with the year 2000, and the middle of a step is safe from rounding.
+    # `describe_position` takes seconds since the year 2000, on an axis with equally long days or months. Half a unit is
+    # added, so that rounding cannot move a row into the day or month before.
     half = UNIT_SECONDS[settings.steps] / 2
     dates = (describe_position(settings.calendar, step / settings.rate + half) for step in range(settings.length))
     return [{**row, str(settings.time_column): date} for date in dates]
 
 
 def _describe_table(columns: Columns, files: ModelFiles) -> dict[str, Any]:
+    """Return the facts of a model for tables: its columns, and the cells that count as gaps or as yes and no."""
     inputs = list_inputs(columns)
     facts: dict[str, Any] = {
         "columns": [_describe_column(one, columns.missing, takes_columns=files.takes_columns) for one in inputs],
@@ -107,6 +125,7 @@ def _describe_table(columns: Columns, files: ModelFiles) -> dict[str, Any]:
 
 
 def _describe_column(wanted: ColumnInput, missing: Collection[str], *, takes_columns: bool) -> dict[str, Any]:
+    """Return how one column is encoded. `missing` has the task's further texts that stand for a gap."""
     column = wanted.column
     # `first` and `count` are the column's positions in an encoded example.
     facts = {"kind": type(column).__name__.lower(), **asdict(column), "first": wanted.begin, "count": wanted.width}
