@@ -1,7 +1,12 @@
-"""The endpoints: one for each task of `-c serve`, and a shared one for all others.
+"""The stack with the SageMaker endpoints: one for each task of the setting `-c serve`, and a shared one for all others.
 
-They are InService even in an empty account: a first model comes with the template, or the container waits for one.
-The template does not contain the *version* that an endpoint serves (docs/adr/0008): the container looks it up.
+The endpoints reach the status InService even in an empty account: a first model comes with the template, or the
+container waits for one. The template does not contain the *version* that an endpoint serves (docs/adr/0008): the
+container looks it up.
+
+`application.py` creates `InferenceStack`, unless the deployment has no endpoints. Other stacks get the endpoints' names
+and ARNs from `look_up_endpoints`. That passes them through Systems Manager (`references.py`), because a CloudFormation
+export could not change while it is in use.
 """
 
 from collections.abc import Mapping
@@ -26,7 +31,10 @@ FIRST_VERSION: Final = 1
 
 
 class Endpoint(NamedTuple):
-    """An endpoint as its callers know it. `first` describes the model, if any, that it serves until a promotion."""
+    """An endpoint as its callers know it.
+
+    `first` has the labels of the model that comes with the template and is served until a promotion, or is None.
+    """
 
     name: str
     arn: str
@@ -35,8 +43,9 @@ class Endpoint(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Inference:
-    """The endpoints as one stack knows them: task -> its own endpoint, and the one for all other tasks.
-    By default there are none.
+    """The endpoints as one stack knows them. By default there are none.
+
+    `endpoints` maps a task to its own endpoint, and `shared` serves all other tasks.
     """
 
     endpoints: Mapping[str, Endpoint] = field(default_factory=dict)
@@ -48,7 +57,7 @@ class Inference:
         return tuple(endpoint.arn for endpoint in (*self.endpoints.values(), self.shared) if endpoint is not None)
 
     def make_environment(self, stack: Stack) -> dict[str, str]:
-        """Return the variables that name the endpoints for a function of this stack."""
+        """Return the environment variables that name the endpoints for a Lambda function of `stack`."""
         names = stack.to_json_string({task: endpoint.name for task, endpoint in self.endpoints.items()})
         return {"ENDPOINTS": names, **({} if self.shared is None else {"SHARED_ENDPOINT": self.shared.name})}
 
@@ -56,8 +65,11 @@ class Inference:
 class InferenceStack(Stack):
     """An endpoint for each task of `serving`, and the shared one.
 
-    Outputs: `<Id>Endpoint`, the endpoint's name (`ObjectsEndpoint`, `SharedEndpoint`);
-    `<Id>Task`, if the id does not spell the task.
+    `serving` has the tasks, the endpoints' capacities, and optionally the URI of a finished container image.
+    `artifacts` has what the image is otherwise built from, and the first models.
+
+    Each endpoint's name is in the output `<Id>Endpoint`, such as `ObjectsEndpoint` or `SharedEndpoint`. If the id in
+    lower case is not the task's name, the output `<Id>Task` has that name.
     """
 
     def __init__(
@@ -93,8 +105,9 @@ class InferenceStack(Stack):
             )
             first = None if first_model is None else Labels.of(task, FIRST_VERSION, first_model.detector)
             endpoints[task] = Endpoint(endpoint.name, endpoint.arn, first)
-            # An update has to lower the concurrency of existing endpoints before the account's quota
-            # admits another one.
+            # All endpoints share the account's quota of concurrency, so an update has to shrink existing endpoints
+            # before it adds others. With many tasks, the shared endpoint makes room for theirs. With few, theirs go
+            # first, because after a release without a shared endpoint they hold the whole quota.
             if is_shared_updated_first(len(serving.tasks)):
                 endpoint.resource.node.add_dependency(shared.resource)
             else:
@@ -105,6 +118,7 @@ class InferenceStack(Stack):
         self.endpoints = endpoints
         self.shared = Endpoint(shared.name, shared.arn, None)
         every = (*endpoints.values(), self.shared)
+        # Earlier releases read these values from outputs, which a failed upgrade needs in order to roll back.
         keep_earlier_outputs(self, (value for endpoint in every for value in (endpoint.name, endpoint.arn)))
 
     def _add_output(self, name: str, value: str) -> None:

@@ -1,6 +1,10 @@
-"""Save a job's state after each epoch, in the folder that SageMaker copies to S3.
+"""Save a central training's state after each epoch, in the folder that SageMaker copies to S3.
 
-An interruption loses at most one epoch.
+SageMaker restores that folder when it restarts an interrupted job, as on a spot instance. `fitting.py` then continues
+from `read_newest`, so an interruption loses at most one epoch. After the last epoch it restores the best epoch's
+weights with `read_tensors`.
+
+A checkpoint is one safetensors file, such as `epoch-00003.safetensors`. Its metadata have the `State` as JSON.
 """
 
 import hashlib
@@ -18,6 +22,7 @@ from pydantic import BaseModel, ConfigDict
 from edgetrain.federated import weights
 
 ENDING: Final = ".safetensors"
+#: The key of the `State` in a file's metadata.
 STATE_KEY: Final = "state"
 #: How many recent checkpoints are kept:
 #: the newest, and an older one in case SageMaker has not stored the newest completely.
@@ -37,9 +42,9 @@ class State(BaseModel):
     job: str
     #: Metrics of each epoch, beginning with epoch 1.
     history: tuple[dict[str, float], ...] = ()
-    #: The epoch with the best weights so far.
+    #: The epoch, counted from 1, whose weights are the result so far. Without early stopping, it is the last one.
     best: int = 0
-    #: Run time of the job, on all its instances.
+    #: The job's run time so far, including that before any interruptions.
     seconds: float = 0.0
 
     @property
@@ -52,6 +57,7 @@ class Checkpoints:
     """The checkpoints in a folder. Each epoch's file has the weights, the optimiser's state and the job's `State`."""
 
     def __init__(self, folder: Path, job: str) -> None:
+        """`job` is the result of `compute_job_hash`. `read_newest` ignores checkpoints with another hash."""
         self._folder = folder
         self._job = job
 
@@ -68,7 +74,7 @@ class Checkpoints:
         return None
 
     def write(self, state: State, tensors: Tensors) -> None:
-        """Write a checkpoint atomically, and delete those that are no longer needed."""
+        """Write a checkpoint atomically, and delete all but the best one and the `KEPT_CHECKPOINTS` newest."""
         self._folder.mkdir(parents=True, exist_ok=True)
         file = self._file(state.epoch)
         # With the leading dot, the unfinished file does not match the pattern of checkpoints.
@@ -95,7 +101,7 @@ class Checkpoints:
 
 
 def compute_job_hash(settings: Mapping[str, Any], *arrays: npt.NDArray[Any]) -> str:
-    """Return a hash of everything that affects what a job learns."""
+    """Return a hash of everything that affects what a job learns: its settings, and its data and initial weights."""
     digest = hashlib.sha256(json.dumps(settings, sort_keys=True).encode())
     for array in arrays:
         digest.update(np.ascontiguousarray(array).data)
@@ -103,7 +109,7 @@ def compute_job_hash(settings: Mapping[str, Any], *arrays: npt.NDArray[Any]) -> 
 
 
 def _read_checkpoint(file: Path) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
-    """Read a checkpoint. None: it is incomplete, or is not a checkpoint."""
+    """Return a checkpoint's state and tensors, or None if the file is incomplete or is not a checkpoint."""
     try:
         with safetensors.safe_open(file, "numpy") as opened:
             metadata = opened.metadata() or {}

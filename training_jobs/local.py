@@ -2,6 +2,10 @@
 
 `edgetrain train --local` calls `train_locally`, which does what SageMaker would: it writes the channels and the
 configuration, starts `training_jobs.train`, and reads the result.
+
+A *channel* is SageMaker's name for a folder of input data, here the training, validation or test examples. `JobFolders`
+(`folders.py`) has all paths below a job's base folder. A `ClientSource` reads the user's data client by client, as an
+import does; this training pools them.
 """
 
 import json
@@ -44,7 +48,14 @@ TAIL_CHARACTERS: Final = 1000
 
 @dataclass(frozen=True)
 class CentralResult:
-    """The result of a central training: its `metrics` on the test set, and the `folder` with the model."""
+    """The result of a central training.
+
+    Attributes:
+        metrics: the model's metrics on the test set.
+        folder: the folder with the model's files.
+        seconds: the time from the start of the job's process until this result was complete.
+        quality: the detailed results on the test set, with the caveats about the data, if there are any.
+    """
 
     metrics: dict[str, float]
     folder: Path
@@ -127,6 +138,7 @@ def train_locally(
     # If whole clients were held out for the test, the intervals must be computed over clients, not over examples.
     if source is not None and source.test_clients and isinstance(quality, Assessment):
         quality = _assess_test_clients(folders)
+    # The results name the classes without training examples, and repeat the source's warnings about its data.
     if source is not None and quality is not None:
         untrained = _list_untrained(folders, loaded_task) if loaded_task.kind == "classification" else []
         quality = add_caveats(name_lacking_classes(quality, loaded_task.labels, untrained), source.caveats)
@@ -134,7 +146,10 @@ def train_locally(
 
 
 def _assess_test_clients(folders: JobFolders) -> Assessment | None:
-    """Measure the job's model again, with intervals over clients. The test channel has a file for each."""
+    """Measure the job's model again, with confidence intervals over clients.
+
+    The test channel has one file for each client, so a file's position is the client's number.
+    """
     parts = [weights.decode_as_views(file.read_bytes()) for file in sorted(folders.channel(TEST).iterdir())]
     x, y = (np.concatenate([part[name] for part in parts]) for name in ("x", "y"))
     clients = [number for number, part in enumerate(parts) for _ in part["y"]]
@@ -163,6 +178,7 @@ def _write_job_input(
 ) -> None:
     """Write a job's channels and configuration files."""
     names = write_channels(folders, task, source)
+    # This is a channel's entry in SageMaker's `inputdataconfig.json`: plain files, all of them on each instance.
     channel = {"TrainingInputMode": "File", "S3DistributionType": "FullyReplicated", "RecordWrapperType": "None"}
     folders.channels.parent.mkdir(parents=True, exist_ok=True)
     folders.channels.write_text(json.dumps(dict.fromkeys(names, channel), indent=2))
@@ -177,10 +193,13 @@ def _run_job_process(folders: JobFolders, progress: Callable[[str], None]) -> No
     Raises:
         TrainingJobFailed: its exit code is not 0. The message has the job's reason.
     """
+    # The child finds `training_jobs` through PYTHONPATH. The two other variables give it its base folder, and the cache
+    # for the outputs of a model's frozen layers.
     project = str(Path(__file__).parents[1])
     paths = [project, *filter(None, [os.environ.get("PYTHONPATH")])]
     environment = {**os.environ, BASE_VARIABLE: str(folders.base), "PYTHONPATH": os.pathsep.join(paths)}
     environment[FEATURES_VARIABLE] = str(cache_folder("features").resolve())
+    # Standard error goes to a file, because a second pipe that is not read could fill up and block the job.
     with tempfile.TemporaryFile() as errors:
         job = subprocess.Popen(COMMAND, env=environment, stdout=subprocess.PIPE, stderr=errors, text=True)
         try:

@@ -1,4 +1,9 @@
-"""ListUsers with a filter on the e-mail address, in pools that ignore letter case. moto compares the exact spelling."""
+"""Answer Cognito's ListUsers with a filter on the e-mail address, in user pools that ignore letter case.
+
+The embedded cloud's Cognito is built on moto, a library that imitates AWS. moto compares the exact spelling, and so
+would miss `Ada@example.org` in a search for `ada@example.org`. `control.py` therefore tries `list_by_email` first, and
+passes the request on to moto if that returns None.
+"""
 
 import re
 from collections.abc import Mapping
@@ -14,9 +19,12 @@ MAX_PAGE_SIZE: Final = 60
 
 
 def list_by_email(pool: Any, body: Mapping[str, Any]) -> Reply | None:
-    """Answer ListUsers, or return None if the pool or the filter is of another kind.
+    """Answer ListUsers, or return None if the pool is case-sensitive or the filter is not on the e-mail address.
 
-    Unverified addresses match, too.
+    `pool` is moto's record of the user pool, and `body` the request's JSON. Unverified addresses match, too.
+
+    Raises:
+        Refused: the pagination token is invalid.
     """
     condition = FILTER.fullmatch(str(body.get("Filter") or ""))
     if condition is None or pool.extended_config.get("UsernameConfiguration", {}).get("CaseSensitive", True):

@@ -1,7 +1,12 @@
 """The custom resources that fill a deployment and invite its operator, with their function (docs/adr/0011).
 
-Nothing here refers to a value that other stacks export only for it: an export cannot be removed while it is in use,
-so a deployment without these resources would fail.
+A *custom resource* makes CloudFormation call our code while it deploys. With these two, `cdk deploy` alone gives a
+deployment its *parts*: the web app, the sample digits and two pretrained detectors. `stacks/edge.py` adds the
+construct. `edgetrain/deployment/handlers/setup_resources.py` has the function's logic, and reads the `properties` that
+are set here. In this file, *site* means the web app's bucket and distribution, and not a federated client.
+
+Nothing here may refer to a value that another stack would export only for it. CloudFormation cannot remove an export
+while it is in use, so a later deployment without these resources would fail.
 """
 
 from collections.abc import Mapping, Sequence
@@ -33,9 +38,10 @@ from stacks.identity import Identity
 from stacks.inference import Inference
 from stacks.packaging.setup import SetupArchives
 
-#: Enough for two cold starts of an endpoint. The framework's own function has 15 minutes, and has to outlast this one.
+#: The function's time-out, which is enough for two cold starts of an endpoint. The function of the CDK's provider
+#: framework, which calls this one, has 15 minutes, and has to outlast it.
 TIMEOUT: Final = Duration.minutes(12)
-#: Without a response, CloudFormation would wait for an hour.
+#: How long CloudFormation waits for a response. By default it would wait for an hour.
 SERVICE_TIMEOUT: Final = Duration.minutes(16)
 # The grants below cover only the tasks that `Setup` brings: the sample digits and the two detectors.
 DETECTOR_TASKS: Final = (PRETRAINED_TASK, COCO_TASK)
@@ -45,6 +51,8 @@ WRITTEN_MODELS: Final = (
     f"{keys.job_archives(SAMPLE_TASK)}*",
     *(f"{keys.models_prefix(task)}*" for task in DETECTOR_TASKS),
 )
+#: The key patterns that the function may read and write in DataBucket and ModelsBucket. It only reads the pointers of
+#: the task `coco`, which show whether the user has a task of that name.
 DATA: Final = Objects(reads=(SAMPLE_DATA, keys.dataset_pointer(COCO_TASK)), writes=(SAMPLE_DATA,))
 MODELS: Final = Objects(
     reads=(*WRITTEN_MODELS, f"{keys.models_prefix(SAMPLE_TASK)}*", keys.program_pointer(COCO_TASK)),
@@ -90,6 +98,24 @@ class Setup(Construct):
         layers: Layers,
         lambdas: Path,
     ) -> None:
+        """Create the function with only the grants that its resources need, and then the resources.
+
+        Args:
+            scope: The stack.
+            construct_id: The construct's id.
+            files: The archives of the parts, or None to add no parts.
+            operator: The e-mail address of the person to invite, or None.
+            prefix: The prefix of the deployment's stacks, for the command that finishes a failed setup.
+            storage: The buckets and the state table.
+            identity: The Cognito user pool.
+            inference: The endpoints, on which the detectors are promoted.
+            site: Where the web app is published.
+            client_id: The id of the web app's client in the user pool.
+            after: The resources that have to be deployed first.
+            target: Whether the templates are for AWS or for the embedded cloud.
+            layers: The Lambda layers.
+            lambdas: The folder with the functions' code.
+        """
         super().__init__(scope, construct_id)
         self._stack = Stack.of(self)
         self.results: dict[str, str] = {}
@@ -119,6 +145,7 @@ class Setup(Construct):
         )
         self._provider = self._create_provider(function, storage)
         if files is not None:
+            # This gives cdk-nag, which checks the templates, the reason for the wildcard in the web app's grant.
             acknowledge_objects(Objects(writes=("*",)), function.role, site.bucket)
             properties = {
                 "data_bucket": storage.data.bucket_name,
@@ -135,6 +162,7 @@ class Setup(Construct):
                     part: {"bucket": asset.s3_bucket_name, "key": asset.s3_object_key}
                     for part, asset in archives.items()
                 },
+                # The parts whose archives could not be built during the synthesis.
                 "unbuilt": list(files.unbuilt),
                 # The command that finishes a failed setup. The function includes it in its result.
                 "remedy": make_setup_command(prefix, has_coco="coco" in (*files.built, *files.unbuilt)),
@@ -149,9 +177,9 @@ class Setup(Construct):
             self._create_resource("Operator", OPERATOR_TYPE, properties, after)
 
     def _add_asset(self, part: str, archive: Path) -> assets.Asset:
-        """Add an archive to the assembly.
+        """Add a part's archive as an asset, which the CDK uploads to its own bucket.
 
-        Its name has the hash of its content, which spares the CDK from reading it.
+        The file's name has the hash of its content, so the CDK need not read the file to compute one.
         """
         return assets.Asset(self, f"{part.title()}Archive", path=str(archive), asset_hash=archive.stem)
 
@@ -215,6 +243,7 @@ class Setup(Construct):
     def _create_resource(
         self, name: str, kind: str, properties: Mapping[str, Any], after: Sequence[IDependable]
     ) -> CustomResource:
+        """Create a custom resource of the type `kind` that waits for `after`, and add its result to `results`."""
         resource = CustomResource(
             self,
             name,

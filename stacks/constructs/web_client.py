@@ -1,4 +1,9 @@
-"""The web app as a client of the user pool: a public client with only the authorization code flow."""
+"""The web app as a client of the Cognito user pool: a public client with only the authorization code flow.
+
+`stacks/edge.py` creates it, because the client needs the web app's URL. The page sends people to Cognito's sign-in
+page, gets a code back at a callback URL, and exchanges that for tokens. A page cannot keep a secret, so it uses PKCE:
+it first sends the hash of a random value, the *code challenge*, and only that value can redeem the code.
+"""
 
 from collections.abc import Sequence
 from typing import Final, cast
@@ -9,8 +14,8 @@ from constructs import Construct
 
 from stacks.identity import Identity
 
-#: The scopes that the web app requests on behalf of a person. The others are for machine users:
-#: people get those rights by groups.
+#: The API's scopes that the web app requests on behalf of a person. The other scopes are for machine users: people get
+#: those rights through their groups.
 WEB_SCOPES: Final = ("detect", "contribute")
 ACCESS_TOKEN_VALIDITY: Final = Duration.minutes(60)
 #: Maximum time that an open page can be used without signing in again.
@@ -57,8 +62,9 @@ class WebClient(Construct):
             id_token_validity=ACCESS_TOKEN_VALIDITY,
             refresh_token_validity=REFRESH_TOKEN_VALIDITY,
         )
-        # Passwords are typed into the sign-in page and never pass through the pool's API, so only refreshing remains.
-        # The CDK omits such a short list, and Cognito would then allow more.
+        # Passwords are typed into the sign-in page and never pass through the pool's API, so the only flow that it must
+        # allow is refreshing a token. The CDK omits such a short list, and Cognito's default would then allow more. So
+        # the list is set directly on the CloudFormation resource.
         resource = cast(cognito.CfnUserPoolClient, self.client.node.default_child)
         resource.explicit_auth_flows = ["ALLOW_REFRESH_TOKEN_AUTH"]
         self.client_id = self.client.user_pool_client_id

@@ -1,7 +1,12 @@
 """The API's requests and responses about detections, feedback, versions and errors.
 
 The OpenAPI document is generated from these models, so their docstrings and descriptions are written for the API's
-users. Its tests parse responses with them. Other topics have a `messages.py` in their own folder.
+users. The API's tests parse responses with them. The routes in `images/` and `models/` use most of them, and other
+topics have a `messages.py` in their own folder.
+
+*Feedback* is an image with the boxes that a detector should have found; a reviewer accepts or rejects it for training.
+The *upright* image is the one after its EXIF orientation has been applied. An `ObjectRow` is (class, xmin, ymin, xmax,
+ymax). An `optional` field is left out of the JSON if it is None.
 """
 
 from typing import Annotated, Any, Literal, Self
@@ -24,6 +29,7 @@ from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.verdicts import Comparison, Verdict
 from edgetrain.server.api.runs.messages import Epsilon, ShownMetric
 
+#: A fraction: a score, or a coordinate relative to the image's width or height.
 Share = Annotated[float, Field(ge=0, le=1)]
 
 
@@ -89,11 +95,13 @@ class Version(Contract):
     files: tuple[VersionFile, ...]
     metrics: dict[str, float]
     client_means: tuple[str, ...] = Field(default=(), description=ABOUT_MEANS)
+    # How the version was made, as its manifest records it.
     lineage: dict[str, Any]
     privacy: tuple[PrivacyCondition, ...] = Field(
         default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."
     )
     shown: ShownMetric | None = Field(default=None, description="The metric to show; null if it has none.")
+    # The privacy guarantee, if the version comes from a private run.
     epsilon: Epsilon | None = None
     audience: str | None = Field(
         default=None,
@@ -129,6 +137,7 @@ class Download(Contract):
     files: tuple[FileDownload, ...]
 
 
+# The fields that the feedback of people and that of devices have in common.
 class _Correction(Contract):
     task: Identifier
     version: str | int = Field(description="The X-Model-Version of the response, whose labels define the classes.")

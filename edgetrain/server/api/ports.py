@@ -1,7 +1,13 @@
-"""The interfaces of the endpoints and buckets that the routes use.
+"""The interfaces of the SageMaker endpoints and the buckets that the API's routes use.
 
-Routes depend on these protocols and not on AWS clients, so tests can pass fakes. Their methods raise `ServiceBusy` when
-a service cannot answer.
+Routes depend on these protocols and not on AWS clients, so tests can pass fakes. Their methods raise `ServiceBusy`, or
+the `TransientError` of which it is a subclass, when a service cannot answer. The API then returns status 503.
+
+In a deployment, `edgetrain/deployment/handlers/stores.py` creates the implementations:
+
+- `Endpoints`: `SageMakerEndpoints` in `edgetrain/server/state/central/endpoints.py`.
+- `ImageStore`: the class in `edgetrain/server/state/central/incoming_images.py`.
+- `VersionStore` and `Uploads`: ModelsBucket and RunsBucket, through `edgetrain/storage/s3.py`.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -12,11 +18,12 @@ from edgetrain.federated.headers import ByteSource
 from edgetrain.storage.base import StoredObject, Written
 from edgetrain.storage.parts import PartsStore
 
+#: One detection: [class, score, xmin, ymin, xmax, ymax]. The edges are fractions of the image's width and height.
 Row = list[int | float]
 
 
 class Found(Protocol):
-    """An endpoint's answer."""
+    """The objects that an endpoint has found in one image: the result of `Endpoints.detect`."""
 
     @property
     def rows(self) -> list[Row]:
@@ -35,11 +42,11 @@ class Found(Protocol):
 
 
 class Predicted(Protocol):
-    """An endpoint's predictions."""
+    """The result of `Endpoints.predict`."""
 
     @property
     def body(self) -> bytes:
-        """Return them as JSON."""
+        """Return the predictions as the endpoint's JSON, unparsed."""
         ...
 
     @property
@@ -66,9 +73,10 @@ class Endpoints(Protocol):
         max_detections: int | None,
         count: bool = True,
     ) -> Found:
-        """Detect the objects in a JPEG or PNG image; None selects the detector's default.
+        """Detect the objects in a JPEG or PNG image with the task's live version.
 
-        Without `count`, the request is left out of the monitoring.
+        None for `min_score` or `max_detections` selects the detector's default. If `count` is False, the request is
+        left out of the histograms that monitor the version.
         """
         ...
 
@@ -82,15 +90,16 @@ class Endpoints(Protocol):
         max_detections: int | None,
         notation: Mapping[str, str],
     ) -> Predicted:
-        """Return the live version's answers to JSON, a CSV file or an image.
+        """Return the live version's answers to a request's body, such as JSON, a CSV file or an image.
 
-        `notation` has options for the endpoint, such as how the cells of rows are written.
+        `min_score` and `max_detections` are for detectors, as in `detect`. `notation` has further options for the
+        endpoint by name, such as the separator of a CSV file.
         """
         ...
 
 
 class ImageStore(Protocol):
-    """Stores images for one day."""
+    """Stores the images of detection requests for one day, so that feedback can refer to them."""
 
     def keep(self, key: str, body: bytes, *, content_type: str, name: str) -> None:
         """Store an image with its sender's file name (ASCII, may be empty) as metadata."""
@@ -122,18 +131,18 @@ class VersionStore(Protocol):
 
 
 class Uploads(VersionStore, PartsStore, Protocol):
-    """A bucket to which clients upload."""
+    """The bucket to which clients upload their updates. `PartsStore` adds the methods for an upload in parts."""
 
     def find(self, key: str) -> StoredObject | None:
         """Return the object under a key, or None."""
         ...
 
     def open(self, key: str, *, version_id: str, size: int) -> ByteSource:
-        """Open an object of `size` bytes for reading by ranges."""
+        """Open one S3 version of an object of `size` bytes, for reading by ranges."""
         ...
 
     def put_once(self, key: str, body: bytes) -> Written:
-        """Store an object unless the key has one."""
+        """Store an object unless the key has one. The result has the stored object, and whether this call wrote it."""
         ...
 
     def put_hashed_once(self, key: str, body: Parted, sha256: bytes) -> Written:
@@ -141,5 +150,8 @@ class Uploads(VersionStore, PartsStore, Protocol):
         ...
 
     def presigned_put(self, key: str, *, size: int, sha256: str | None, seconds: int) -> tuple[str, dict[str, str]]:
-        """Return a URL that accepts exactly these bytes, once, for `seconds`, and the headers that the upload needs."""
+        """Return a URL for one upload of `size` bytes, valid for `seconds`, and the headers that the upload needs.
+
+        Unless `sha256` is None, the URL accepts only bytes with this checksum.
+        """
         ...

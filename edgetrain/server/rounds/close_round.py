@@ -1,11 +1,20 @@
 """CloseRound: combine the tiles' partial sums into the next global model.
 
-The step adds the partial sums, removes the masks of secure aggregation, and adds a private run's noise. It passes the
-total to the strategy, or to the task's learner, and stores the resulting model.
+This step follows SealRound, which has fixed the list of updates, and AggregateTile, which has added each tile's updates
+into a *partial sum*. It adds the partial sums, removes the masks of secure aggregation, and adds a private run's noise.
+It passes the total to the strategy, or to the task's learner, and stores the resulting model for EvaluateModel.
+`lambdas/federated/close_round/` calls it in a deployment, and `run_loop.py` without Step Functions.
 
 The round's record, `closed.json`, lists what the model was made from. It has the SHA-256 of the previous round's
-record, so the records form a chain that `edgetrain verify` can check (ADR 3). Finally, the step notes in the registry
-of clients whether each remote client's update has counted.
+record, so the records form a chain that `edgetrain verify` can check (ADR 3). The code in `verification/` rebuilds that
+record's fields with the public functions here.
+
+Finally, the step notes in the *registry* whether each *remote* client's update has counted. Remote clients are devices,
+browsers and sites. The registry is their `CheckIn` rows in the state table, one for each client and task.
+
+The `Cohort` record has the round's terms, such as its global model (`base`) and its number format. An update's *weight*
+is 1 or its number of examples, depending on the strategy. The *strategy's state* is the arrays that it carries from
+round to round, such as a momentum; it is unrelated to the state that clients may keep (`run.client.has_state`).
 """
 
 import math
@@ -59,7 +68,7 @@ from edgetrain.server.state.run_history import last_updates, read_run_record
 from edgetrain.server.state.strategy_code import read_strategy_code
 from edgetrain.storage.base import ObjectWriter, open_verified, read_digested, read_record, write_record
 
-#: Concurrent requests, one for each device of the round.
+#: How many registry rows are updated concurrently.
 REQUESTS_AT_ONCE = 16
 
 
@@ -85,7 +94,7 @@ def close_round(
         stores.measures.add("CloseRoundExamples", closed.examples)
         for refusal in closed.refused:
             stores.measures.add("CloseRoundRefused", reason=refusal.error)
-    # Also if the record existed: the earlier attempt may have ended right after writing it.
+    # This also runs if the record existed, because the earlier attempt may have ended right after writing it.
     _record_device_outcomes(stores, request.run_id, closed)
     return {"updates": len(closed.updates), "examples": closed.examples, "refused": len(closed.refused)}
 
@@ -141,7 +150,10 @@ def _compute_closed_round(
 
 
 class TileOutcome(Protocol):
-    """The result of a tile: the updates that were added, and those that were refused."""
+    """The result of a tile: the clients whose updates were added, and the refusals.
+
+    A stored `TileResult` fits this protocol, and so does a tile that a verification has recomputed.
+    """
 
     @property
     def accepted(self) -> tuple[str, ...]: ...
@@ -202,6 +214,7 @@ def _write_next_model(
         last: the previous round's record, or None in the first round.
         secret: the secret from which a private round's noise is derived, or empty.
     """
+    # `spec` lists all tensors that clients exchange. These are the model's, and any that the strategy adds.
     spec = task.exchanged(run.client)
     # A partial sum has eight bytes for each parameter, which gives its size if the tile's record lacks it.
     partials = [
@@ -212,7 +225,9 @@ def _write_next_model(
     ]
     code = read_strategy_code(stores.models, run.input.strategy)
     strategy = get_strategy(run.input.strategy, get_server_rate(run, cohort), code)
+    # The names of the arrays of the strategy's state. Each is stored as a separate object.
     names = state_names(strategy)
+    # The divisor of the sum: the updates' total weight, or in a private round the expected number of clients.
     weight = choose_sum_divisor(cohort, sum(result.weight for result in results))
     with ExitStack() as stack:
 
@@ -227,6 +242,7 @@ def _write_next_model(
         base = open_verified(stores.runs, cohort.base.key, cohort.base.sha256)
         # A learner, such as boosted trees, makes the model from the sums. It needs no strategy, and so has no state.
         if run.learner is not None:
+            # For some runs of devices or sites, this stores counts that the sums show about the training data.
             record = partial(record_training_counts, stores.runs, run.run_id, cohort.round)
             model.write(
                 make_learned_model(run, task, cohort.round, sums, base, record if has_training_counts(run) else None)
@@ -268,6 +284,7 @@ def compute_participation_rate(run: RunRecord, weight: int) -> float | None:
     Returns None if the latter is unknown, as for devices when the strategy has no `population`.
     """
     strategy = run.input.strategy
+    # `population` is a number of clients, so it is their total weight only if each has the weight 1.
     population = strategy.population if strategy.weighting == "uniform" else None
     total = population or get_awaited_participants(run).compute_total_weight(weight)
     return min(1.0, weight / total) if total else None
@@ -329,12 +346,14 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
     A row's `settled` names the last round that was applied to it, so a retry of this step counts nothing twice. A
     device that sends several invalid updates in a row is suspended.
     """
+    # Each remote client -> its refusal, or None if its update has counted.
     outcomes: dict[str, Refusal | None] = {entry.client: None for entry in closed.updates if is_remote(entry.kind)}
     outcomes |= {refusal.client: refusal for refusal in closed.refused if is_remote(refusal.kind)}
     if not outcomes:
         return
     run = read_run_record(stores.runs, run_id)
     round_id = f"{run_id}/{closed.round}"
+    # If clients keep state, a row also records the client's last counted update, which identifies that state.
     with_state = closed.updates if run.client.has_state else ()
     updates = {entry.client: {run_id: CountedUpdate(round=closed.round, sha256=entry.sha256)} for entry in with_state}
     closed_at = datetime.fromtimestamp(closed.closed_at, UTC).isoformat(timespec="seconds")
@@ -352,11 +371,11 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
             apply_outcome = partial(
                 _apply_round_outcome, round_id, outcomes[client], closed_at, updates.get(client, {})
             )
-            # The row may have expired since it was read.
+            # `check_in` passes the stored row to the function, or None if the row has expired since it was read.
             stores.tickets.check_in(run.task, client, lambda row: apply_outcome(remember_run(row or known)))
 
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        list(pool.map(record_outcome, outcomes))
+        list(pool.map(record_outcome, outcomes))  # `list` makes an error in a thread reach the caller
 
 
 def _apply_round_outcome(

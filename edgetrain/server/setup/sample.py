@@ -1,7 +1,12 @@
 """Add the sample task's data and program to a deployment that does not use that task yet.
 
-A `Sample` holds the objects that an import of the sample has written elsewhere. Copying them gives a new deployment
-something to train at once, without importing or compiling there.
+The sample task is `digits`. A `Sample` holds the objects that an import of it has written into temporary folders
+(`edgetrain/sdk/data/sample.py`). Copying them gives a new deployment something to train at once, without importing or
+compiling there. `edgetrain setup` calls `add_sample`, and so does the custom resource `Setup`, which gets the sample as
+an archive.
+
+The stores `data` and `models` are DataBucket and ModelsBucket. The *index* describes a data set. A task has two
+*pointers*, which name its current index and its current training program.
 """
 
 from collections.abc import Callable, Mapping
@@ -64,8 +69,9 @@ def is_sample_in_use(data: ObjectStore, models: ObjectStore) -> bool:
 def add_sample(data: ObjectStore, models: ObjectStore, load: Callable[[], Sample], say: Callable[[str], None]) -> bool:
     """Store the sample, unless its task has data, versions or a program of the user's. Return whether it did.
 
-    The pointers are written last, so that a run never sees half of the sample. They are written only where there are
-    none, so that a concurrent import of the user's wins.
+    The pointers are written last, so that a run never sees half of the sample. They are written only if there are none,
+    so that a concurrent import of the user's wins. `load` returns the sample, and is not called if the task is in use.
+    `say` receives a line about the result.
 
     Raises:
         DataInvalid: a stored object of the sample was modified.
@@ -80,6 +86,7 @@ def add_sample(data: ObjectStore, models: ObjectStore, load: Callable[[], Sample
     # The pointers and the index are taken out of the objects, to be written after all others.
     program_pointer = model_objects.pop(program_key)
     dataset_pointer = data_objects.pop(dataset_key)
+    # A program that is already there is the user's, unless it is the sample's own, with or without its data's names.
     sample_ids = (ProgramPointer.model_validate_json(program_pointer).program_id, sample.bare_program_id)
     current = find_record(models, program_key, ProgramPointer)
     if current is not None and current.program_id not in sample_ids:
@@ -102,6 +109,7 @@ def _store_absent(store: ObjectStore, objects: Mapping[str, bytes]) -> None:
     """Store the objects that do not exist. Raise `DataInvalid` if one exists with other content."""
     for key, body in objects.items():
         is_created = store.put_once(key, body).created
-        # The key of a training job's archive does not name all of its content, so any archive that is there stays.
+        # `TASKS_PREFIX` has the archives for training jobs. Their keys do not determine all their bytes, so any archive
+        # that is there stays.
         if not is_created and not key.startswith(keys.TASKS_PREFIX) and store.get(key) != body:
             raise DataInvalid(f"{key} has unexpected content: a stored object of the sample was modified")

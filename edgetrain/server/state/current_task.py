@@ -2,6 +2,11 @@
 
 Data sets and programs are stored under their ids. A task has two *pointers*, which an import or a build replaces: one
 in DataBucket to the *index* that describes its current data, and one in ModelsBucket to its current program.
+
+The server and the Python API both read tasks through this module. The stores `data` and `models` are these two buckets.
+A `ProgramPointer` lists a program's files with their keys and checksums. One of these is `task.json`, the `TaskSpec`,
+which is called the program's *description* or spec. Data and a program *belong* together if their labels and shapes
+match. A `find_` function returns None if something is missing, and a `read_` function raises.
 """
 
 from edgetrain import keys
@@ -56,9 +61,10 @@ def find_index(data: ObjectStore, task: str) -> DataIndex | None:
 
 
 def write_index(data: ObjectStore, index: DataIndex) -> DataIndex:
-    """Store the index unless it exists, and return the stored one.
+    """Store the index unless it exists, and return the stored one. This does not move the task's pointer.
 
-    A *retired* index, whose objects may be missing after an erasure or a pruning, is replaced: they are stored again.
+    An index is *retired* if an erasure or a pruning may have deleted its objects. The caller has just stored these
+    objects again, so a retired index is replaced.
     """
     stored = write_record(data, keys.dataset_index(index.task, index.dataset_id), index)
     if stored.is_retired:
@@ -90,6 +96,7 @@ def read_program(models: ObjectStore, index: DataIndex) -> tuple[ProgramPointer,
             f"build it first with `edgetrain tasks build {index.task}`"
         )
     spec = _read_spec(models, program)
+    # `difference` is None if the data and the program belong together. `check_belong` raises if they do not.
     if difference(index, spec) is not None and program.previous is not None:
         before = _read_spec(models, program.previous)
         if difference(index, before) is None:
@@ -99,7 +106,7 @@ def read_program(models: ObjectStore, index: DataIndex) -> tuple[ProgramPointer,
 
 
 def has_trainer(models: ObjectStore, task: str) -> bool:
-    """Return whether the task's current program is its own trainer."""
+    """Return whether the task's current program is a *trainer*: the user's own training code, and not a Keras model."""
     program = find_record(models, keys.program_pointer(task), ProgramPointer)
     return program is not None and any(file.name == keys.TRAINER_FILE for file in program.files)
 
@@ -111,7 +118,7 @@ def find_current_spec(models: ObjectStore, task: str) -> TaskSpec | None:
 
 
 def hash_stored_program(program: ProgramPointer, spec: TaskSpec) -> str:
-    """Return the hash by which owners approve a program."""
+    """Return the hash by which the owners of sites approve a program. It covers the program's file and its spec."""
     return program_hash(file_of(program, spec.program_file).sha256, file_of(program, keys.SPEC_FILE).sha256)
 
 
@@ -125,9 +132,11 @@ def find_spec_by_hash(models: ObjectStore, task: str, sha256: str) -> TaskSpec |
 
 
 def may_have_notes(models: ObjectStore, wanted: RunInput) -> bool:
-    """Return whether `check_run` may have something to tell the user about a run.
+    """Return whether `check_run` (`edgetrain/server/validation/run.py`) may have notes for the user about a run.
 
-    That includes a choice among the defaults of the task's current program.
+    This is a cheap test, by which a caller can skip the full check. The notes are about personal models, the metric
+    that judges the rounds, batch normalisation, the protection of single examples, and a choice among the task's sets
+    of defaults (`fedsgd`, `dp_sgd`).
     """
     if (spec := find_current_spec(models, wanted.task)) is None:
         return False
@@ -170,4 +179,5 @@ def file_of(program: ProgramPointer, name: str) -> FileEntry:
 
 
 def _read_spec(models: ObjectStore, program: ProgramPointer) -> TaskSpec:
+    """Read a program's `task.json`."""
     return read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec)

@@ -1,7 +1,15 @@
 """The index of runs: their numbers within a task, and their order by time.
 
-The runs' own rows are sorted by id, so a page of the newest would have to read them all. `RunIndex` does just that.
-`StoredRunIndex` keeps each run's *place* (`run_numbers.py`) under three keys: by number, by time, and by id.
+The step StartRun adds each run, and lists of runs read the index through the state table's `run_index`. A run's *place*
+(`RunPlace`) has its task, its time and its number. A *comparison* is a run without rounds that measures a version after
+a training. It gets no number, and is listed under the run that *caused* it (`run_numbers.py`).
+
+The runs' own rows are sorted by id, so a page of the newest runs needs all rows. `RunIndex` does read them all, and
+serves the state table in memory. `StoredRunIndex` avoids that with its own rows in the DynamoDB partition `INDEX`:
+
+- each run's place under three sort keys: by task and number, by time, and by id. The first two sort newest first;
+- each task's number of runs;
+- a marker that the runs of earlier releases of Edgetrain, which had no index, have been added.
 """
 
 from collections.abc import Callable, Iterable
@@ -28,7 +36,7 @@ RECENT_NUMBERS: Final = 100
 
 
 class RunPage(NamedTuple):
-    """Some runs without the comparisons, newest first, and the number of those on all pages."""
+    """One page of runs, newest first and without comparisons. `total` counts the runs on all pages."""
 
     run_ids: list[str]
     has_more: bool
@@ -36,13 +44,13 @@ class RunPage(NamedTuple):
 
 
 class RunIndex:
-    """An index that stores nothing, and is computed from all rows."""
+    """An index that stores nothing, and is computed from all rows. So its two methods for adding do nothing."""
 
     def __init__(self, list_rows: Callable[[], list[RunRow]]) -> None:
         self._list_rows = list_rows
 
     def add_earlier(self) -> None:
-        """Add the runs that earlier versions stored. Call it before a new run's row is created."""
+        """Add the runs that earlier releases stored. Call it before a new run's row is created."""
 
     def add(self, row: RunRow) -> None:
         """Give a run its place, unless it has one."""
@@ -53,7 +61,9 @@ class RunIndex:
         return {run_id: places[run_id] for run_id in run_ids if run_id in places}
 
     def page(self, task: str | None, *, after: str | None, limit: int) -> RunPage:
-        """Return the runs of a task, or of all tasks, that follow the run `after`.
+        """Return at most `limit` runs of a task, or of all tasks if `task` is None, newest first.
+
+        `after` is the id of the last run on the previous page, or None for the first page.
 
         Raises:
             RunNotFound: the list has no run `after`.
@@ -67,14 +77,16 @@ class RunIndex:
 
 
 class _Count(Contract):
-    """How many runs a task has; or how many runs of earlier versions were added to the index."""
+    """How many runs a task has; or, in the marker, how many runs of earlier releases were added to the index."""
 
     runs: int
 
 
 class StoredRunIndex(RunIndex):
     """The index in the state table.
-    It is computed until the first start of a run has added those of earlier versions.
+
+    Until `add_earlier` has finished once, which happens when a run starts, the answers are computed as in `RunIndex`.
+    `rows.add` writes a row only if it is missing, `rows.put` always, and `rows.change` applies a function to it.
     """
 
     def __init__(self, rows: TableRows, list_rows: Callable[[], list[RunRow]]) -> None:
@@ -95,6 +107,7 @@ class StoredRunIndex(RunIndex):
         entries += ((row_keys.dynamo_run_count(task), _Count(runs=count)) for task, count in counts.items())
         with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
             list(pool.map(lambda entry: self._rows.add(INDEX, *entry), entries))
+        # The marker is written last, so that an interrupted call is repeated.
         self._rows.put(INDEX, row_keys.DYNAMO_EARLIER_RUNS, _Count(runs=len(places)))
 
     def add(self, row: RunRow) -> None:
@@ -114,7 +127,7 @@ class StoredRunIndex(RunIndex):
         self._rows.add(INDEX, row_keys.dynamo_run_place(row.run_id), place)
 
     def remove_only_run(self, run_id: str) -> None:
-        """Remove a run whose task has no other, and is being deleted."""
+        """Remove a task's only run, and the task's count. `edgetrain doctor` cleans up its trial run with this."""
         if (place := self._find_place(run_id)) is not None:
             for key in (row_keys.dynamo_run_count(place.task), *_list_keys(place)):
                 self._rows.delete(INDEX, key)
@@ -151,6 +164,10 @@ class StoredRunIndex(RunIndex):
         return self._rows.get(INDEX, row_keys.dynamo_run_place(run_id), RunPlace)
 
     def _find_cause(self, row: RunRow) -> RunPlace | None:
+        """Return the place of the run that caused this one, or None if this one is not a comparison.
+
+        A comparison's id shows only how the id of its cause begins, so all places with that beginning are read.
+        """
         if (beginning := find_cause_beginning(row)) is None:
             return None
         places = self._rows.all(INDEX, RunPlace, row_keys.dynamo_run_place(beginning))
@@ -172,6 +189,8 @@ class StoredRunIndex(RunIndex):
                 return place
 
     def _raise_count(self, place: RunPlace) -> None:
+        """Raise the task's count to this run's number. Taking the maximum makes retries and any order harmless."""
+
         def raise_count(stored: _Count | None) -> _Count:
             return _Count(runs=max(place.number, 0 if stored is None else stored.runs))
 
@@ -179,6 +198,7 @@ class StoredRunIndex(RunIndex):
 
 
 def _is_listed(place: RunPlace, task: str | None) -> bool:
+    """Return whether a run is in the list of `task`, or of all tasks for None. A comparison is in no list."""
     return place.caused_by is None and task in (None, place.task)
 
 

@@ -5,6 +5,12 @@ policy: whether it needs secure aggregation ("masks"), and its privacy budget fo
 declarations a run gets suitable settings by default, or is refused before a site has spent anything.
 
 A run does not need every site. So a site's refusal matters only if too few would be left for the run's quorum.
+
+`check_run` in `run.py` calls `needs_of`, and later the two `check_` functions. `wanted` is always the run's input.
+
+*Noise* here means DP-SGD, which the input's `example_privacy` turns on. A site's *budget* is the largest epsilon per
+example that its owner allows over all runs. The accountant takes `Steps`: pairs of the settings of a DP-SGD step and
+the number of such steps. A site that shares its metrics only with noise pays for each measurement from that budget too.
 """
 
 from collections.abc import Mapping, Sequence
@@ -44,9 +50,11 @@ from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import check_input
 from edgetrain.server.validation.learners import advise_network
 
+#: A site's name -> its declaration. A site that has declared nothing is missing.
 Declared = Mapping[str, SiteDeclaration]
-#: Rounds a chosen epsilon, so that people can read and repeat it.
+#: Rounds a chosen epsilon down to three significant digits, so that people can read and repeat it.
 SHOWN: Final = Context(prec=3, rounding=ROUND_FLOOR)
+#: The advice at the end of an error about a spent budget.
 RAISE: Final = (
     "an owner can raise max_example_epsilon, deploy or start the site again, and report that with `edgetrain site join`"
 )
@@ -75,6 +83,8 @@ def needs_of(
     """
     tasks = _find_tasks(wanted, declared)
     budgets = {site: budget for site in tasks if (budget := declared[site].budget) is not None}
+    # A learner, such as boosted trees, sends sums that no budget covers. `has_site_budget` is the other kind of budget,
+    # the policy's `max_epsilon`.
     if spec.learner is not None and not wanted.is_evaluation:
         private = [site for site in tasks if site in budgets or declared[site].has_site_budget]
         if private and not _has_quorum(wanted, private):
@@ -86,6 +96,7 @@ def needs_of(
     # none with noise.
     measuring = {site: [*list_measurement_steps(tasks[site].metrics_noise, spec)] * measurements for site in budgets}
     unmasked = [site for site in tasks if lacks_masks(wanted, declared[site])]
+    # Masks and noise are added only if too many sites would refuse the run without them.
     needs = SiteNeeds()
     if not _has_quorum(wanted, _list_refusing(wanted, declared)):
         noiseless = list_sites_needing_noise(wanted, spec, declared)
@@ -95,6 +106,7 @@ def needs_of(
         )
         wanted = needs.filled_into(wanted)
         _check_chosen(wanted, spec, unmasked, noiseless)
+    # The sites that will measure with noise, if the run asks its sites for metrics.
     noisy = tuple(site for site in budgets if measuring[site] and wanted.sites_report)
     needs = needs.model_copy(update={"budgets": _plan_budget_uses(wanted, spec, budgets, measuring), "noisy": noisy})
     return None if needs == SiteNeeds() else needs
@@ -103,7 +115,7 @@ def needs_of(
 def list_sites_needing_noise(wanted: RunInput, spec: TaskSpec, declared: Declared) -> list[str]:
     """Return the sites for whose budgets a run gets `example_privacy`.
 
-    There are none if it reaches its quorum as it is, or has trees.
+    There are none if the run reaches its quorum as it is, or if its model is a learner's own, such as boosted trees.
     """
     if spec.is_standalone or _has_quorum(wanted, _list_refusing(wanted, declared)):
         return []
@@ -120,7 +132,7 @@ def _find_tasks(wanted: RunInput, declared: Declared) -> dict[str, DeclaredTask]
 
 
 def _list_noiseless(wanted: RunInput, declared: Declared) -> list[str]:
-    """Return the sites with a budget per example, if the input has no noise."""
+    """Return the sites that have a budget per example, if the run trains without any differential privacy."""
     if wanted.example_privacy is not None or wanted.privacy is not None or wanted.is_evaluation:
         return []
     return [site for site in _find_tasks(wanted, declared) if declared[site].budget is not None]
@@ -133,7 +145,11 @@ def _list_refusing(wanted: RunInput, declared: Declared) -> set[str]:
 
 
 def lacks_masks(wanted: RunInput, site: SiteDeclaration) -> bool:
-    """Return whether a site requires masks, and the input does not say whether the run has some."""
+    """Return whether a site requires masks, and the input leaves `secure_aggregation` open.
+
+    A site requires them if it needs the mask keeper for this task, or has pinned peers. An explicit
+    `secure_aggregation`, even False, is the user's choice, and is not overridden.
+    """
     needs_keeper = site.tasks.get(wanted.task, DeclaredTask()).needs_keeper
     return (needs_keeper or bool(site.peers)) and "secure_aggregation" not in wanted.model_fields_set
 
@@ -144,6 +160,7 @@ def check_min_sites(wanted: RunInput, declared: Declared, keeper: KeeperTerms) -
     Raises:
         InvalidRunInput: so many sites require a larger one (`min_sites`) that the run cannot reach its quorum.
     """
+    # The smallest sum that could be unmasked: the keeper reveals none below the run's minimum, or below its own.
     fewest = max(wanted.fewest_masked, keeper.fewest)
     required = {
         site: declaration.tasks.get(wanted.task, DeclaredTask()).min_sites or 0
@@ -210,6 +227,8 @@ def _default_privacy(
     else:
         rate = SAMPLING_RATE
     steps = wanted.rounds * count_private_steps(merged_settings(wanted, spec.client), rate)
+    # The noise multiplier that each site needs, or None if its budget has no room at any noise. It is chosen so that
+    # the budget still has room for as much training again.
     noises = {site: calibrate_default_noise(budget, measuring[site], rate, steps) for site, budget in budgets.items()}
     spent = [site for site, noise in noises.items() if noise is None]
     if len(spent) == len(budgets) or not _has_quorum(wanted, spent):
@@ -228,7 +247,10 @@ def _default_privacy(
 
 
 def _check_chosen(wanted: RunInput, spec: TaskSpec, unmasked: Sequence[str], noiseless: Sequence[str]) -> None:
-    """Check an input with the choices. A refusal says where they come from, since the user has not typed them."""
+    """Check the input again, now that masks or noise have been added for the sites in `unmasked` and `noiseless`.
+
+    A refusal names the sites that required these settings, because the user has not typed them.
+    """
     if unmasked and len(wanted.sites) < MIN_MASKED:
         raise InvalidRunInput(
             f"sites: {unmasked[0]} would refuse (masks: its updates leave only in a masked sum): "
@@ -249,12 +271,19 @@ def _check_chosen(wanted: RunInput, spec: TaskSpec, unmasked: Sequence[str], noi
 def _plan_budget_uses(
     wanted: RunInput, spec: TaskSpec, budgets: Mapping[str, DeclaredBudget], measuring: Mapping[str, Steps]
 ) -> tuple[BudgetUse, ...]:
-    """Return what the run takes of each budget. A run that may end early needs room only for its first round."""
+    """Return what the run takes of each site's budget.
+
+    A run that may end early, at a target or at a limit of cost, needs room only for its first round.
+
+    Raises:
+        PrivacyBudgetSpent: too few sites have room for the quorum.
+    """
     if wanted.example_privacy is None or not budgets:
         return ()
     client = apply_example_privacy(merged_settings(wanted, spec.client), wanted, spec)
     assert client.example_privacy is not None, "the run protects examples"  # noqa: S101
     step = client.example_privacy
+    # `steps` are those of one round, and `least` those for which a budget must have room.
     steps = client.steps or 0
     least = steps * (wanted.rounds if wanted.target is None and wanted.budget_dollars is None else 1)
     needed = {site: compute_site_epsilon(budget, [(step, least)]) for site, budget in budgets.items()}
@@ -279,6 +308,7 @@ def _plan_budget_use(site: str, budget: DeclaredBudget, training: Steps, measuri
     trained = compute_site_epsilon(budget, training)
     measured = compute_site_epsilon(budget, [*training, *measuring])
     lacks: Literal["all rounds", "metrics"] | None
+    # The site trains only while its budget lasts, and measures only if there is room after the training.
     if trained > budget.epsilon:
         after = budget.epsilon
         lacks = "all rounds"

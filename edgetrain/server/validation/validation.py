@@ -2,6 +2,14 @@
 
 Two settings need them: `keep` `best` publishes the best round instead of the last, and `patience` also stops the run
 once the score no longer improves. Without an imported validation set, half of the test set serves as one.
+
+The package checks a run's input before it starts, and this module is its part about *validation examples*. `check_run`
+in `run.py` calls it, and so does a simulation. `wanted` is the run's input, `index` describes the task's imported data,
+and `spec` its program. The *score* is the task's metric by which models are compared.
+
+The server must be able to measure each round's model itself. It cannot if the task has a *trainer*, the user's own
+training code, which runs only on clients or in a simulation. A trainer that `reads_own_data` rules it out in a
+simulation too.
 """
 
 from typing import Final
@@ -15,6 +23,7 @@ from edgetrain.models.evaluation.score_notes import explain_one_sided, explain_s
 
 #: A smaller test set is not divided into halves.
 MIN_DIVIDED_EXAMPLES: Final = 20
+#: The reason in messages about such a trainer.
 ONLY_CLIENTS_MEASURE: Final = "only clients measure this trainer's models, and they report only on their test sets"
 
 
@@ -40,7 +49,7 @@ def check_task_for_patience(
 ) -> None:
     """Raise `InvalidRunInput` if a run has patience, and its task rules that out.
 
-    This needs neither a program nor data.
+    This needs neither a program nor data, so a simulation can call it before it builds them.
     """
     if wanted.patience is None:
         return
@@ -71,6 +80,7 @@ def describe_score(wanted: RunInput, spec: TaskSpec) -> list[str]:
             f"The run stops once its {name_metric(spec.score)} on the validation examples has not improved for "
             f"{counted(wanted.patience, 'round')}{start}."
         )
+    # A metric is not a score if a constant answer can make it perfect, as with recall.
     if wanted.target is not None and not is_score(wanted.target.metric, classes=len(spec.labels)):
         notes.append(
             "Warning: the target may stop the run at a useless model, "
@@ -92,7 +102,7 @@ def explain_missing_validation(index: DataIndex, spec: TaskSpec, *, is_simulated
 
 
 def may_keep_best(run: RunRecord, index: DataIndex, spec: TaskSpec) -> bool:
-    """Return whether a run like this one could have `keep` `best`."""
+    """Return whether another run with the same data and kind of clients could have `keep` set to `best`."""
     # `is_protected` means differential privacy. In a personalised run, clients keep their own models only of the last
     # round.
     if run.is_protected or run.client.is_personal:

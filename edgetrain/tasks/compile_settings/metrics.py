@@ -1,7 +1,15 @@
-"""Translate the metrics of a compiled model into a task's.
+"""Translate the metrics with which a Keras model was compiled into the metrics of its task.
 
-A metric becomes one of Edgetrain's if both give the same value on random answers.
-Otherwise its function becomes part of the program.
+`settings.py` calls `compiled_metrics` when it completes a task from the arguments of Keras's `compile`. Clients have no
+Keras, so each metric has to become one of two things:
+
+- One of Edgetrain's own metrics, if both give the same value on random answers.
+- Otherwise a `WeightedSum` with the metric's function as its only `Term`, which is compiled into the training program.
+  That works only for a mean over examples, which in Keras is a `MeanMetricWrapper`.
+
+`Outputs` describes the model's outputs. If there are several, they may be *heads*, each with its own kind of task. An
+output's `ending` is its final softmax or sigmoid, or None if it has neither. `given` is a metric as the user wrote it:
+a name, a function or an object. `truth` is a batch of labels in Keras's form, and `answers` are the model's outputs.
 """
 
 import re
@@ -29,12 +37,14 @@ from edgetrain.tasks.keras_internals import (
 )
 from edgetrain.tasks.kinds import metric_named
 
+#: The seed and the size of the random sample on which two metrics are compared.
 SEED: Final = 19
 EXAMPLES: Final = 2_000
-#: Keras approximates an area with 200 thresholds.
+#: How far two values may differ and still count as equal, by metric; `TOLERANCE` is for all others. For values above 1
+#: it is relative. Areas under a curve get more, because Keras approximates them with 200 thresholds.
 TOLERANCES: Final = {"auc": 3e-3, "micro_auc": 3e-3, "pr_auc": 3e-3}
 TOLERANCE: Final = 1e-4
-#: Names whose meaning Keras chooses by the shape of an output.
+#: Names for which Keras chooses the binary or the categorical metric by an output's shape -> their long form.
 BY_SHAPE: Final = {"accuracy": "accuracy", "acc": "accuracy", "crossentropy": "crossentropy", "ce": "crossentropy"}
 
 
@@ -81,7 +91,13 @@ def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[s
 
 
 def _translate_for_head(given: Any, outputs: Outputs, at: int) -> dict[str, WeightedSum | HeadMetric]:
-    """Return the name of a metric of the head at this position, with its function or with Edgetrain's equal metric."""
+    """Translate a metric of the head at position `at`, and return it under its name, as a dict with one item.
+
+    The value is a `HeadMetric` for the name `accuracy` on a head with classes or labels, and for a metric that is not a
+    mean over examples but equals one of Edgetrain's. Any other metric keeps its own function.
+    """
+    # `alone` describes this head as if it were the only output. `plain` will be the name of Edgetrain's equal metric,
+    # or None. A head `is_sparse` if its labels are class numbers, and not one-hot.
     head = outputs.heads[at]
     alone = outputs.select(at)
     if isinstance(given, str) and given in BY_SHAPE:
@@ -111,6 +127,7 @@ def _list_metrics(model: Any, outputs: Outputs) -> Iterator[tuple[int, Any]]:
 
 
 def _resolve_metric(given: Any) -> Any:
+    """Return a Keras metric object for a name, a function or an object. Raise `TaskInvalid` for an unknown name."""
     try:
         metric = keras.metrics.get(given)
     except ValueError as error:
@@ -121,7 +138,12 @@ def _resolve_metric(given: Any) -> Any:
 
 
 def _find_equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str | None:
-    """Return the name of Edgetrain's metric that has the same values, or None."""
+    """Return the name of Edgetrain's metric that has the same values, or None.
+
+    Only Keras's own metrics are considered. The name gives the candidates, and a trial on `_sample` decides, because a
+    metric's arguments can change what it computes.
+    """
+    # `named` is what identifies the metric: the function inside a plain wrapper, or else the metric's class.
     named = wrapped_function(metric) if type(metric) is keras.metrics.MeanMetricWrapper else type(metric)
     name = _keras_named(getattr(named, "__name__", ""))
     if name is None or not named.__module__.startswith("keras.") or not can_measure(outputs.kind, name):
@@ -133,7 +155,8 @@ def _find_equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str
         else type(metric).from_config(metric.get_config())
     )
     labels, logits = _sample(outputs)
-    # Thresholds are for probabilities, also if the model leaves them to its loss.
+    # The metric gets what the model would output. The exception is a metric that counts at thresholds, such as a
+    # precision: unless it is set up for logits, it gets probabilities, even if the model leaves them to its loss.
     of_logits = takes_logits(metric) or getattr(metric, "init_thresholds", None) == 0
     is_threshold = not isinstance(metric, keras.metrics.MeanMetricWrapper) and not of_logits
     usual = "softmax" if outputs.kind == "classification" and logits.shape[-1] > 1 else "sigmoid"
@@ -156,19 +179,27 @@ def _find_equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str
 
 
 def _keras_named(name: str) -> str | None:
-    """Return the name of Edgetrain's metric that is meant to be Keras's of this name, or None."""
+    """Return the name of Edgetrain's metric that corresponds to a Keras name, or None.
+
+    Edgetrain's `dice` and `iou` (`OVERLAPS`) are defined differently from Keras's, and never match.
+    """
     metric = metric_named(name)
     return None if metric in OVERLAPS else metric
 
 
 def _has_defaults(metric: Any) -> bool:
+    """Return whether a metric has only Keras's default arguments, apart from its name."""
     if type(metric) is keras.metrics.MeanMetricWrapper:
         return not wrapped_arguments(metric)
     return bool(metric.get_config() == type(metric)(name=metric.name).get_config())
 
 
 def _sample(outputs: Outputs) -> tuple[Any, Any]:
-    """Return labels of unequal frequency, and logits or numbers that predict them to an unequal degree."""
+    """Return random labels, and logits or numbers [examples, size] that predict them, for comparing two metrics.
+
+    The classes differ in their frequency, and in how well they are predicted. The labels are class numbers [examples]
+    for a classification, and otherwise [examples, size].
+    """
     rng = np.random.default_rng(SEED)
     size = outputs.shapes[0][-1]
     # `noise[0]` makes the logits [examples, size], and `noise[1]` the labels' deviation from them. `spread` gives each
@@ -207,6 +238,7 @@ def _function_of(metric: Any) -> Any:
     function = wrapped_function(metric)
     arguments = wrapped_arguments(metric)
     name = metric_named(getattr(function, "__name__", "")) if function.__module__.startswith("keras.") else None
+    # The categorical accuracies are replaced by an equivalent that LiteRT can run. Without "top_k", k is 1.
     if name is not None and name.endswith("categorical_accuracy"):
         return partial(_top_k_accuracy, arguments.get("k", TOP if "top_k" in name else 1))
     return lambda truth, answers: function(truth, answers, **arguments)
@@ -228,7 +260,11 @@ def _top_k_accuracy(count: int, truth: Any, answers: Any) -> Any:
 
 
 def _name_metric(metric: Any, output: str) -> str:
-    """Return a name whose ending shows in which direction the metric gets better (`edgetrain.contracts.metrics`)."""
+    """Return the name of a metric that Edgetrain does not know, with the name of its `output` in front.
+
+    Its suffix shows how to read it (`edgetrain.contracts.metrics`): lower is better for `_error`, and higher for
+    `_score` and for `_share`, which is a fraction.
+    """
     name = re.sub(r"\W+", "_", f"{output}_{metric.name}").strip("_").lower()
     # The name already has such an ending, and does not collide with one of Edgetrain's own metrics.
     if find_metric(name) is not None and metric_named(name) is None:

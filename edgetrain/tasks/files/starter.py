@@ -55,6 +55,7 @@ class OwnTask(Task):
         """
         rng = np.random.default_rng(7)
         y = rng.integers(0, len(self.labels), 1200).astype(np.int32)
+        # Each number is noise around its class's mean: -2 for low, 0 for middle, and 2 for high.
         x = (rng.standard_normal((len(y), *self.x.shape)) + 2.0 * y[:, None] - 2.0).astype(np.float32)
         return Examples(x[:1000], y[:1000], x[1000:], y[1000:])  # the last 200 are the test set
 

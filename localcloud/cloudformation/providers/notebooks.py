@@ -1,4 +1,10 @@
-"""SageMaker notebook instances and their lifecycle configurations. Only their records exist; no notebook runs."""
+"""SageMaker notebook instances and their lifecycle configurations. Only their records exist; no notebook runs.
+
+Each `ResourceType` here describes one CloudFormation type as data (`resource_type.py`). Its `Call` is the boto3
+operation that creates a resource, with the properties that it takes. `named_by` is the property with the resource's
+name. `ref` and `attributes` are format strings for `Ref` and `Fn::GetAtt`. `others` are the properties that the
+provider's own `update` changes. `__init__.py` pairs each type with its provider class below.
+"""
 
 from dataclasses import replace
 from typing import Final
@@ -7,6 +13,7 @@ from localcloud.cloudformation.providers.changes import Call
 from localcloud.cloudformation.providers.resource_type import ResourceType, TypeProvider
 from localcloud.cloudformation.resources import Declared, Made, Resource
 
+#: The properties that can change without CloudFormation replacing the instance.
 CHANGEABLE: Final = (
     *("AdditionalCodeRepositories", "DefaultCodeRepository", "InstanceMetadataServiceConfiguration", "InstanceType"),
     *("LifecycleConfigName", "PlatformIdentifier", "RoleArn", "RootAccess", "Tags", "VolumeSizeInGB"),
@@ -36,7 +43,10 @@ LIFECYCLE: Final = ResourceType(
 
 
 class RecordProvider(TypeProvider):
-    """Replaces a changed record by a new one of the same name. There is no volume to keep."""
+    """Updates a resource by deleting its record and creating it again under the same name.
+
+    Nothing is lost by that, because no notebook runs, and so there is no volume to keep.
+    """
 
     def update(self, resource: Resource, declared: Declared) -> Made:
         self.delete(resource)
@@ -44,7 +54,7 @@ class RecordProvider(TypeProvider):
 
 
 class NotebookInstanceProvider(RecordProvider):
-    """Notebook instances. SageMaker deletes stopped instances only."""
+    """Notebook instances. SageMaker deletes only stopped instances, so `delete` stops the instance first."""
 
     def delete(self, resource: Resource) -> None:
         self.service.remove("stop_notebook_instance", self.names(resource))

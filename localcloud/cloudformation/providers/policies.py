@@ -1,4 +1,11 @@
-"""Policies that are attached to roles, users, groups and topics."""
+"""Providers for the CloudFormation types whose resources are policies on roles, users, groups and SNS topics.
+
+A *provider* creates, updates and deletes the resources of one type for the embedded cloud's CloudFormation. It calls
+the cloud's own service through the boto3 client `self.client`. `base.py` explains the class attributes.
+
+`Declared` is a resource as the template wants it, with a generated `name`. `Resource` is the record of an existing one,
+with its previous properties. `Made` is the result: the physical id, and the attributes for `Fn::GetAtt`.
+"""
 
 import json
 from collections.abc import Mapping
@@ -8,11 +15,12 @@ from typing import Any
 from localcloud.cloudformation.providers.base import ServiceProvider, unless_gone
 from localcloud.cloudformation.resources import Declared, Made, Resource
 
+#: IAM's error code if a policy or its holder no longer exists. A deletion ignores it.
 GONE = ("NoSuchEntity",)
 
 
 class PolicyProvider(ServiceProvider):
-    """`AWS::IAM::Policy`: a policy document that is attached to roles, users and groups."""
+    """`AWS::IAM::Policy`: a document that is stored as an inline policy of each *holder*: a role, user or group."""
 
     kind = "AWS::IAM::Policy"
     service = "iam"
@@ -29,6 +37,7 @@ class PolicyProvider(ServiceProvider):
         return Made(declared.name)
 
     def update(self, resource: Resource, declared: Declared) -> Made:
+        """Write the policy to all its present holders, and then remove it from those that should no longer have it."""
         self.create(declared)
         renamed = resource.properties["PolicyName"] != declared.properties["PolicyName"]
         now = _holders(declared.properties)
@@ -41,11 +50,13 @@ class PolicyProvider(ServiceProvider):
         self._remove(resource.properties, _holders(resource.properties))
 
     def _remove(self, properties: Mapping[str, Any], holders: Mapping[str, set[str]]) -> None:
+        """Delete the policy that `properties` names from these holders, which have the form of `_holders`."""
         for kind, names in holders.items():
             for name in names:
                 unless_gone(partial(self._call, f"delete_{kind}_policy", kind, name, properties), GONE)
 
     def _call(self, operation: str, kind: str, name: str, properties: Mapping[str, Any], **more: str) -> None:
+        """Call an IAM operation for the policy and one holder. With `kind` "role", its `name` is sent as `RoleName`."""
         names = {f"{kind.capitalize()}Name": name, "PolicyName": properties["PolicyName"]}
         getattr(self.client, operation)(**names, **more)
 
@@ -74,4 +85,4 @@ class TopicPolicyProvider(ServiceProvider):
         return Made(resource.physical_id, resource.attributes)
 
     def delete(self, resource: Resource) -> None:
-        """Do nothing, for the reason given in the class."""
+        """Leave the policy on its topics, because every SNS topic has one."""

@@ -1,4 +1,10 @@
-"""CloudFormation's resource type `AWS::StepFunctions::StateMachine`, as a row of `ResourceType`."""
+"""CloudFormation's resource type `AWS::StepFunctions::StateMachine`, described as data for the embedded cloud.
+
+The generic `TypeProvider` (`resource_type.py`) creates, changes and deletes state machines from `STATE_MACHINE`. A
+`Call` is a boto3 operation with the template's properties that it takes, and its `write` converts these to parameters.
+The only special work is the *definition*, the machine's states in JSON. A template gives it as text or as an object,
+with optional substitutions, and the API takes one finished text.
+"""
 
 import json
 import re
@@ -10,20 +16,25 @@ from localcloud.cloudformation.providers.resource_type import ResourceType
 
 #: `${name}` in a definition, replaced from DefinitionSubstitutions.
 PLACEHOLDER: Final = re.compile(r"\$\{([A-Za-z0-9_]+)\}")
+#: The properties that together make the parameter `definition`.
 DEFINITION: Final = ("DefinitionString", "Definition", "DefinitionSubstitutions")
+#: The properties that both the creation and an update take.
 SETTINGS: Final = (*DEFINITION, "RoleArn", "LoggingConfiguration", "TracingConfiguration")
 
 
 def _machine(properties: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the properties as the API's parameters, with one `definition` in place of those in `DEFINITION`."""
     settings = {name: value for name, value in properties.items() if name not in DEFINITION}
     return {**settings, "definition": definition_of(properties)}
 
 
 def definition_of(wanted: Mapping[str, Any]) -> str:
-    """Return the definition with its substitutions.
+    """Return the definition in a resource's properties as JSON text, with its placeholders filled in.
+
+    Without `DefinitionSubstitutions`, the text is returned as it is.
 
     Raises:
-        ValueError: the definition has a placeholder without a value.
+        ValueError: there are substitutions, but none for one of the placeholders.
     """
     text = wanted["DefinitionString"] if "DefinitionString" in wanted else json.dumps(wanted["Definition"])
     substitutions = wanted.get("DefinitionSubstitutions")
@@ -48,6 +59,7 @@ STATE_MACHINE: Final = ResourceType(
         write=_machine,
     ),
     named_by="StateMachineName",
+    # Later calls identify the machine by this member of the creation's response, which is also the value of `Ref`.
     names=("stateMachineArn",),
     ref="{stateMachineArn}",
     attributes={"Arn": "{stateMachineArn}", "Name": "{name}"},
@@ -55,10 +67,12 @@ STATE_MACHINE: Final = ResourceType(
         Call(
             "update_state_machine",
             SETTINGS,
+            # These values switch logging and tracing off if a template no longer sets them.
             defaults={"LoggingConfiguration": {"Level": "OFF"}, "TracingConfiguration": {"Enabled": False}},
             write=_machine,
         ),
         Tags(parameter="resourceArn"),
     ),
+    # A property's name in templates -> its name in the API.
     renamed={"StateMachineName": "name", "StateMachineType": "type"},
 )

@@ -1,7 +1,11 @@
-"""Tell a client where to upload what is missing of its update, and join an update that has arrived in parts.
+"""Give a client the URLs for what is missing of its update, and join an update that has arrived in parts.
+
+A client first sends an *offer*: the size and the SHA-256 of its update. It uploads the bytes to presigned URLs of
+RunsBucket (`rounds.runs`), and then repeats the offer. `offered_updates.py` calls `continue_upload` for each offer
+whose update is not stored yet.
 
 A client can send the header `X-Part-Bytes` to upload a large update in parts, so that an interrupted upload continues
-where it stopped (ADR 55). Each part is an object of its own until all have arrived.
+where it stopped (ADR 55). Each part is a separate object, named by its offset, until all have arrived.
 """
 
 from datetime import UTC, datetime
@@ -21,7 +25,8 @@ def continue_upload(
 ) -> StoredObject | Upload:
     """Return the URLs for the missing bytes of an update, or the joined update if all its parts have arrived.
 
-    The URLs are valid until the round's deadline, but not longer than other presigned URLs.
+    `opened` is the state table's row of the open round. The URLs are valid until the round's deadline, but at most for
+    `limits.DOWNLOAD_SECONDS`.
     """
     key = keys.update(opened.run_id, opened.round, client)
     prefix = keys.update_parts(opened.run_id, opened.round, client)
@@ -30,10 +35,11 @@ def continue_upload(
     offsets = range(0)
     now = rounds.now()
     if part_bytes is not None and offer.size > part_bytes:
+        # These are the stored parts that follow each other without a gap from the first byte. `len` counts their bytes.
         parts = StoredParts(rounds.runs, prefix)
         if len(parts) >= offer.size and (joined := _join(rounds, key, prefix, parts, offer)) is not None:
             return joined
-        # `len(parts)` counts bytes. If they were complete but had other content, the upload starts again.
+        # If the parts were complete, `_join` has found other content and deleted them, so the upload starts again.
         first_missing = len(parts) if len(parts) < offer.size else 0
         offsets = range(first_missing, offer.size, part_bytes)
     seconds = max(1, int(min(limits.DOWNLOAD_SECONDS, opened.deadline - now)))
@@ -55,7 +61,11 @@ def continue_upload(
 def _join(rounds: Rounds, key: str, prefix: str, parts: StoredParts, offer: UpdateOffer) -> StoredObject | None:
     """Store the parts as the update, and delete them.
 
-    Return None if they do not have the offered SHA-256, for example because they are from an earlier training.
+    If they do not have the offered SHA-256, for example because they are from an earlier training, only delete them,
+    and return None.
+
+    Raises:
+        TransientError: a concurrent request has deleted the parts while they were read. A retry finds its update.
     """
     try:
         stored = rounds.runs.put_hashed_once(key, parts, bytes.fromhex(offer.sha256)).stored
@@ -78,6 +88,7 @@ def _part_bytes(request: Request) -> int | None:
         return None
     least = limits.MIN_PART_BYTES
     most = limits.TRANSFER_PART_BYTES
+    # The length is checked before `int`, which raises for a text with thousands of digits.
     if not (text.isascii() and text.isdecimal() and len(text) <= len(str(most)) and least <= int(text) <= most):
         raise RequestRefused(f"X-Part-Bytes is {shown(text)}: expected {least} to {most}", code="parameter_invalid")
     return int(text) // least * least

@@ -1,10 +1,17 @@
 """Devices and browsers in a round. They ask for work when they like, and may drop out.
 
-The server cannot call a device. So inviting means *opening* the round: storing a row from which the API gives tickets
-to the devices that ask. The round's *goal* is the number of updates that it waits for.
+`Devices` implements `Participants` (`base.py`). The step InviteDevices calls `invite`. SealRound calls `collect` to see
+whether there are enough updates, and then `close`. EvaluateModel calls `read_reports`.
+
+The server cannot call a device. So inviting means *opening* the round: storing a row (`OpenRound`) from which the API
+gives tickets to the devices that ask. The row's *goal* is the number of updates that the round waits for, and its
+*seats* limit the tickets that are in use at once. A device *declines* a round that it cannot or may not train. It is
+marked *absent* if a round has waited for it in vain, so that later rounds need not wait for it.
 
 Devices measure a model when they get it for training, and send a *tally* of counts. The final model is trained no
-further, so it gets a *last evaluation*, which is opened and closed like a round.
+further, so it gets a *last evaluation*, which is opened and closed like a round. A run with `is_evaluation` trains
+nothing, and has only that evaluation. `run.devices_report` says whether devices are asked for tallies at all, and
+`run.masks` is set under secure aggregation.
 """
 
 import time
@@ -60,19 +67,22 @@ from edgetrain.storage.base import find_record, read_record
 
 
 class Devices(Participants):
-    """Devices and browsers, which get a ticket for a round. One that drops out is not refused."""
+    """Devices and browsers, which get a ticket for a round. One that drops out gets no refusal: it is only missing."""
 
+    # The run's records do not list each device's last counted update. The device's own row has it.
     are_known_to_run = False
 
     def invite(
         self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
     ) -> InvitationResult:
-        """Open the round unless it is sealed.
+        """Open the round unless it is sealed, and return how many devices are available, and whether the wait is over.
 
-        With `request.is_last`, open the final evaluation if enough devices can take part.
+        With `request.is_last`, open the last evaluation instead, if enough devices can take part. `wake` is only for
+        sites.
         """
         run = self.run
         number = request.round
+        # The census estimates how many clients poll the API for each task, from a sample of them.
         census = Census(stores.tickets.pollers.current(now))
         available = _estimate_available_devices(stores, run, number, census.group(run.task))
         # A round of training has None here, and keeps the goal that the run's input sets.
@@ -87,6 +97,7 @@ class Devices(Participants):
             measuring = build_measuring_request(run, number, request.work, is_last_round=is_last_round)
             row = row.model_copy(update={"measuring": measuring})
         if goal is not None:
+            # After a training, the last evaluation gets only half of the run's wait for devices.
             deadline = row.deadline if run.input.is_evaluation else now + self.silence_seconds
             row = row.model_copy(update={"goal": goal, "deadline": deadline})
         if run.input.same_devices_as is not None:
@@ -95,10 +106,12 @@ class Devices(Participants):
                 return InvitationResult(available, is_done=True)
             # A `share` of 1 lets all of them join at once.
             row = row.model_copy(update={"only_devices": same_devices, "goal": len(same_devices), "share": 1.0})
+        # Idle devices may have been told to pause. The deadline moves by the time until all of them ask again.
         deadline = row.deadline + compute_waking_seconds(census, run.task)
         # Only a small fleet ends a round early for absent devices. In a large one, others take their seats.
         is_small_fleet = available <= limits.MAX_AWAITED_CLIENTS
-        # The last evaluation of a training only expects the devices that have just trained.
+        # `enough` is the number of updates, below the goal, with which the round may end because devices are absent. It
+        # is not computed for the last evaluation of a training, whose goal is only the devices that have just trained.
         enough = (
             count_enough(stores, run, row, now)
             if is_small_fleet and (goal is None or run.input.is_evaluation)
@@ -129,6 +142,7 @@ class Devices(Participants):
         collected = collect_tickets(stores, cohort, {})
         if len(collected.accepted) >= needed_devices(self.run.input):
             return collected
+        # There are too few updates, so the devices' reasons for declining this round are read for the error message.
         clients = islice(stores.tickets.all_checked_in(self.run.task), limits.MAX_AWAITED_CLIENTS)
         declines = (client.declines.get(cohort.run_id) for client in clients)
         return replace(
@@ -137,9 +151,9 @@ class Devices(Participants):
         )
 
     def record_missing(self, stores: RoundStores, collected: CollectedUpdates, now: float) -> tuple[str, ...]:
-        """Mark the devices that a round with too few updates has lacked.
+        """Mark the missing devices as absent if the round has fewer updates than it waited for, and return their names.
 
-        A private run does not publish who has taken part.
+        A private run does not publish who has taken part, and returns no names.
         """
         run_input = self.run.input
         if len(collected.accepted) >= run_input.devices_wanted:
@@ -148,7 +162,10 @@ class Devices(Participants):
         return names if run_input.privacy is None else ()
 
     def _mark_absent(self, stores: RoundStores, now: float, among: Collection[str] | None = None) -> tuple[str, ...]:
-        """Mark the devices that the run's latest round or evaluation lacks, and return their names."""
+        """Mark the devices that the run's latest round or evaluation lacks, and return their names.
+
+        `among` restricts this to some devices, unless the round was already restricted to certain ones.
+        """
         opened = stores.tickets.opened(self.run.task, self.run.run_id)
         if opened is None or opened.received >= opened.round.goal:
             return ()
@@ -159,11 +176,13 @@ class Devices(Participants):
         if collected.declines:
             return self._describe_declines(collected)
         run_input = self.run.input
+        # `tickets` counts the tickets that were given out, and `verdicts` has a receipt or a refusal for each update.
         silent = collected.tickets - len(collected.verdicts)
         if not collected.tickets:
             turnout = "no device or browser came"
         elif silent:
             turnout = f"{silent} of the {collected.tickets} devices and browsers that came sent no update"
+        # The difference is the number of updates that the round wanted from devices.
         elif collected.tickets < run_input.most_updates - run_input.functions:
             turnout = f"only {collected.tickets} of {run_input.devices} devices and browsers came"
         else:
@@ -175,6 +194,7 @@ class Devices(Participants):
         )
 
     def _describe_declines(self, collected: CollectedUpdates) -> str:
+        """Return how many devices have declined for each cause, and what the operator can do."""
         causes = "; ".join(
             f"{counted(count, 'device')} refused, because {DECLINE_CAUSES[cause]}"
             for cause, count in Counter(collected.declines).most_common()
@@ -216,9 +236,9 @@ class Devices(Participants):
         return None
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
-        """Return the final evaluation, if devices report metrics.
+        """Return the round and the time limit of the last evaluation, or None if devices report no metrics.
 
-        Its time limit is the heartbeat timeout of a round.
+        The limit, `silence_seconds`, is half of the run's wait for devices. It is also a round's heartbeat timeout.
         """
         return LastEvaluation(round=rounds_done, seconds=self.silence_seconds) if self.run.devices_report else None
 
@@ -229,6 +249,8 @@ class Devices(Participants):
         """
         run = self.run
         number = request.round
+        # `round_receipts` are those of the devices that could measure in the training round. In the last evaluation,
+        # `receipts` become those of the devices that have answered it, and the others are marked absent.
         round_receipts = [] if run.input.is_evaluation else self._read_measuring_receipts(stores, number)
         receipts = round_receipts
         missing = tuple[str, ...]()
@@ -262,9 +284,9 @@ class Devices(Participants):
         )
 
     def _list_too_old(self, stores: RoundStores) -> tuple[str, ...]:
-        """Name the devices that lack a feature for the run's evaluation.
+        """Name the devices that have declined the run's evaluation because their Edgetrain needs an upgrade.
 
-        A private run does not publish who has taken part.
+        A private run does not publish who has taken part, and returns no names.
         """
         opened = stores.tickets.opened(self.run.task, self.run.run_id)
         if opened is None or self.run.input.privacy is not None:
@@ -298,6 +320,7 @@ def _explain_missing_tallies(run: RunRecord, able: int) -> str:
 
 def _estimate_available_devices(stores: RoundStores, run: RunRecord, number: int, group: Group) -> int:
     """Estimate how many of the polling devices could join round `number`, from the rows of a sample of them."""
+    # A device is ready if it is not suspended, has no reason to wait, and has rounds left in a private run.
     ready = sum(
         client.set_aside_at is None
         and invitations.find_reason_to_wait(client.availability) is None

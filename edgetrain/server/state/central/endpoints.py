@@ -1,5 +1,9 @@
 """Call SageMaker's endpoints for predictions, detections or a self-test.
 
+The API's routes use `SageMakerEndpoints` as their `Endpoints` (`edgetrain/server/api/ports.py`), and a promotion calls
+`test`. The *container* is our serving program in the endpoint (`training_jobs/serve/`). A task has either its own
+endpoint, or uses the *shared* one.
+
 A request's options, such as its task, travel as *attributes* (`task=objects;min_score=0.5`). SageMaker wraps every
 error of the container in a `ModelError`. This module unwraps it: a caller's mistake becomes `RequestRefused`, and any
 other failure `ServiceBusy`, with the seconds after which a retry is useful.
@@ -22,11 +26,11 @@ from edgetrain.storage.failures import TRANSIENT, code_of
 if TYPE_CHECKING:
     from mypy_boto3_sagemaker_runtime import SageMakerRuntimeClient
 
-#: The endpoint is overloaded or still starting: the same request may succeed shortly after.
+#: SageMaker's error codes for an endpoint that is overloaded or still starting. The same request may succeed soon.
 BUSY: Final = frozenset(
     {"ModelNotReadyException", "ThrottlingException", "ServiceUnavailable", "ServiceUnavailableException"}
 )
-#: The container answered with an error.
+#: SageMaker's error code for an error of the container.
 FAILED: Final = frozenset({"ModelError"})
 #: The container's statuses: no version is promoted; a version has failed its self-test; too much work is waiting.
 NO_MODEL: Final = 404
@@ -43,7 +47,7 @@ JSON: Final = "application/json"
 #: Seconds until a retry is useful.
 SOON: Final = 2
 LATER: Final = 10
-#: A slow model cannot answer the largest request in time, however often it is retried.
+#: Advice for a busy endpoint. A slow model cannot answer the largest request in time, however often it is retried.
 FEWER: Final = "; if that persists, send fewer instances at once"
 
 Share = Annotated[float, Field(ge=0, le=1)]
@@ -80,7 +84,11 @@ class EndpointReply:
 
 @dataclass(frozen=True)
 class EndpointAnswer:
-    """Rows [class, score, xmin, ymin, xmax, ymax], best first, and the live version, if the endpoint named it."""
+    """The detections in an image.
+
+    `rows` are [class, score, xmin, ymin, xmax, ymax], best first. `version` is the live version, if the endpoint named
+    it. There are `notes` if the image is far outside the training data.
+    """
 
     rows: list[list[int | float]]
     version: str | None
@@ -101,7 +109,7 @@ class SageMakerEndpoints:
         return self._names.keys()
 
     def name_of(self, task: str) -> str | None:
-        """Return the name of the endpoint that serves a task."""
+        """Return the name of the endpoint that serves a task, or None if the deployment has none for it."""
         return self._names.get(task, self._shared)
 
     def detect(
@@ -116,7 +124,7 @@ class SageMakerEndpoints:
     ) -> EndpointAnswer:
         """Return the detections of a task's endpoint in an image; None selects the detector's default for a setting.
 
-        Without `count`, the request is left out of the histograms that watch the version.
+        If `count` is False, the request is left out of the histograms that monitor the version.
 
         Raises:
             RequestRefused: no version of the task has been promoted yet, or it is not a detector.
@@ -154,7 +162,7 @@ class SageMakerEndpoints:
     ) -> EndpointReply:
         """Return the predictions of a task's live version. Neither the input nor the answer is parsed.
 
-        `notation` has the attributes that say how rows are written, and whether they are counted.
+        `notation` has further attributes: how rows are written, and whether the monitoring counts the request.
 
         Raises:
             RequestRefused: no version has been promoted, or the input is invalid. The message may quote the input:
@@ -168,7 +176,7 @@ class SageMakerEndpoints:
             )
         except ClientError as error:
             # SageMaker's message repeats the container's, which may quote the input.
-            # Without a cause, no traceback shows it.
+            # `from None` keeps it out of tracebacks. Only SageMaker's own errors, which have no status, stay as causes.
             if _status(error) == NO_MODEL:
                 raise not_promoted(task) from None
             if _status(error) in MISTAKES:
@@ -257,6 +265,7 @@ def not_a_detector(task: str) -> RequestRefused:
 
 
 def _thresholds(min_score: float | None, max_detections: int | None) -> list[str]:
+    """Return the attributes for those of a detector's two settings that are given."""
     settings = []
     if min_score is not None:
         settings.append(f"min_score={min_score:.6f}")
@@ -314,6 +323,6 @@ def _refused(error: ClientError, remedy: str = "") -> ServiceBusy:
 
 
 def _version(attributes: str) -> str | None:
-    """Return `version` from `task=objects;version=1`."""
+    """Return the value of `version` in attributes such as `task=objects;version=1`, or None if it is missing."""
     pairs = (pair.partition("=") for pair in attributes.split(";"))
     return next((value for name, _, value in pairs if name.strip() == "version" and value.isdecimal()), None)

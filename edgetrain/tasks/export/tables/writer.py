@@ -1,4 +1,11 @@
-"""Write an ONNX graph, operator by operator."""
+"""Write an ONNX graph, operator by operator.
+
+The other modules of this package use `GraphWriter` to export a model for tables as `model.onnx`, and `graphs.py` puts
+their parts together. Each call appends to the graph, and returns the name of its result for further calls.
+
+An ONNX operator belongs to a *domain*, of which "" is the standard one. A model states the version of each domain that
+it needs, its *operator set* or opset. The writer begins with `MIN_OPSET`, and raises it only if it has to.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from itertools import count
@@ -14,11 +21,11 @@ Tensor = str
 #: The oldest operator set in which all our operators have their present form, and the first with regular expressions.
 MIN_OPSET: Final = 15
 REGEX_OPSET: Final = 20
-#: The domain of trees and look-up tables, and its version.
+#: The domain of trees and look-up tables, its version, and the operators that we use from it.
 ML_DOMAIN: Final = "ai.onnx.ml"
 ML_OPSET: Final = 3
 ML_OPERATORS: Final = frozenset({"LabelEncoder", "TreeEnsembleRegressor"})
-#: The name of the open first axis.
+#: The name of the first axis of all inputs and outputs, whose length is open: the number of rows.
 ROWS: Final = "rows"
 
 
@@ -35,6 +42,7 @@ class GraphWriter:
             self._prefix = f"_{self._prefix}"
         self._numbers = count()
         self._graph = onnx.GraphProto(name="model")
+        # A domain -> the version that the operators so far need.
         self._opsets = {"": MIN_OPSET}
 
     def add_input(self, name: str, dtype: npt.DTypeLike, shape: Sequence[int] = ()) -> Tensor:
@@ -60,7 +68,7 @@ class GraphWriter:
     def apply_with_outputs(
         self, operator: str, inputs: Sequence[Tensor], outputs: int, attributes: Mapping[str, Any]
     ) -> list[Tensor]:
-        """Add an operator, and return that many of its outputs."""
+        """Add an operator that has `outputs` outputs, and return their names."""
         names = [self._make_name() for _ in range(outputs)]
         domain = ML_DOMAIN if operator in ML_OPERATORS else ""
         if domain:
@@ -83,15 +91,17 @@ class GraphWriter:
         return self.apply("Gather", self.store(table, dtype), places)
 
     def embed(self, model: onnx.ModelProto, x: Tensor) -> Tensor:
-        """Apply a model with one input and one output to `x`.
+        """Copy a model with one input and one output into this graph, apply it to `x`, and return its output.
 
-        No later operator may need a newer operator set than the earlier ones.
+        If the model's operator set is older than this graph's, the model is converted. That happens only now, so no
+        operator that is added later may need a newer operator set.
         """
         version = max(opset.version for opset in model.opset_import if not opset.domain)
         if version < self._opsets[""]:
             model = version_converter.convert_version(model, self._opsets[""])
         for opset in model.opset_import:
             self._opsets[opset.domain] = max(opset.version, self._opsets.get(opset.domain, 0))
+        # The prefix keeps the model's names apart from this graph's.
         inner = compose.add_prefix(model, f"{self._make_name()}/").graph
         self._graph.node.append(helper.make_node("Identity", [x], [inner.input[0].name]))
         self._graph.node.extend(inner.node)
@@ -99,7 +109,10 @@ class GraphWriter:
         return str(inner.output[0].name)
 
     def serialise(self, producer: str) -> bytes:
-        """Return the file, in the oldest format that has its operators."""
+        """Return the bytes of the ONNX file, in the oldest file format (IR version) that has its operator sets.
+
+        `producer` is stored as the name of the program that wrote it.
+        """
         opsets = [helper.make_opsetid(domain, version) for domain, version in self._opsets.items()]
         oldest = helper.find_min_ir_version_for(opsets, ignore_unknown=True)
         model = helper.make_model(self._graph, opset_imports=opsets, ir_version=oldest, producer_name=producer)
@@ -110,4 +123,5 @@ class GraphWriter:
 
 
 def _describe_tensor(name: str, dtype: npt.DTypeLike, shape: Sequence[int]) -> onnx.ValueInfoProto:
+    """Return the declaration of an input or output of the shape [rows, *shape]."""
     return helper.make_tensor_value_info(name, helper.np_dtype_to_tensor_dtype(np.dtype(dtype)), [ROWS, *shape])
