@@ -2,6 +2,9 @@
 
 A `Spool` keeps the first `MEMORY_BYTES` in memory, and writes further arrays to a temporary file. That file has no
 name, so a crash leaves nothing behind. `JoinedRows` makes many such pieces look like one long array.
+
+The readers of large tables and logs use this, in `inputs/tables/` and `datasets/`. They `put` each piece that they have
+parsed, and keep the result. A *row* is an entry along an array's first axis, which is usually one example.
 """
 
 import math
@@ -18,6 +21,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.errors import UsageError
 
+#: 128 MiB, for each spool.
 MEMORY_BYTES: Final = 2**27
 
 
@@ -25,13 +29,18 @@ class Spool:
     """Stores arrays that do not change. Its file is closed when the last of them is freed."""
 
     def __init__(self) -> None:
+        # The bytes that were counted for the memory, and those that were written to the file. Neither ever decreases.
         self._in_memory = 0
         self._in_file = 0
         self._file: IO[bytes] | None = None
+        # This guards the file's position during a write. `read` names its own offset, and so needs no lock.
         self._lock = threading.Lock()
 
     def reserve(self, size: int) -> bool:
-        """Return whether this many further bytes may stay in memory, and count them if so."""
+        """Return whether this many further bytes may stay in memory, and count them if so.
+
+        A caller may also use this for data that it keeps itself, without `put`.
+        """
         if self._in_memory + size > MEMORY_BYTES:
             return False
         self._in_memory += size
@@ -63,7 +72,7 @@ class Spool:
             return SpooledArray(self, self._in_file - array.nbytes, array.shape, array.dtype)
 
     def read(self, offset: int, size: int) -> bytearray:
-        """Return bytes of the file."""
+        """Return `size` bytes from this `offset` in the file."""
         data = bytearray(size)
         rest = memoryview(data)
         while rest:  # the system reads at most 2 GB at once
@@ -71,6 +80,7 @@ class Spool:
         return data
 
     def _open(self) -> IO[bytes]:
+        """Return the temporary file, which the first call creates."""
         if self._file is None:
             self._file = tempfile.TemporaryFile(buffering=0, prefix="edgetrain-")  # noqa: SIM115
             weakref.finalize(self, self._file.close)
@@ -79,7 +89,7 @@ class Spool:
 
 @dataclass(frozen=True)
 class SpooledArray:
-    """An array in a spool's file."""
+    """An array in a spool's file, whose bytes begin at `offset`. It keeps the spool, and so the file, alive."""
 
     spool: Spool
     offset: int
@@ -90,7 +100,7 @@ class SpooledArray:
         return self.shape[0]
 
     def __getitem__(self, rows: slice | Array) -> Array:
-        """Read consecutive rows, or those at some positions, of which there is at least one."""
+        """Read rows into memory: a slice, whose step is ignored, or an array with at least one position."""
         if not isinstance(rows, slice):
             # All rows from the first to the last are read at once, and then selected.
             first = int(rows.min())
@@ -102,7 +112,11 @@ class SpooledArray:
 
 
 class JoinedRows:
-    """Several arrays that act as one, or a selection of its `rows` in rising order. Rows are read on access."""
+    """Several arrays that act as their concatenation, without being copied. Rows are read on access.
+
+    The `pieces`, of which there is at least one, differ only in their length. If `rows` is given, only these rows of
+    the concatenation are visible. They must be in rising order.
+    """
 
     def __init__(self, pieces: Sequence[Array | SpooledArray], rows: Array | None = None) -> None:
         self._pieces = pieces
@@ -131,7 +145,10 @@ class JoinedRows:
             yield from self._pieces[piece][positions]
 
     def select(self, rows: Array) -> "Array | JoinedRows":
-        """Return some rows. Many rows in rising order stay where they are, and any others are read into an array."""
+        """Return the rows at these positions: as an array, or as another `JoinedRows` on the same pieces.
+
+        The latter reads nothing yet. It is chosen for a large selection in rising order.
+        """
         size = len(rows) * math.prod(self.shape[1:]) * self.dtype.itemsize
         # A selection that stays in the pieces has to be in rising order, because `locate_rows` relies on that.
         if size < MEMORY_BYTES // 8 or (np.diff(rows) < 0).any():

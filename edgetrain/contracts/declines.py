@@ -2,6 +2,10 @@
 
 A device that is offered a ticket which its owner does not allow reports a code in its next request, so that the round
 need not wait for it. No code says anything about the device's examples.
+
+The device sends the header `X-Declined` with `GET /tasks/next`, with entries of the form `TICKET DEADLINE CAUSE`.
+`server/api/rounds/declines.py` reads it, and stores a `Decline` for each run in the device's `CheckIn` row. The *owner*
+is the person who runs the device, and the *operator* runs the deployment.
 """
 
 from typing import Final, NamedTuple
@@ -10,7 +14,7 @@ from edgetrain.contracts.base import Contract, RoundNumber
 
 #: This code replaces any cause that a device keeps private, or that the server does not know.
 OTHER_CAUSE: Final = "failed"
-#: Each code, with the words that follow "because" in a message to the operator.
+#: Each code, with the words that follow "because" in a message to the operator. In them, "it" is the device.
 DECLINE_CAUSES: Final = {
     "paused": "the owner has paused it",
     "program": "the owner has not approved this program with `edgetrain site approve`",
@@ -30,7 +34,10 @@ MAX_DECLINED_TICKETS: Final = 8
 
 
 class OfferedTicket(NamedTuple):
-    """A ticket until one deadline. A resumed run offers the same ticket with another deadline."""
+    """A ticket's id with its deadline, as ISO 8601 text. A device declines this pair, and not only the ticket.
+
+    A resumed run offers the same ticket with another deadline, so an earlier decline does not count for it.
+    """
 
     ticket: str
     deadline: str
@@ -40,5 +47,6 @@ class Decline(Contract):
     """A device takes no part in the round that was opened at this time. `cause` is a key of `DECLINE_CAUSES`."""
 
     round: RoundNumber
+    # In seconds since 1970. A resumed run opens its round again at another time, and this decline then lapses.
     opened_at: float
     cause: str

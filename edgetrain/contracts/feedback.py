@@ -1,4 +1,8 @@
-"""Feedback on an image from people and devices: the objects that should have been detected."""
+"""Feedback on an image from people and devices: the objects that should have been detected.
+
+A person or a device sends the corrected boxes for an image, and `server/api/images/send_feedback.py` stores them as
+PENDING. A reviewer then accepts or rejects them. *Upright* means after the image's EXIF orientation was applied.
+"""
 
 from typing import Annotated, Final, Literal, Self
 
@@ -7,10 +11,11 @@ from pydantic import Field, model_validator
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, Sha256
 
+#: A coordinate, as a fraction of the image's width or height.
 Share = Annotated[float, Field(ge=0, le=1)]
 #: [class, xmin, ymin, xmax, ymax]: an index into the labels, and fractions of the upright image's width and height.
 ObjectRow = tuple[Annotated[int, Field(ge=0)], Share, Share, Share, Share]
-#: The user pool's group of people who review feedback.
+#: The group, in Cognito's user pool, of the people who may review feedback.
 REVIEWERS: Final = "reviewers"
 Decision = Literal["ACCEPTED", "REJECTED"]
 FeedbackStatus = Literal["PENDING", Decision]
@@ -27,6 +32,7 @@ class Feedback(Contract):
 
     id: Identifier
     task: Identifier
+    # The image's key in DataBucket.
     picture_key: str
     sha256: Sha256 = Field(description="SHA-256 of the image.")
     width: int = Field(ge=1, le=limits.IMAGE_SIDE)
@@ -34,6 +40,7 @@ class Feedback(Contract):
     objects: tuple[ObjectRow, ...] = Field(max_length=limits.FEEDBACK_OBJECTS)
     labels: tuple[str, ...] = Field(min_length=1)
     model_version: int = Field(ge=1, description="The version whose detections were corrected.")
+    # The sender: `person`, or `device:` and the device's id.
     source: str = Field(pattern=r"^(person|device:[A-Za-z0-9][A-Za-z0-9_-]{0,63})$")
     status: FeedbackStatus = "PENDING"
     created_at: str
@@ -41,6 +48,7 @@ class Feedback(Contract):
 
     @model_validator(mode="after")
     def _objects_are_of_the_image(self) -> Self:
+        # `kind` is the object's class, as an index into `labels`.
         for kind, xmin, ymin, xmax, ymax in self.objects:
             if kind >= len(self.labels) or xmin >= xmax or ymin >= ymax:
                 raise ValueError("an object has no label or no area")

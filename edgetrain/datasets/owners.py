@@ -2,6 +2,10 @@
 
 An id becomes part of storage keys, so it has few characters to choose from. A name gets the same id in every import,
 whichever other clients there are.
+
+The readers in `datasets/` and the Python API call this when they import data. An example's *owner* is the client to
+which it belongs, such as the one that its folder or a column names. Data without owners are divided among made-up
+clients: `client-000`, `client-001` and so on.
 """
 
 import hashlib
@@ -25,6 +29,7 @@ SPREAD_SEED: Final = 0
 MAX_LENGTH: Final = 60
 #: Hex digits of the hash in an id.
 DIGITS: Final = 10
+#: The heading of the remark that lists the names whose ids differ from them.
 RENAMED: Final = "Client ids, which reports and `data erase` use"
 
 
@@ -41,6 +46,8 @@ def client_id(name: str) -> str:
     readable = re.sub(r"[^A-Za-z0-9]+", "-", letters.encode("ascii", "ignore").decode()).strip("-")
     if 0 < len(readable) <= MAX_LENGTH and not any(map(_is_of_another_script, letters)):
         return readable
+    # With NFC, both Unicode forms of an accented letter give the same hash. `surrogatepass` accepts a file's name with
+    # bytes that could not be decoded.
     digest = hashlib.sha256(unicodedata.normalize("NFC", name).encode(errors="surrogatepass")).hexdigest()
     return f"{readable[: MAX_LENGTH - DIGITS] or 'client'}-{digest[:DIGITS]}"
 
@@ -48,10 +55,13 @@ def client_id(name: str) -> str:
 def client_ids(names: Iterable[str], remarks: Remarks | None = None) -> Mapping[str, str]:
     """Return the id of each name, and add those that differ from their names to the remarks.
 
+    `remarks` collects the notes that an import shows to the user.
+
     Raises:
         DataFileInvalid: two names have the same id.
             Numbering them would give one client's id to another when a client is added.
     """
+    # Names that already are ids come first, so that an error about a collision begins with such a name.
     ids = {name: client_id(name) for name in sorted(set(names), key=lambda name: (not is_id(name), name))}
     first: dict[str, str] = {}
     for name, id_ in ids.items():
@@ -67,12 +77,17 @@ def client_ids(names: Iterable[str], remarks: Remarks | None = None) -> Mapping[
 
 def _is_of_another_script(letter: str) -> bool:
     """Return whether a character is a non-Latin letter or digit, a pictogram, or a byte that could not be decoded."""
+    # Unicode's categories: upper-case, lower-case and other letters, numbers, other symbols, and surrogates.
     counts = unicodedata.category(letter).startswith(("Lu", "Ll", "Lo", "N", "So", "Cs"))
     return counts and not letter.isascii() and not unicodedata.name(letter, "").startswith("LATIN")
 
 
 def spread(images: int, clients: Sequence[str]) -> list[str]:
-    """Assign a client to each image: evenly, and always in the same way."""
+    """Return the client of each of this many images.
+
+    The images are shuffled and then dealt out in turn, so the clients' numbers differ by at most one. The same
+    arguments always give the same result.
+    """
     places = np.empty(images, np.int64)
     places[np.random.default_rng(SPREAD_SEED).permutation(images)] = np.arange(images) % len(clients)
     return [clients[place] for place in places.tolist()]
@@ -97,6 +112,8 @@ def divide_rows(
         if alpha is None:
             parts = iid(len(labels), clients, hold_out.seed)
         else:
+            # `groups_of` gives classes also for labels that have none: numbers, for example, are grouped by their
+            # range.
             parts = dirichlet(groups_of(labels), clients, alpha, hold_out.seed)
     except ValueError as error:
         raise UsageError(str(error)) from error

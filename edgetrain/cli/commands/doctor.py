@@ -3,6 +3,10 @@
 Each check yields *findings*: a level (`ok`, `warn` or `fail`), what was found, and a remedy. The checks before a
 deployment are in `edgetrain.cli.doctor`, and those of `--deployed` in `edgetrain.sdk.doctor`. Findings are printed as
 they arrive.
+
+`cli/app.py` registers `doctor`. Its last four parameters have no option here: `cli/groups.py` recognises their names,
+and makes the shared options `--cloud`, `--stack`, `--data-dir` and `--json` of them. A *release* is a version of
+Edgetrain. Most imports are inside the functions, so that the command line starts quickly.
 """
 
 from collections.abc import Iterator
@@ -26,7 +30,7 @@ if TYPE_CHECKING:
 
 #: Level -> terminal style.
 STYLES = {"ok": "green", "warn": "yellow", "fail": "bold red"}
-#: Options of the checks before a deployment.
+#: The parameters of `doctor` that only the checks before a deployment use, so `--deployed` refuses them.
 REQUIREMENTS = ("max_concurrency", "serverless_concurrency", "endpoints", "training_instance", "port")
 
 
@@ -93,6 +97,7 @@ def doctor(
     except that `--deployed` creates a machine user, a device, an image and a run, and deletes them again.
     Its output contains no account number and no secret.
     """
+    # The options that are on the command line, as opposed to defaults and values from environment variables.
     typed = {name for name in context.params if advice.is_typed(name, context)}
     without_effect = REQUIREMENTS if deployed else ("stack",)
     for name in without_effect:
@@ -101,7 +106,8 @@ def doctor(
                 f"--{name.replace('_', '-')} has no effect {'with' if deployed else 'without'} --deployed: omit it"
             )
     target_of_cloud = Target.AWS if cloud is CloudName.AWS else Target.EMBEDDED
-    # `--target` and `--cloud` say the same. A cloud that was not typed counts only for `--deployed`.
+    # `--target` and `--cloud` both choose between the embedded cloud and AWS. A cloud that comes from the environment
+    # counts only with `--deployed`, and only if `--target` was not typed.
     if {"target", "cloud"} <= typed and target is not target_of_cloud:
         raise UsageError(f"--target {target} contradicts --cloud {cloud}: expected only one of them")
     if "cloud" in typed or (deployed and "target" not in typed):
@@ -124,8 +130,10 @@ def doctor(
 
 
 def _check_deployment(cloud: CloudName, data_dir: Path | None, stack: str | None, as_json: bool) -> None:
+    """Run the checks of `--deployed`, and print their results."""
     from edgetrain.sdk.deployment import Deployment
 
+    # `kill` then acts as Ctrl-C does, so that the checks still delete the resources that they have created.
     with signals_interrupt():
         document = Deployment(lambda: find_connection(cloud, data_dir, stack), console).doctor(
             None if as_json else show_finding
@@ -136,7 +144,11 @@ def _check_deployment(cloud: CloudName, data_dir: Path | None, stack: str | None
 def _check_requirements(
     target: Target, wanted: dict[str, Any], port: int, data_dir: Path | None
 ) -> "Iterator[Finding]":
-    """Yield the findings for this machine, and for the embedded cloud or the AWS account of the `target`."""
+    """Yield the findings for this machine, and for the embedded cloud or the AWS account of the `target`.
+
+    `wanted` has what the user plans to deploy, which is compared with the account's quotas on AWS. `port` and
+    `data_dir` matter only for the embedded cloud.
+    """
     from edgetrain.cli.doctor import machine
 
     yield from machine.of_every_target()
@@ -147,6 +159,7 @@ def _check_requirements(
     from edgetrain.cli.doctor.account import Wanted, of_the_account
     from edgetrain.sdk.cloud.connection import Connection, region_of_environment
 
+    # A deployment to AWS needs Docker to build images, and the functions' version of Python to compile their layers.
     yield machine.docker()
     yield machine.bytecode()
     account = Connection(region=region_of_environment())
@@ -154,6 +167,11 @@ def _check_requirements(
 
 
 def _check_embedded_deployment(data_dir: Path) -> "Iterator[Finding]":
+    """Yield the findings about what is already deployed in the embedded cloud with this data directory.
+
+    If that cloud is stopped, its stored data and their release are checked. If it runs, it is asked for its release and
+    for operators without a second factor. `run_check` turns a failed request into a warning.
+    """
     from edgetrain.cli.doctor import operators, releases
     from edgetrain.cli.doctor.account import run_check
     from edgetrain.deployment import process
@@ -169,15 +187,17 @@ def _check_embedded_deployment(data_dir: Path) -> "Iterator[Finding]":
 
 
 def show_finding(finding: "Finding | DoctorFinding") -> None:
-    """Print a finding, and its remedy below it."""
+    """Print a finding, and its remedy below it. The steps of `edgetrain deploy` also use this."""
     line = console.stdout()
     line.print(f"{finding.level:4}", style=STYLES[finding.level], end="  ")
     line.print(f"{finding.what}: {finding.found}", soft_wrap=True)
     if finding.do:
+        # A command in the remedy gets the options that the user has typed to select the deployment.
         line.print(f"      -> {advice.completed(finding.do)}", soft_wrap=True)
 
 
 def _make_document(target: Target, findings: "list[Finding]") -> "DoctorDocument":
+    """Return the findings as the document of `--json`, which is also what `Deployment.doctor` returns."""
     from edgetrain.sdk.doctor.findings import find_release
     from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
 
@@ -190,7 +210,11 @@ def _make_document(target: Target, findings: "list[Finding]") -> "DoctorDocument
 
 
 def _finish(document: "DoctorDocument", as_json: bool) -> None:
-    """Print the document, or with `--verbose` the steps of an upgrade, and exit with code 1 if a check has failed."""
+    """End the command, with exit code 1 if a check has failed.
+
+    With `--json`, this prints the document. Otherwise the findings were printed already, and `--verbose` adds the steps
+    with which to upgrade from the deployed release.
+    """
     if as_json:
         console.emit(document)
     elif document.release is not None and console.IS_VERBOSE.get():

@@ -1,4 +1,13 @@
-"""Store a device's identity: its private key, which never leaves the device, and its enrolment."""
+"""Store a device's identity: its private key, which never leaves the device, and its enrolment.
+
+To *enrol*, a device creates a key pair, and sends the public key to the API with a code from the operator. The reply,
+an `Enrolment`, has the device's id and name, the audience of the tokens that it will sign, and the *publisher's* public
+key. The publisher is the deployment's key that signs models and roll-outs.
+
+`enrolling.py` writes `key.pem` and `device.json` into the device's folder, and `starting.py` reads them. Sites enrol in
+the same way, so they also use `Identity` and the checks of URLs. An argument `disk` performs the writes, so that tests
+can make them fail.
+"""
 
 import os
 from pathlib import Path
@@ -30,7 +39,7 @@ class Identity(Enrolment):
 
 
 def is_on_this_machine(url: str) -> bool:
-    """Return whether a URL is that of an embedded cloud."""
+    """Return whether a URL's host is this machine, as that of an embedded cloud is."""
     host = urlsplit(url).hostname or ""
     return host in HERE or host.endswith(".localhost")
 
@@ -52,7 +61,7 @@ def check_api_url(url: str) -> str:
 
 
 def device_key(folder: Path, disk: Disk) -> PrivateKey:
-    """Return the key in this folder, readable only by its owner; create it if it is missing.
+    """Return the private key in the device's folder. A missing one is created, in a file that only its owner can read.
 
     Raises:
         UsageError: the folder cannot be written.
@@ -66,6 +75,7 @@ def device_key(folder: Path, disk: Disk) -> PrivateKey:
             raise UsageError(
                 f"{folder} is not writable ({error.strerror}): choose another folder with --folder"
             ) from error
+        # With this mask, the file is private from its creation, also under the temporary name that it has at first.
         before = os.umask(0o077)
         try:
             replace_file(disk, file, private_pem(new_key()))

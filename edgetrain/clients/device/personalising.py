@@ -4,6 +4,17 @@ The *local step* (`make_personal_model`) trains on the owner's labelled examples
 the shared model trained further, and a model trained on those examples only. This module decides when to take the step,
 downloads what it needs, and pauses it while the machine has other work. It runs in a `Background` thread.
 `PersonalStore` keeps the result, which never leaves the device.
+
+`starting.py` creates the `Personaliser` for the option `--personal`. The terms:
+
+- The *owner* is the person who runs the device. `say` prints a message for the owner.
+- The *shared* model is a version as it was published.
+- A *release* is the name of a version's folder on the device. `Running` has the version that answers now, with its
+  release and its predictor.
+- A *look* is one check of whether a new personal model is due, together with the work if it is.
+- A release's *record* is the stored result of its last local step: the choice, and the examples that it was made from.
+- `Keys` has a 64-bit hash for each example, of its input and its label. The module `keys`, which has names of files, is
+  unrelated.
 """
 
 import math
@@ -48,16 +59,18 @@ from edgetrain.models.runtime.programs import load_built
 from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.tasks.example_identity import Keys
 
-#: A personal model is made anew after this many examples, and this share of them, were added, corrected or removed.
+#: A new personal model is due once the added, corrected or removed examples reach both this number and this share of
+#: the examples that the last local step had.
 MIN_CHANGED_EXAMPLES: Final = 10
 MIN_CHANGED_SHARE: Final = 0.25
-#: A folder that keeps changing keeps the work busy for at most this share of the time.
+#: Looks take about this share of the time at most, even if the folder keeps changing.
 MAX_TIME_SHARE: Final = 0.1
 #: The longest work on one personal model, without its pauses.
 MAX_STEP_SECONDS: Final = 3_600
 #: The time between two checks for another version, for a round, and for the owner's conditions.
 CHECK_SECONDS: Final = 1.0
-#: After the program has ended this often in a row during the work, as for lack of memory, the work rests for a day.
+#: If the process dies during this many looks in a row, for example for lack of memory, the next try waits for
+#: `REST_SECONDS`.
 MAX_CRASHES: Final = 2
 REST_SECONDS: Final = 86_400
 #: A file that grows by one byte when the work begins, and is removed when it ends.
@@ -70,7 +83,9 @@ class PersonalOptions:
 
     data: Path
     settings: SiteData = field(default_factory=SiteData)
+    #: The states in which the machine has to be for the work to continue: charging, idle, or both.
     only_when: Collection[Condition] = ()
+    #: The most cores that the work may use, or None for all.
     cores: int | None = None
     #: The shortest time between two looks at the folder.
     seconds: float = limits.DEVICE_POLL_SECONDS
@@ -92,7 +107,20 @@ class Personaliser:
         say: Callable[[str], None],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`training` is the task's training folder, which a device that has never trained lacks."""
+        """Store the collaborators.
+
+        Args:
+            models: The task's versions on this device, of which one is running.
+            store: Keeps the personal models, their records and the downloaded files.
+            training: The task's training folder, which shows whether a round is in progress and which examples rounds
+                have used. A device that has never trained lacks it.
+            api: Downloads a version's weights and training program.
+            options: The examples, and the owner's limits.
+            machine: Reports the battery's state and the load.
+            disk: Performs the writes.
+            say: Prints a message for the owner.
+            clock: Returns a time in seconds.
+        """
         self._models = models
         self._store = store
         self._training = training
@@ -102,9 +130,11 @@ class Personaliser:
         self._disk = disk
         self._say = say
         self._clock = clock
+        #: The last message of `_say_once`.
         self._said = ""
-        #: The release, the data's files and the record after the last complete look.
+        #: After the last complete look: ((release, hash of the sizes and times of the data's files), record).
         self._looked_at: object = None
+        #: The notes from the last reading of the examples, which the owner has seen.
         self._notes: tuple[str, ...] = ()
 
     def run(self, sleep: Sleep) -> None:
@@ -127,6 +157,7 @@ class Personaliser:
         A failure is reported to the owner, and the device answers as before. Without `sleep`, the work is given up
         whenever it would have to pause.
         """
+        # This removes the personal models of releases that the device no longer has.
         self._store.sweep()
         if (running := self._models.running) is None:
             return
@@ -139,6 +170,7 @@ class Personaliser:
     def _look(self, running: Running, sleep: Sleep | None) -> None:
         """Do the work of `look`, unless the version, the files and the stored record are the same as last time."""
         release = running.release
+        # The size and modification time of each file with examples. They have nothing to do with the model's version.
         versions = list_versions(self._options.data)
         state = release, hash_versions(versions)
         if self._looked_at == (state, self._store.read_record(release)):
@@ -148,6 +180,7 @@ class Personaliser:
             raise UsageError(obstacle)
         if (manifest := self._models.releases.manifest(release)) is None:
             raise UsageError("the version's files are damaged: start the program again, which downloads them")
+        # A version's `task.json` leaves out a learner that has solved its last layer. The manifest still names it.
         spec = personal_inputs.restore_learner(spec, manifest)
         files = self._fetch_files(release, spec, manifest)
         pacer = _Pacer(self._explain_pause, lambda: self._is_running(running), self._say_once, sleep, self._clock)
@@ -156,7 +189,7 @@ class Personaliser:
             return
         with self._count_attempt(release), libraries_limited_to(self._options.cores):
             try:
-                # `versions` are those of the data's files, and not of the model. There are none in an empty folder.
+                # A folder without files cannot be opened as data, and has no examples.
                 data = self._open_data() if versions else None
                 examples = np.empty(0, np.uint64) if data is None else personal_inputs.identify_labelled(data, spec)
             except DataFileInvalid:
@@ -166,10 +199,12 @@ class Personaliser:
                 self._personalise(running, spec, manifest, files, data, examples, pacer)
         if pacer.has_given_up:
             return
+        # This keeps the downloaded files and those of the current record, and removes those of earlier records.
         self._store.sweep_files(release, [entry.sha256 for entry in files.values()])
         self._looked_at = state, self._store.read_record(release)
 
     def _is_running(self, running: Running) -> bool:
+        """Return whether this release is still the one that answers."""
         now = self._models.running
         return now is not None and now.release == running.release
 
@@ -181,6 +216,7 @@ class Personaliser:
         """Return whether a version needs a new personal model. If not, tell the owner which one it has."""
         record = self._store.read_record(running.release)
         before = None if record is None else self._store.read_examples(running.release, record)
+        # No local step has finished for this release, or its files are damaged.
         if record is None or before is None:
             return True
         changes = personal_inputs.count_changes(before, examples)
@@ -199,7 +235,11 @@ class Personaliser:
         examples: Keys,
         pacer: "_Pacer",
     ) -> None:
-        """Take the local step, store the model that it chooses, and tell the owner."""
+        """Take the local step, store the model that it chooses, and tell the owner.
+
+        `files` is the result of `_fetch_files`. `data` is None if the folder has no files, and `examples` has the keys
+        of its examples. Nothing is stored if the `pacer` gives up.
+        """
         release = running.release
         about = f"version {running.version}, {counted(len(examples), 'labelled example')}"
         if data is None:
@@ -213,10 +253,13 @@ class Personaliser:
         # A learner's own model, such as a forest, has no training program.
         program = None if spec.is_standalone else files[keys.PROGRAM_FILE].sha256
         body = b"" if program is None else self._store.read_file(release, program)
+        # The comparison is fair only if the held-out examples exclude those on which the device has trained in rounds.
         divided = personal_inputs.divide_examples(data, spec, TrainedExamples(self._training, self._disk), manifest)
         loaded = load_built(body, spec)
         loaded.use_threads(usable_cores())
-        with loaded.guard_features(pacer.pause_if_needed):  # a backbone takes most of the time
+        # Frozen layers, such as a pretrained backbone, take most of the time. So the work can also pause whenever they
+        # are about to run, and not only when the step reads its clock.
+        with loaded.guard_features(pacer.pause_if_needed):
             personal = make_personal_model(
                 loaded,
                 shared,
@@ -232,7 +275,8 @@ class Personaliser:
                 about += f", of which {personal.copies:,} {'is a copy' if personal.copies == 1 else 'are copies'}"
             summary = f"{about}: {_describe_choice(personal, shared)}"
         own_weights = None if personal.choice == "shared" else weights.encode(personal.weights)
-        # The record names the training program only if that has to answer in place of `model.tflite`.
+        # Personal weights usually replace the shared ones in the version's `model.tflite`. If that file cannot take
+        # them, the training program has to answer, and only then does the record name it.
         if own_weights is None or can_take_weights(self._models.releases.path(release), spec, shared):
             program = None
         self._require_room(len(own_weights or b"") + examples.nbytes, release)
@@ -279,10 +323,13 @@ class Personaliser:
         """Count a block of work on the disk until it ends, and refuse to begin one after repeated crashes.
 
         The work may get the whole program killed, for example for lack of memory. Without the count that would happen
-        at each start, and the crashes would also fail a version that is on trial.
+        at each start. A new version is *on trial* until it has answered enough input, and these crashes would also
+        count against it.
         """
         file = self._store.folder / release / ATTEMPTS_FILE
         status = file.stat() if file.exists() else None
+        # The file's size is the number of crashes, and its time that of the last try. With `abs`, a clock that was set
+        # far back cannot prolong the wait.
         if status is not None and status.st_size >= MAX_CRASHES and abs(time.time() - status.st_mtime) < REST_SECONDS:
             raise UsageError(
                 f"the program has ended {status.st_size} times while it made one, perhaps for lack of memory. "
@@ -305,19 +352,26 @@ class Personaliser:
         return None if lacking is None else f"this machine is not {lacking}"
 
     def _tell_notes(self, notes: tuple[str, ...]) -> None:
+        """Print those notes about the examples that the last reading did not have."""
         for note in notes:
             if note not in self._notes:
                 self._say(shortened(note))
         self._notes = notes
 
     def _say_once(self, text: str) -> None:
+        """Print a message, unless it repeats the last one that this method has printed."""
         if text != self._said:
             self._say(text)
             self._said = text
 
 
 class _Pacer:
-    """The clock of the local step. Reading it waits while the work has to pause, and such pauses do not count."""
+    """The clock of the local step. Reading it waits while the work has to pause, and such pauses do not count.
+
+    The step reads its clock to check its deadline, so this both pauses it and ends it early. `explain_pause` returns
+    the reason for a pause, or None. `is_wanted` returns False once another version runs. If `sleep` is None, the work
+    is given up at the first pause.
+    """
 
     def __init__(
         self,
@@ -363,6 +417,7 @@ class _Pacer:
 
 
 def _has_file(folder: Path, entry: FileEntry) -> bool:
+    """Return whether the folder has an undamaged copy of a manifest's file, which is stored under its SHA-256."""
     return (folder / entry.sha256).is_file() and sha256_of_file(folder / entry.sha256) == entry.sha256
 
 

@@ -1,6 +1,16 @@
 """The requirements that a site declares to the operator, so that a run can meet them from its start.
 
 They follow from the site's policy and from earlier requests, never from its data.
+
+The *policy* is the file in which a site's owner states what the site allows. `clients/site/declaring.py` derives the
+declaration from it and from the privacy budget that is spent, and sends it when it changes. The operator keeps it in
+the site's row of the state table. A declaration only informs: the site itself still checks all work against its policy.
+
+The policy can have two budgets. `max_example_epsilon` protects single examples by DP-SGD, and `max_epsilon` protects
+the whole site. Masks of secure aggregation are either for a *mask keeper*, or against *peers*: other sites whose public
+keys the owner has *pinned*, by writing them into the policy.
+
+A field with `optional` or `exclude_if` is left out of the JSON while it has its default.
 """
 
 from typing import Annotated, Literal
@@ -18,6 +28,8 @@ class DeclaredBudget(Contract):
 
     epsilon: float = Field(gt=0)
     delta: float = Field(gt=0, lt=1)
+    # Each entry is (the settings of a step of DP-SGD, the number of such steps). Epsilons do not simply add up, so the
+    # operator needs the steps to compute what a further run would cost.
     spent: tuple[tuple[ExamplePrivacy, Annotated[int, Field(ge=0, le=2**53)]], ...] = Field(
         default=(), description="Each kind of step that was charged, and their number."
     )
@@ -28,6 +40,7 @@ class DeclaredTask(Contract):
 
     needs_keeper: bool = Field(default=False, description="Whether updates leave only with masks for the mask keeper.")
     min_sites: int | None = optional("The fewest sites in a masked sum, if that is more than two.", ge=1)
+    # "Earlier sites" are those that run an earlier release of Edgetrain.
     min_steps: int | None = optional("The fewest training steps of an update. Earlier sites do not declare it.", ge=1)
     metrics_noise: float | None = optional(
         "If it shares only metrics with noise: the standard deviation of the noise in each count.",
@@ -56,7 +69,7 @@ class SiteDeclaration(Contract):
 
     @property
     def masks(self) -> Literal["peers", "keeper", "optional"]:
-        """Return the kind of masks that the site requires in some task."""
+        """Return the kind of masks that the site requires in some task, or "optional" if no task requires any."""
         if self.peers:
             return "peers"
         return "keeper" if any(task.needs_keeper for task in self.tasks.values()) else "optional"

@@ -2,6 +2,13 @@
 
 Each line is an object: its class's number, and then a box (centre x, centre y, width, height) or the points of a
 polygon. All coordinates are fractions of the image, as in `0 0.5 0.5 0.2 0.4`.
+
+`yolo.py` calls `read_labels` for each label file of a data set. The `YoloConfig` has the classes' names by their
+numbers, usually from `data.yaml`. Its `keypoints` is set for a data set of *poses*, in which each box is followed by
+points such as a body's joints. These points are ignored.
+
+An object is returned as `Labelled`: (class name, box, whether training ignores it). That box is (left, top, width,
+height), still in fractions.
 """
 
 import re
@@ -16,10 +23,10 @@ from edgetrain.datasets.boxes.label_files import Labelled, TextFiles, coordinate
 from edgetrain.datasets.boxes.yolo_config import YoloConfig
 from edgetrain.errors import DataFileInvalid
 
-#: The numbers of a box, and the fewest of a polygon.
+#: How many numbers a box has, and how many a polygon has at least (three points).
 BOX: Final = 4
 POLYGON: Final = 6
-#: The third number of a pose's point, if it can be seen.
+#: A pose's point is x, y and a visibility of 0, 1 or 2. This visibility means that the point can be seen.
 VISIBLE: Final = 2
 #: A box may reach over the edge, but a larger number is not a fraction.
 MAX_FRACTION: Final = 2
@@ -33,6 +40,8 @@ SEPARATOR: Final = re.compile(r",?[\s;]+,?\s*")
 def read_labels(file: Path, config: YoloConfig, texts: TextFiles) -> list[Labelled]:
     """Return the objects in a file; a polygon or a rotated box becomes the box around it.
 
+    `texts` reads and decodes the data set's text files.
+
     Raises:
         DataFileInvalid: a line is not an object of a named class.
     """
@@ -43,6 +52,7 @@ def read_labels(file: Path, config: YoloConfig, texts: TextFiles) -> list[Labell
             try:
                 objects.append(_object(content, config))
             except DataFileInvalid as error:
+                # If the file is in another known format, naming that helps more than the line's own error.
                 known = format_of_file(file)
                 reason = error if known is None or known is YOLO else known.sentence
                 raise DataFileInvalid(f"{file}, line {number}: {reason}") from error
@@ -50,6 +60,7 @@ def read_labels(file: Path, config: YoloConfig, texts: TextFiles) -> list[Labell
 
 
 def _object(line: str, config: YoloConfig) -> Labelled:
+    """Parse one line, from which the comment was removed. Raise `DataFileInvalid` if it is not an object."""
     if len(line) > MAX_LINE_CHARACTERS:
         raise DataFileInvalid(f"it has more than {MAX_LINE_CHARACTERS:,} characters: {EXPECTED}")
     words = SEPARATOR.split(line)
@@ -81,6 +92,11 @@ def _is_pose(numbers: list[float]) -> bool:
 
 
 def _box(numbers: list[float]) -> BoxNumbers:
+    """Return (left, top, width, height) for the numbers that follow a line's class.
+
+    Raises:
+        DataFileInvalid: they are neither a box nor a polygon in fractions of the image.
+    """
     if _is_pose(numbers):
         raise DataFileInvalid(
             "this is a pose, a box followed by points with their visibility: expected "

@@ -3,6 +3,10 @@
 A random test set then flatters a model, because every test row has a near twin among the training rows. An import
 passes each client's examples to `Neighbours`, and shows its caveat. There are two signs: rows that are closer to their
 neighbours than to distant rows (`is_log`), and windows that overlap.
+
+The readers in `datasets/arrays/` and `datasets/tables/` use `Neighbours`, and the survey of a new task's tables calls
+`is_log` directly. A *row* is one example, flattened. A *window* is an example that was cut from a longer recording. A
+*caveat* is a sentence that is shown with a model's results. Nothing here changes the test set.
 """
 
 from dataclasses import dataclass
@@ -14,37 +18,44 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 
-#: The most clients, pairs of rows and columns that are compared, and the fewest pairs that show anything.
+#: To bound the time, at most this many clients are checked, each on a sample of its pairs of rows and of its columns.
+#: With fewer than `MIN_PAIRS` pairs, `is_log` never takes rows for a log.
 MAX_CLIENTS: Final = 100
 MAX_PAIRS: Final = 500
 MAX_COLUMNS: Final = 1024
 MIN_PAIRS: Final = 40
-#: A distant row is up to this share of its class's rows away, or up to this many.
-#: Sorting alone makes it nearly as close as a neighbour.
+#: The longest distance to a distant row is this share of its class's rows, but at least `MIN_DISTANCE` rows. It is kept
+#: short, so that in a table which is merely sorted, a distant row is nearly as similar as a neighbour.
 DISTANT_SHARE: Final = 0.1
 MIN_DISTANCE: Final = 5
-#: Neighbours are alike if they differ by at most this fraction of what distant rows do,
-#: and by this many standard errors less.
+#: In a column, neighbours are alike if their mean difference is below this fraction of that of distant rows, and is
+#: lower by more than `MIN_ERRORS` standard errors.
 ALIKE: Final = 0.7
 MIN_ERRORS: Final = 3
-#: A column counts only if this share of its changes goes each way.
-#: Otherwise it follows that by which the rows are sorted.
+#: A column counts only if more than this share of its changes are rises, and more than this share are falls. Otherwise
+#: the rows are taken to be sorted by it, or by a related column.
 BOTH_WAYS: Final = 0.25
 #: Columns that differ in fewer than this share of the distant pairs count as one together. They are mostly one-hot
 #: inputs, each of which changes too seldom to show anything, and which would outvote all others.
 RARE: Final = 0.1
-#: The share of the columns, and of the examples, that makes data a log.
+#: A client's rows are a log if neighbours are alike in this share of the unsorted columns. The caveat is shown if more
+#: than this share of all examples belong to logs.
 ENOUGH: Final = 0.25
-#: The share of the columns that is enough however many rare ones there are, which count as one here.
+#: This share of the votes is also enough. All rare columns together have one vote, so with many of them the votes could
+#: never reach `ENOUGH` of the columns.
 ALWAYS_ENOUGH: Final = 0.5
-#: Windows that are compared, and the fewest different numbers that two of them have to share.
+#: How many pairs of consecutive examples are checked for an overlap.
 WINDOWS: Final = 8
+#: The fewest different numbers in an overlap. With fewer, it may be chance, such as a run of zeros.
 SHARED: Final = 4
 
 
 @dataclass
 class Neighbours:
-    """Looks at clients' examples in their original order, if `hold_out` draws the test set at random."""
+    """Looks at clients' examples in their original order, if `hold_out` draws the test set at random.
+
+    `hold_out` has the settings of the test set: its `share`, and whether it takes each client's `last` examples.
+    """
 
     hold_out: HoldOut
     _clients: int = 0
@@ -55,9 +66,10 @@ class Neighbours:
     def add_examples(self, x: Array, y: Array) -> None:
         """Add the examples of one client, or of a table that is yet to be divided.
 
-        Invalid ones are left to their reader.
+        `x` is [examples, ...], and so is `y`. Invalid arrays are ignored here, because their reader reports them.
         """
         is_valid = x.dtype.kind in "fiub" and x.ndim > 0 and x.shape[:1] == y.shape[:1] and min(x.size, y.size) > 1
+        # Only a random test set is misleading: there is nothing to check without a test set, or with the last rows.
         if is_valid and len(x) > 1 and self.hold_out.share and not self.hold_out.last and self._clients < MAX_CLIENTS:
             rows = x.reshape(len(x), -1)
             labels = y.reshape(len(y), -1)
@@ -102,10 +114,12 @@ def is_log(rows: Array, labels: Array) -> bool:
     if len(rows) <= MIN_PAIRS:
         return False
     # First the labels: `changes` measures how much they change from row to row, and `by_chance` is the yardstick for
-    # shuffled rows. For classes, that is the probability that two random rows differ.
+    # shuffled rows. For classes, that is the probability that two random rows differ. `classes` has each row's rank
+    # among the different labels.
     classes = np.unique(labels[:, 0], return_inverse=True)[1]
     if labels.dtype.kind == "f" and classes.max() * MIN_PAIRS > len(rows):
-        # So many different labels are numbers. Their ranks are compared, and all rows count as one class.
+        # Floats with fewer than about `MIN_PAIRS` rows for each value are numbers, and not classes. Their ranks are
+        # compared, and all rows count as one class.
         changes = np.abs(np.diff(classes)).mean()
         by_chance = np.abs(classes - classes.mean()).mean()
         classes = np.zeros_like(classes)

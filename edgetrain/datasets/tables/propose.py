@@ -6,6 +6,15 @@
 - a sample, if the real rows stay with their owners;
 - the generated network of the same name, if the new task is its counterpart with trees;
 - otherwise, a survey of all rows.
+
+`sdk/tasks/proposals.py` and `sdk/tasks/creating.py` find `propose_task` by the kind of input, and write the file. A
+`TaskRequest` has what the user has given. A `Proposal` has the task's source, and the *reasons*: sentences that explain
+its settings to the user.
+
+A *survey* (`TableSurvey`) describes the label and the input columns, and `task_source` turns it into source. *Public
+values* are ranges and categories that the user knows without looking at the data. Private runs need a task that has
+taken nothing else from the data, except statistics with noise. The task's *origin* records this. The *owners* are the
+sites or devices that keep their own rows.
 """
 
 import shlex
@@ -30,6 +39,7 @@ from edgetrain.datasets.tables.with_trees import name_new_trees_task, propose_fr
 from edgetrain.errors import UsageError
 from edgetrain.tasks.base import Task
 
+#: The value of `--model` that asks for a network, with a sample or without data.
 NETWORK: Final = "network"
 LOOKS_LIKE_LOG: Final = (
     "The rows look like a log, and this task sees each of them alone. To learn from how the values change, "
@@ -38,13 +48,15 @@ LOOKS_LIKE_LOG: Final = (
 
 
 def propose_task(request: TaskRequest) -> Proposal:
-    """Return a network or trees for tables."""
+    """Return the proposal of a network or of boosted trees for tables."""
     options = request.options
+    # Without data, the options describe the task. `source_from_bounds` expects None for a network.
     if request.folder is None:
         return Proposal(source_from_bounds(options, None if request.model == NETWORK else request.model))
     if request.sample is not None:
         return _propose_from_sample(request, request.folder.tables)
     has_trees = chooses_trees(request.model)
+    # A file such as `NAME_trees.py` takes the columns and labels of a generated `NAME.py` next to it.
     if has_trees and (derived := propose_from_network(request.file, options.label_column, request.say)) is not None:
         network, source = derived
         return Proposal(source, basis=f"with the columns and labels of {network}")
@@ -57,11 +69,14 @@ def propose_task(request: TaskRequest) -> Proposal:
     else:
         survey = describe_tables(tables, public)
         refine = partial(_add_statistics, request, survey, public)
+    # This frees the memory of the table that was read last.
     tables.forget()
+    # `far_values` are notes on outliers that would spoil the scale of their column.
     reasons = [*survey.far_values, *explain_settings(survey, can_learn=True, can_keep=True)]
     if survey.is_log:
         reasons.append(LOOKS_LIKE_LOG)
-    # Trees take no noise, for which public values are given, and they do worse on free text.
+    # Trees are not advised with public values, which are given for private runs: trees cannot be trained with noise.
+    # They also do worse on free text.
     suits_trees = public is None and not survey.columns.text_inputs
     if suits_trees and request.model is None and (trees := name_new_trees_task(request.file)) is not None:
         reasons.append(f"{TREES_ARE_BETTER}: try `--task {shlex.quote(trees)} --model trees`.")
@@ -69,7 +84,7 @@ def propose_task(request: TaskRequest) -> Proposal:
 
 
 def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
-    """Return a task for tables like the sample."""
+    """Return a task for tables like the sample, which is a small file with the same columns as the owners' data."""
     options = request.options
     model, why = _choose_sample_model(request)
     has_trees = model == Trees.name
@@ -89,7 +104,10 @@ def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
 
 
 def _choose_sample_model(request: TaskRequest) -> tuple[str, str]:
-    """Return the model for a sample, and the reason. Trees depend neither on its scales nor on who holds which rows."""
+    """Return the model for a sample, and the sentence that explains the choice.
+
+    Trees are the default, because they depend neither on the sample's scales nor on which client has which rows.
+    """
     if request.model in (NETWORK, Trees.name):
         return request.model, f"The model is {request.model}, as --model says."
     if request.model is not None:
@@ -140,9 +158,10 @@ def _check_options(options: DataOptions, public: PublicValues | None) -> None:
 
 
 def _add_statistics(request: TaskRequest, survey: TableSurvey, public: PublicValues, first: Task) -> Proposal:
-    """Return the final proposal for a task whose `first` version is scaled by its bounds.
+    """Return the final proposal, whose numbers are scaled by noisy means and deviations if those are useful.
 
-    This takes two steps, because the rows can be encoded, and their noisy means computed, only once a task exists.
+    This is a proposal's `refine`. `first` is the draft of the task, which scales its numbers by their bounds. It takes
+    these two steps, because the rows can be encoded, and their noisy means computed, only once a task exists.
     """
     rows = TableSource(
         first, open_named_tables(request.options, request.frames), choose_hold_out(request.options, request.seed)

@@ -2,6 +2,9 @@
 
 RunsBucket refuses everybody else (`edgetrain.deployment.constructs.storage`), including administrators.
 Two functions assume the role, and people who verify a run. CloudTrail records each use.
+
+These secrets are the *seeds*, whose keys match `NOISE_SEEDS`. Anyone with a run's seed could compute its noise and
+subtract it. `rounds.py` creates the role for the functions of the states ReservePrivacy and CloseRound.
 """
 
 from collections.abc import Sequence
@@ -18,12 +21,15 @@ from edgetrain.deployment.constructs.storage import NOISE_ROLE_PATH, Storage
 
 #: The environment variable that gives the functions the role's ARN.
 ROLE_VARIABLE: Final = "NOISE_ROLE_ARN"
+#: What the role may do: read and write the seeds in RunsBucket.
 ACCESS: Final = Access(runs=Objects(reads=(NOISE_SEEDS,), writes=(NOISE_SEEDS,)))
 
 
 class NoiseRole(Construct):
-    """The role that reads and writes the seeds of private runs. `functions` may assume it;
-    other principals need their own grant.
+    """The role that reads and writes the seeds of private runs.
+
+    Each of the `functions` gets the permission to assume it, and its ARN. Other principals need their own grant.
+    `storage` has the buckets.
     """
 
     def __init__(
@@ -50,4 +56,5 @@ class NoiseRole(Construct):
                 statements=[iam.PolicyStatement(actions=["sts:AssumeRole"], resources=[self.role.role_arn])],
             )
             function.function.add_environment(ROLE_VARIABLE, self.role.role_arn)
+            # CloudFormation then deploys the permission before the function that needs it.
             function.function.node.add_dependency(policy)

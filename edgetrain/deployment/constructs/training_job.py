@@ -1,4 +1,9 @@
-"""A state that runs a SageMaker training job, and the grants that its state machine needs."""
+"""A state that runs a SageMaker training job, and the grants that its state machine needs.
+
+Two state machines use these functions: that of central training (`stacks/constructs/central_workflow.py`), and that of
+a site which trains in jobs (`sites/workflow.py`). A *retrier* is one entry of a state's `Retry`. cdk-nag checks the
+templates, and demands a reason for each wildcard in a grant.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -12,7 +17,7 @@ from edgetrain.deployment.constructs.access import TRAINING_JOBS_NAG_ARN
 from edgetrain.deployment.constructs.nag import acknowledge_resources
 from edgetrain.deployment.constructs.retries import INSTANCE_QUOTA_ERROR, JOB_START_RETRIERS, Retrier
 
-#: The rule that tells Step Functions about the end of a training job. AWS manages it, and defines its name.
+#: The EventBridge rule that reports the end of a training job to Step Functions. AWS manages it, and defines its name.
 JOB_EVENTS_RULE: Final = "StepFunctionsGetEventsForSageMakerTrainingJobsRule"
 #: Where a state's output has the error that was caught.
 CAUGHT: Final = "$.caught"
@@ -52,7 +57,10 @@ def wait_for_instance(
 
 
 def build_job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") -> list[iam.PolicyStatement]:
-    """Return the statements that let a state machine run jobs as `job_role`, with names that begin with `prefix`."""
+    """Return the statements that let a state machine run jobs as `job_role`, with names that begin with `prefix`.
+
+    The three statements let it manage these jobs, pass the role to SageMaker, and set up `JOB_EVENTS_RULE`.
+    """
 
     def format_arn(service: str, resource: str, name: str) -> str:
         return Stack.of(scope).format_arn(
@@ -77,7 +85,10 @@ def build_job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") ->
 
 
 def acknowledge_jobs(role: iam.Role, prefix: str = "") -> None:
-    """Give cdk-nag the reason for the wildcard in the job names of `build_job_grants`."""
+    """Give cdk-nag the reason for the wildcard in the job names of `build_job_grants`.
+
+    `role` is the state machine's role, and `prefix` has to be the same as in that call.
+    """
     acknowledge_resources(
         role,
         # cdk-nag names a resource by its ARN with placeholders. The prefix goes before the final wildcard.

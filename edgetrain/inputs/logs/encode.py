@@ -2,6 +2,19 @@
 
 This is the `encode.py` of logs (see `inputs/base.py`). Each batch has windows and their *spans*: the times at which
 they start and end, written as the log writes its times. Notes come in batches without windows.
+
+Code that predicts reaches the four public functions through `InputKind.encode`, and does not import this module by
+name. The terms:
+
+- A *log* is a table of readings over time, and each measured column is a *channel*. A *window* is one example: evenly
+  spaced samples of all channels. A batch's `x` and a `Cut`'s are [windows, length, channels].
+- `settings` is the task's description of its windows. `origin` has the input's name for messages, and the user's
+  options. A `Reading` says how a table is written, such as its encoding and its texts for missing values.
+- A long table may have several *series*, such as one for each shop. Each is a separate log. The series None is a whole
+  table that has no such division.
+- A log may come from several *sensors*, whose rows have to be joined.
+- An *irregularity* is something that the reader has corrected or skipped, such as rows out of order. `Places` has the
+  first few lines at which each kind occurs.
 """
 
 from collections import Counter
@@ -32,14 +45,15 @@ from edgetrain.inputs.tables.pieces import read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import Table
 
-#: A longer file is read in pieces. Whatever fits into a request is read as the API reads it.
+#: A larger file is read in pieces if possible. A file that would fit into a request is read whole, as the API does.
 WHOLE_FILE_BYTES: Final = limits.PREDICTION_BYTES
 
 
 def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Iterator[ExampleBatch]:
     """Yield the windows of a log's file, or raise `DataFileInvalid`.
 
-    Memory is bounded, unless its rows are sorted or joined.
+    A large file is read in pieces, with bounded memory, unless its rows have to be sorted or joined, or a row of totals
+    has to be skipped.
     """
     reading = make_reading(settings, origin.reading or Reading())
     # There are three cases: a pipe or a request's body is read once, a large file in order is read in pieces, and any
@@ -48,10 +62,11 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
         body = read_piped_text(file, origin.where)
         table = read_table(Path(origin.where), reading, body, max_columns=origin.options.get("max_columns"))
         return encode_table(settings, table, origin)
-    # Finding totals and joining sensors both need all rows.
+    # Recognising a last row of totals needs all rows, and so does joining sensors.
     if path.stat().st_size > WHOLE_FILE_BYTES and reading.totals in (None, "keep") and not settings.sensors:
         first = next(pieces := read_pieces(path, reading))
         options = _read_clock_options(origin)
+        # The columns that name a row's series. There are none if the table is a single log.
         columns = choose_series_columns(settings, first, *options)
         # The second result has the rows' positions in the order of time. The parser's counts are discarded.
         order = RowParser(settings, Counter(), *options).order_whole(select_largest_series(first, columns))[1]
@@ -64,7 +79,10 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
 def group_recordings(
     settings: Windows, files: Mapping[str, Path], origin: InputOrigin, remarks: Remarks
 ) -> Mapping[str, LogFiles]:
-    """Return the logs in some files, and add the side files to the remarks. Raises as `LogFolder.find_logs` does."""
+    """Group some files into logs, each of which has one file, or one for each sensor. Return them by their names.
+
+    Side files, such as a README, are left out, and are named in the `remarks`. Raises as `LogFolder.find_logs` does.
+    """
     folder = LogFolder(files, make_reading(settings, origin.reading or Reading()))
     return folder.find_logs(Sensors.from_settings(settings), settings.channels, remarks)
 
@@ -109,8 +127,12 @@ def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterat
 def _encode_pieces(
     settings: Windows, pieces: Iterable[Table], columns: Sequence[str], origin: InputOrigin
 ) -> Iterator[ExampleBatch]:
-    """Yield the windows of a log in order, whose series these `columns` name."""
+    """Yield the windows of a table that comes in pieces, with its rows in the order of time.
+
+    `columns` name each row's series. Each series has its own reader, which continues from one piece to the next.
+    """
     readers = SeriesReaders(settings, *_read_clock_options(origin))
+    # The series that have given at least one window.
     answered = set[str | None]()
 
     def make_batch(series: str | None, cut: Cut) -> ExampleBatch:
@@ -137,6 +159,7 @@ def _list_notes(counts: Counter[str], places: Places, lacking: Sequence[str]) ->
 
 
 def _read_clock_options(origin: InputOrigin) -> tuple[float | None, str | None]:
+    """Return the user's options `rate`, in samples per second, and `time_column`. Each is None if it is not given."""
     return parse_rate(origin.options.get("rate")), origin.options.get("time_column")
 
 

@@ -3,6 +3,26 @@
 The server chooses the *terms* of the regression from the previous round's counts: numbers, and frequent categories and
 gaps. Clients sum the products of all pairs of terms and targets. From the total, the server solves a ridge regression.
 For classes, each round is one step of iteratively reweighted least squares.
+
+`TreesLearner` in `learner.py` is the only caller. A client calls `add_counts`, `compute_targets` and `add_products`.
+The server calls `solve` with the total, and `choose_terms` for the next round. The forest's scores are those of the
+resulting `LinearPart` plus those of the trees.
+
+- A *feature* is one value that trees can split, and `values` is [examples, features]. A *gap* is a missing value, and
+  `feature.mark >= 0` means that a number may have gaps. A feature with `is_word` comes from a text, and gets no term.
+- A *term* is one input of the regression. Its *code* is `CONSTANT`, `NUMBER` for a number's value, `GAP` for a number's
+  gap, or a category's code from 1.
+- A *score* is one raw output of the forest: a predicted number or a logit. There are `objective.outputs` of them, and
+  only one for classes. A *target* is the value that the regression should give for a score.
+- A *factor* is a term or a target, as a rounded integer.
+- `sums` is a view of the part of a client's update that is left for these rounds, and `total` is its sum over the
+  clients.
+- The *grid* has the cells in which clients count each number's values. A *small group* is `min_group` examples: no
+  weight may rest on fewer.
+- A *gain* is a reduction of the loss.
+
+The server's results must have the same bits on every processor, so that a run can be verified. That is why it uses
+`multiply`, `invert`, `sum_in_order` and `cumsum()[-1]`, which add in a fixed order, in place of `@` and `sum`.
 """
 
 from collections.abc import Sequence
@@ -21,8 +41,8 @@ from edgetrain.federated.learners.trees.forest import Forest
 from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, MAX_BOUND, MIN_WIDTH, NUMBER, LinearPart
 from edgetrain.federated.learners.trees.objective import MAX_TERM, Objective
 
-#: Two rounds come before the trees. In the third, the part gives up what the first trees explain better.
-#: All have counts on the grid.
+#: The rounds that solve the regression. Rounds 2 and 3 come before the trees. In round 8, the linear part gives up what
+#: the first trees explain better. Each must be a round in which clients count on the grid.
 LINEAR_ROUNDS: Final = (2, 3, 8)
 #: The most terms. Their products take 80,000 sums.
 MAX_TERMS: Final = 400
@@ -31,9 +51,10 @@ UNIT: Final = 2**12
 MAX_FACTOR: Final = isqrt(MAX_TERM)
 #: The least ratio of Hessian to gradient. With less, the steps for a rare class overshoot.
 MIN_CURVATURE: Final = 1 / 4
-#: A column with more categories has a penalty of its own, which can remove it.
+#: The terms of a column with more categories share a separate ridge penalty, which can shrink them all to about 0.
 FEW_CATEGORIES: Final = 8
-#: How often the penalties are estimated, their first value, and their bounds. A penalty counts as so many examples.
+#: How often the penalties are estimated, their first value, and their bounds. The first value and the minimum are in
+#: examples: `_fit_ridge` multiplies them by an example's mean weight.
 ESTIMATES: Final = 4
 FIRST_PENALTY = 20.0
 MIN_PENALTY = 0.1
@@ -45,7 +66,7 @@ MIN_GAIN: Final = 1 / 3
 #: width: the share that MARGIN_GROUPS small groups have of the examples, up to MAX_MARGIN.
 MARGIN_GROUPS: Final = 20
 MAX_MARGIN: Final = 1.0
-#: The largest effect of a term, in units of the labels' deviation. Only false sums reach it.
+#: The largest effect of a term, in units of the labels' deviation. Only sums that a client has falsified reach it.
 MAX_WEIGHT: Final = 1e4
 #: The variance of classes' gradients, relative to their Hessians. `MIN_CURVATURE` keeps it below 1.
 CLASS_NOISE: Final = 0.8
@@ -57,7 +78,8 @@ class Counted(NamedTuple):
     Attributes:
         examples: the number of the round's examples.
         min_group: the fewest on which a weight may rest.
-        ranges: by feature, the result of `find_range` for each number that has one.
+        ranges: by a number's index among the features, two values with at least `min_group` examples beyond each. A
+            number for which the grid shows no such pair is missing.
     """
 
     examples: int
@@ -67,15 +89,19 @@ class Counted(NamedTuple):
 
 @dataclass(frozen=True)
 class LinearStart:
-    """Both sides of these rounds. Their sums are the counts of gaps and categories, and then the products."""
+    """The clients' and the server's computations in the `LINEAR_ROUNDS`.
+
+    Their sums are the counts of gaps and categories, and then the products. `objective` is the task's loss.
+    """
 
     features: Sequence[Feature]
     objective: Objective
 
     def count_wanted_sums(self) -> int:
-        """Return the sums that the terms of all features would need, up to `MAX_TERMS`."""
+        """Return how many sums the counts and products would need if every feature had its terms, up to `MAX_TERMS`."""
         numbers = sum(not (one.categories or one.is_word) for one in self.features)
         codes = len(self._codes)
+        # The factors: the constant term, one term for each number and for each code, and the targets.
         size = min(1 + numbers + codes, MAX_TERMS) + self.objective.outputs
         return codes + size * (size + 1) // 2
 
@@ -92,7 +118,10 @@ class LinearStart:
         count_sums += np.concatenate(counts)[: len(count_sums)]
 
     def add_products(self, terms: LinearPart, values: Float32, targets: Float64, weights: Float64, sums: Int64) -> None:
-        """Add the weighted products of all pairs among the terms and the `targets`."""
+        """Add the weighted products of all pairs among the terms and the `targets`.
+
+        `targets` is [examples, scores]. `weights` [examples] is each example's Hessian times its sample weight.
+        """
         # `factors` is [terms + scores, examples]. Each gets the root of its weight, so that a product has the whole
         # weight. The products are symmetric, and only the upper triangle is sent.
         factors = np.concatenate([terms.compute_terms(values), targets.T])
@@ -102,7 +131,12 @@ class LinearStart:
         self._divide_sums(sums)[1][: len(products)] += products.astype(np.int64)
 
     def compute_targets(self, forest: Forest, values: Float32, scores: Float64, y: Float32) -> tuple[Float64, Float64]:
-        """Return the linear part's scores after Newton's step, in units of the labels' deviation, and the Hessians."""
+        """Return the linear part's scores after Newton's step, in units of the labels' deviation, and the Hessians.
+
+        The first result is the targets, [examples, scores], and the second is [examples]. `scores` are those of the
+        whole forest, and `y` has the labels. The linear part's present scores are added to the step, because the next
+        linear part replaces the present one.
+        """
         gradient, hessian, _ = self.objective.differentiate(scores, y)
         if not self.objective.has_numbers:
             hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient))
@@ -120,23 +154,30 @@ class LinearStart:
 
     def choose_terms(self, total: Int64, counted: Counted) -> LinearPart:
         """Return the next round's terms: the numbers that have a range, then the most frequent categories and gaps."""
+        # A row is (feature, code, low, centre, high). The last three matter only for a number.
         rows = [(0, CONSTANT, 0.0, 0.0, 1.0)]
         margin = min(MARGIN_GROUPS * counted.min_group / max(counted.examples, 1), MAX_MARGIN)
         for index, (inner_low, inner_high) in counted.ranges.items():
             low = inner_low - margin * (inner_high - inner_low)
             high = inner_high + margin * (inner_high - inner_low)
+            # A range that float32 could hardly represent gets no term.
             if max(abs(low), abs(high)) <= MAX_BOUND / 2 and high - low >= 2 * MIN_WIDTH:
                 rows.append((index, NUMBER, low, min(max(self.features[index].mean, low), high), high))
         codes = self._codes
         counts, _ = self._divide_sums(total)
+        # Indexes into `codes`, the most frequent first, of those that at least a small group has.
         frequent = np.argsort(-counts.astype(np.float64), kind="stable")[: (counts >= counted.min_group).sum()]
         rows += [(*codes[index], 0.0, 0.0, 1.0) for index in frequent]
         return LinearPart.from_rows(rows[: self.count_room(total)], self.objective.outputs)
 
     def solve(self, forest: Forest, terms: LinearPart, total: Int64, counted: Counted) -> LinearPart:
-        """Return a forest's next linear part: the terms that rest on enough examples."""
+        """Solve the ridge regression for the `terms` whose products are in `total`, and return the next linear part.
+
+        It has only the constant term and the terms that rest on enough examples.
+        """
         # The phases: keep the terms that vary and have enough examples, scale them, fit the ridge regression, and
         # convert its weights back. Rows and columns of `centred` are the `size` terms, and then the targets.
+        # `hessian` is the sum of all examples' weights.
         size = len(terms.code)
         means, centred, hessian = self._read_products(total, size)
         variance = centred.diagonal()[:size] / hessian
@@ -147,6 +188,7 @@ class LinearStart:
         categories = np.array([one.categories for one in self.features])[terms.feature[kept]]
         # A group shares a penalty. Group 0 has all terms except those of columns with many categories.
         groups = np.where(categories > FEW_CATEGORIES, terms.feature[kept] + 1, 0)
+        # The normal equations are (matrix + penalties) @ solved = right: [kept, kept], and twice [kept, scores].
         matrix = centred[np.ix_(kept, kept)] / (spread * spread.T)
         right = centred[kept, size:] / spread
         squares = float(sum_in_order(centred.diagonal()[size:])) if self.objective.has_numbers else None
@@ -154,6 +196,7 @@ class LinearStart:
 
         weight = np.zeros(terms.weight.shape)
         gain = np.zeros(size)
+        # A term's gain is its part of the explained sum of squares, for each example and score.
         gain[kept] = np.maximum(sum_in_order(solved * right), 0) / (counted.examples * self.objective.outputs)
         if self.objective.has_numbers and gain.cumsum()[-1] < MIN_GAIN * forest.gain.cumsum()[-1]:
             kept = kept[:0]
@@ -178,17 +221,19 @@ class LinearStart:
     def _find_large_groups(self, terms: LinearPart, total: Int64, counted: Counted) -> Array:
         """Return for each term whether its weight would rest on enough of this round's examples.
 
-        Clients may have been missing.
+        The terms were chosen from the previous round's counts, and some of that round's clients may be missing now.
         """
         count_of = dict(zip(self._codes, self._divide_sums(total)[0].tolist(), strict=False))
         pairs = zip(terms.feature.tolist(), terms.code.tolist(), strict=True)
         counts = np.array([count_of.get(pair, 0) for pair in pairs], np.float64)
         is_large = counts >= counted.min_group
-        # The examples without a term share the constant one. If they are few, the largest category joins them.
+        # A feature's examples that have none of its terms get only the constant one, and so form a group, too. If they
+        # are fewer than a small group, the largest category loses its term, and so joins them.
         for feature in np.unique(terms.feature[is_large]):
             feature_terms = np.flatnonzero(is_large & (terms.feature == feature))
             if 0 < counted.examples - counts[feature_terms].cumsum()[-1] < counted.min_group:
                 is_large[feature_terms[counts[feature_terms].argmax()]] = False
+        # A number's term stays if its range overlaps the range that this round's counts show.
         for term in np.flatnonzero(terms.code == NUMBER):
             low, high = counted.ranges.get(int(terms.feature[term]), (np.inf, -np.inf))
             is_large[term] = max(low, terms.low[term]) < min(high, terms.high[term])
@@ -207,6 +252,7 @@ class LinearStart:
 
     def _divide_sums(self, sums: Int64) -> tuple[Int64, Int64]:
         """Return views of the counts, which get at most half of the sums, and of the products."""
+        # The first sums are reserved for the moments of a run's first round (`Objective.sum_first_moments`).
         linear_sums = sums[self.objective.first_sums :]
         end = min(len(self._codes), len(linear_sums) // 2)
         return linear_sums[:end], linear_sums[end:]
@@ -217,14 +263,21 @@ def _fit_ridge(
 ) -> Float64:
     """Return a ridge regression's weights. Each group of terms gets the penalty that makes the targets most likely.
 
-    `squares` is the sum of the squared targets, or None for classes, whose noise is known.
-    `hessian` is an example's mean weight.
+    The weights are [terms, scores]. Solving for them alternates with estimating the penalties.
+
+    Args:
+        matrix: The centred and scaled sums of the terms' products, [terms, terms].
+        right: The same for the products of terms and targets, [terms, scores].
+        squares: The sum of the squared centred targets, or None for classes, whose noise is known.
+        groups: The number of each term's group.
+        examples: The number of examples.
+        hessian: An example's mean weight.
     """
     penalties = np.full(len(groups), FIRST_PENALTY * hessian)
     solved = np.zeros(right.shape)
     for _ in range(ESTIMATES if len(groups) else 0):
         inverse = invert(matrix + np.diag(penalties))
-        if inverse is None:  # the sums are false
+        if inverse is None:  # true sums of products, plus positive penalties, would have an inverse
             break
         solved = multiply(inverse, right)
         # MacKay's update: the noise, times the group's degrees of freedom, over its squared weights.
