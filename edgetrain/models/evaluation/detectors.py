@@ -3,6 +3,11 @@
 A poor detector's advice depends on how it does on its own training images. If it fails there, too, it needs a larger
 model or a longer training. If it does well there, it needs more images.
 
+A `Verdict` has the sentences that commands and reports show. A `Quality` has a detector's results at its score
+threshold: `Findings` on the test images and, if measured, on a sample of the training images. Their `BoxCounts` count
+the objects, and the right and the wrong boxes. *AP50* is the average precision if a box has to overlap its object by at
+least one half. Unlike the F1 score, it does not depend on the threshold.
+
 This module does not import NumPy.
 """
 
@@ -17,7 +22,7 @@ from edgetrain.contracts.verdicts import Verdict
 POOR: Final = 0.5
 #: It fails on its training images if its AP50 on them is below this.
 FITTED: Final = 0.75
-#: The built-in task, its larger model, and those that are smaller than that.
+#: The built-in task of detection, the `--model` that the advice proposes for it, and the models that are smaller.
 TASK = "detection"
 LARGER = "mobilenet-large"
 SMALLER = ("centrenet", "mobilenet")
@@ -42,7 +47,14 @@ UNMEASURED: Final[Mapping[Unmeasured, str]] = {
 def judge_detector(
     metrics: Mapping[str, float], quality: Quality | None, *, is_federated: bool, is_private: bool = False
 ) -> Verdict:
-    """Return the verdict on a detector; without `quality`, as far as the AP50 among its metrics shows it."""
+    """Return the verdict on a detector.
+
+    Args:
+        metrics: The version's metrics. Their `ap50` decides if there is no `quality`.
+        quality: Its detailed results. Those of a private run or of an earlier release of Edgetrain may be missing.
+        is_federated: Whether a run has trained it, so that the advice names rounds and not epochs.
+        is_private: Whether that run was private, which explains a missing `quality`.
+    """
     if quality is not None and not quality.test.objects:
         summary = "The test images have no objects, so they do not show how good the detector is."
         training = _on_training(quality.training, quality.unmeasured, is_poor=False)
@@ -74,7 +86,10 @@ def judge_detector(
 
 
 def describe_test_clients(clients: int | None) -> str:
-    """Return the words after a number of test examples, if these are whole clients."""
+    """Return the words after a number of test examples that name how many whole clients they are from.
+
+    `clients` is None if the test set does not consist of whole clients, and the result is then empty.
+    """
     if clients == 1:
         return " of one client, which cannot show how much clients differ"
     return f" of {clients:,} clients" if clients else ""
@@ -91,11 +106,12 @@ def counts_in_words(counts: BoxCounts) -> str:
 
 
 def worst_first(findings: Findings) -> list[tuple[str, BoxCounts]]:
-    """Return the classes with their counts, by their F1 scores."""
+    """Return the classes with their counts, the lowest F1 score first."""
     return sorted(findings.classes.items(), key=lambda item: (item[1].f1, item[0]))
 
 
 def _result(findings: Findings) -> str:
+    """Return the words that follow "it": the counts, and the AP50 with its confidence interval if there is one."""
     ends = findings.interval
     interval = "" if ends is None else f", {ends[0]:.3f} to {ends[1]:.3f} with 95 % confidence, over clients"
     return f"{counts_in_words(findings)} (AP50 {findings.ap50:.3f}{interval})"
@@ -122,6 +138,8 @@ def _advice(quality: Quality | None, passes: str) -> str:
             "Its AP50 is good enough, so the threshold does not suit it. Try another one (`--min-score` when you "
             "detect). A training or a run without privacy chooses it on validation images."
         )
+    # Only the built-in task has a larger model that can be named. If it uses none of the `SMALLER` ones, only a longer
+    # training is advised.
     stronger = f"more {passes} (`--{passes}`)"
     if quality is None or quality.task != TASK:
         stronger = f"a larger model and {stronger}"

@@ -1,4 +1,9 @@
-"""The remark that names a stronger model, with its price, for a weak detector or classifier of images."""
+"""The remark that names a stronger model, with its price, for a weak detector or classifier of images.
+
+The *price* is not money: it is the size of the model's file, and its time for an image. `verdicts.py` adds the remark
+to a model's verdict, unless the run was private. A detector's results are a `Quality`, and those of any other model an
+`Assessment`.
+"""
 
 from typing import Final
 
@@ -7,6 +12,7 @@ from edgetrain.contracts.quality import Quality
 from edgetrain.contracts.results import ModelResults
 from edgetrain.models.evaluation.detectors import TASK
 
+#: The value of `--model` that the remark proposes.
 STRONGER: Final = "dinov2"
 Prices = dict[str, tuple[float, float]]
 #: A model -> the megabytes of its file, and its milliseconds for an image on one core.
@@ -24,16 +30,25 @@ GOOD_ACCURACY: Final = 0.85
 
 
 def suggest_stronger_model(results: ModelResults | None) -> tuple[str, ...]:
-    """Return a remark if these are weak results of a small model that `--model` has chosen; otherwise nothing."""
+    """Return a remark if these are weak results of a small model that `--model` has chosen; otherwise nothing.
+
+    The tuple has one sentence, or is empty. Among detectors, only those of the built-in task (`TASK`) get the remark.
+    """
     if isinstance(results, Quality) and results.task == TASK and results.test.objects and results.test.ap50 < GOOD_AP50:
         return _compare_prices(DETECTORS, results.model, "import or build")
+    # Results without an accuracy, such as a regression's, never count as weak. `image_model` is None unless the model
+    # classifies colour images.
     if isinstance(results, Assessment) and results.scores.get("accuracy", 1) < GOOD_ACCURACY:
         return _compare_prices(CLASSIFIERS, results.image_model, "generate a new task")
     return ()
 
 
 def _compare_prices(prices: Prices, model: str | None, action: str) -> tuple[str, ...]:
-    """Return the remark that compares `model` with the stronger one in size and speed, if both are in `prices`."""
+    """Return the remark that compares `model` with the stronger one in size and speed.
+
+    Return nothing if `model` is the stronger one, or is not in `prices`. `action` says what the user has to do with
+    `--model`, such as "import or build".
+    """
     if model is None or model == STRONGER or model not in prices:
         return ()
     size, time = prices[STRONGER]

@@ -1,4 +1,13 @@
-"""Find the task that the argument `task` means: a name, a file, a `Task` or a Keras model."""
+"""Find the task that the argument `task` means: a name, a file, a `Task` or a Keras model.
+
+`edgetrain.simulate` and the import of data accept all of these, and `opening.py` and `tables.py` call `resolve_task`
+for them. `Given` has the arguments of such a call. A Keras model lacks some of what a task needs, such as the names of
+its classes, so these are taken from the other arguments or from the data. The result is a `ShortTask`, as for a task's
+file that only defines a `model`.
+
+A *head* is one of a model's several outputs. `ys` is a list with one array of labels for each client. *Soft labels* are
+probabilities between 0 and 1, in place of classes.
+"""
 
 import inspect
 import os
@@ -40,7 +49,7 @@ def is_model(task: Any) -> bool:
 
 
 def is_new_task(task: Any) -> bool:
-    """Return whether the argument `task` is the name of a task that is generated from the data."""
+    """Return whether the argument `task` names a task that does not exist yet, and so would be generated."""
     return isinstance(task, str | os.PathLike) and choose_new_task_file(format_task_argument(task)) is not None
 
 
@@ -68,6 +77,7 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
     labels = given.labels
     example = given.example
     origin = None  # becomes the clients if the classes are read from their labels, which private runs have to know
+    # This stays empty for labels by head and without data, so neither is checked for soft labels.
     ys = []
     if clients and (by_head := _list_labels_by_head(clients)):
         example = _find_example_shape(clients)
@@ -81,8 +91,10 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
         if labels is None and _has_text(ys):
             labels = _collect_classes(ys)
             origin = TaskOrigin(kind="clients")
+        # The labels are several columns of a table, whose names become the labels' names.
         elif labels is None and given.label_columns:
             labels = given.label_columns
+    # `shown` displays the progress while the model is loaded.
     with shown(given.note, name, is_continued=True):
         make_task = partial(
             task_of_model,
@@ -159,18 +171,25 @@ def _choose_loss_for_soft_labels(task: Task, given: Given) -> str | None:
             "some labels lie between 0 and 1, and the model returns logits: expected a final sigmoid or softmax, "
             "and a loss without from_logits"
         )
+    # `origins` says where each of the task's settings comes from. `COMPILE` means the model's own `compile`.
     if task.origins.get("loss") == COMPILE:
         return None
     return "binary_crossentropy" if ending == "sigmoid" else "categorical_crossentropy"
 
 
 def _list_labels_by_head(clients: Mapping[str, Sequence[Any]]) -> dict[Any, list[Any]]:
-    """Return the clients' labels for each head, by its name or its position; nothing unless they are given by head."""
+    """Return, by a head's name or position, the list of the clients' labels for that head.
+
+    The result is empty unless labels are given by head: as a dict, as a list with an entry for each head, or as a
+    DataFrame with several columns of which at least one is not numeric.
+    """
     found: dict[Any, list[Any]] = {}
     for client, (x, y, *_) in clients.items():
         count = count_examples(x)
         has_text_columns = is_frame(y) and y.shape[1] > 1 and any(kind.kind not in "fiub" for kind in y.dtypes)
-        if isinstance(y, list | tuple) and len(y) == count:  # rows, unless other clients have heads
+        # A list with as many entries as there are examples is ambiguous. This client then adds nothing, and the list
+        # counts as rows unless other clients have labels by head.
+        if isinstance(y, list | tuple) and len(y) == count:
             continue
         by_head = y if has_text_columns else (list_head_labels(y, count) or {})
         for head, labels in by_head.items():
@@ -193,7 +212,10 @@ def _find_example_shape(clients: Mapping[str, Sequence[Any]]) -> tuple[int, ...]
 
 
 def _collect_classes(ys: Sequence[Any]) -> list[str]:
-    """Return the classes of clients' labels. If these spell yes and no in several ways, each is one class."""
+    """Return the classes of clients' labels, which are their different texts.
+
+    If all of them are words for yes or no, the spellings with the same meaning become one class.
+    """
     texts: list[str] = np.unique(np.concatenate([y.astype(str).ravel() for y in ys])).tolist()
     names = {*one_spelling(texts).values()}
     has_several_spellings = len(names) < len(texts)

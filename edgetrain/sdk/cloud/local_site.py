@@ -1,6 +1,10 @@
 """Stand in for CloudFront on the operator's machine, for a deployment with `-c cloudfront=no`.
 
 A small server on 127.0.0.1 serves the published web app from its bucket, and passes `/api/` on to the API.
+
+`web.py` calls `serve_site`. A *site* here is the web site, and not a client of a federation. `Outputs` are the outputs
+of the deployment's stacks, such as its URLs and buckets. The files are read with the operator's AWS credentials.
+Requests to the API carry only the token with which the browser has signed in.
 """
 
 from collections.abc import Callable, Iterable
@@ -30,14 +34,20 @@ REQUEST_HEADERS: Final = {
     "HTTP_AUTHORIZATION": "Authorization",
     "HTTP_IF_NONE_MATCH": "If-None-Match",
 }
-#: These describe the API's own connection, and its body before it was decoded.
+#: The headers of the API's reply that the browser does not get. They describe the connection to the API, and the body
+#: before it was decoded.
 DROPPED_HEADERS: Final = frozenset(
     {"connection", "keep-alive", "transfer-encoding", "content-encoding", "content-length"}
 )
 
 
 def serve_site(connection: Connection, on_ready: Callable[[str], None]) -> None:
-    """Serve the web app on this machine until interrupted. `on_ready` gets the URL as soon as the port is open."""
+    """Serve the web app on this machine until interrupted. `on_ready` gets the URL as soon as the port is open.
+
+    Raises:
+        UsageError: the deployment serves the web app itself.
+        PortInUse: the port of its web URL is not free.
+    """
     outputs = Outputs.parse(read_outputs(connection), connection)
     url = outputs.require("web_url")
     # Without CloudFront, the deployment's web URL is a local one with the port to which the sign-in returns.
@@ -62,7 +72,10 @@ def serve_site(connection: Connection, on_ready: Callable[[str], None]) -> None:
 
 
 class LocalSite:
-    """A WSGI application for the web app of a deployment. `files` is the bucket to which it was published."""
+    """A WSGI application for the web app of a deployment.
+
+    `files` is the bucket to which the app was published, and `send` makes an HTTP request to the API.
+    """
 
     def __init__(self, outputs: Outputs, files: ObjectStore, send: Send) -> None:
         self._url = outputs.require("web_url")
@@ -84,10 +97,13 @@ class LocalSite:
         return [] if request["REQUEST_METHOD"] == "HEAD" else [reply.body]
 
     def _answer(self, request: WSGIEnvironment) -> Reply:
-        # The sign-in returns only to this host. A foreign page whose name points to this machine gets nothing, either.
+        """Return a redirect to the right host, the API's reply, or a file of the web app."""
+        # The sign-in returns only to the host of the web URL, so any other name for this machine is redirected. This
+        # also defeats DNS rebinding, in which a foreign page points its own name to this machine.
         if request.get("HTTP_HOST") != urlsplit(self._url).netloc:
             return Reply(307, {"location": f"{self._url}/"}, b"")
         method = request["REQUEST_METHOD"]
+        # `REQUEST_URI` is the path with the query, as the browser has sent it. `API_URL` is the path `/api`.
         if request["REQUEST_URI"].startswith(f"{API_URL}/"):
             url = self._api_url + request["REQUEST_URI"].removeprefix(API_URL)
             headers = {name: request[key] for key, name in REQUEST_HEADERS.items() if request.get(key)}
@@ -98,6 +114,7 @@ class LocalSite:
         # No file has such a name, and it could lead to another bucket if the URL has the bucket in its path.
         if ".." in key:
             raise ObjectNotFound(key)
+        # `WebFile` gives the content type and the caching with which the file was published.
         file = WebFile(key, self._files.get(key))
         return Reply(
             200, {"content-type": file.headers["ContentType"], "cache-control": file.headers["CacheControl"]}, file.body
@@ -117,6 +134,7 @@ def _build_security_headers(outputs: Outputs) -> dict[str, str]:
             return [sign_in]
         return list_bucket_origins(bucket, region_of(outputs.state_machine_arn))
 
+    # The policy lets the page connect to the sign-in and to these two buckets, and load images from DataBucket.
     connects_to = [sign_in, *list_origins(outputs.models_bucket), *list_origins(outputs.runs_bucket)]
     return {
         "content-security-policy": build_content_security_policy(connects_to, list_origins(outputs.data_bucket)),

@@ -1,4 +1,9 @@
-"""Turn an image and its objects into the files of a detector's example, in the layout of `device run --keep`."""
+"""Turn an image and its objects into the files of a detector's example, in the layout of `device run --keep`.
+
+`adding.py` calls this when a program gives a device a labelled image, and writes the files into the device's folder of
+examples. The layout is YOLO's, in a single folder: `NAME.jpg`, `NAME.txt` with a line for each object, and the list of
+classes. A line names its class by the position in that list.
+"""
 
 from collections.abc import Sequence
 from numbers import Real
@@ -31,9 +36,20 @@ def _is_box(one: Any) -> bool:
 
 
 def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> ExampleFiles:
-    """Return the files to add to the folder `data`, with the image last.
+    """Return the files to add to the folder `data`: the list of classes, the label file, and last the image.
 
-    `known` are the classes of the running version, if any.
+    Nothing is written here. The files are named by the image's content, so adding an image again replaces its labels.
+
+    Args:
+        image: The image, in a form that `read_bytes` accepts.
+        boxes: Its objects, as `EXPECTED` describes them.
+        data: The folder of examples.
+        known: The classes of the running version. It is empty if no version has arrived, and any class is then
+            accepted.
+
+    Raises:
+        InputInvalid: the image or an object is invalid.
+        UsageError: see `_read_classes`.
     """
     if not are_boxes(boxes):
         raise InputInvalid(f"the labels are not the objects of one image: expected {EXPECTED}")
@@ -64,7 +80,13 @@ def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> E
 
 
 def _read_classes(data: Path, known: Sequence[str]) -> list[str]:
-    """Return the classes in the order of their numbers in a folder's label files."""
+    """Return the classes in the order of their numbers in a folder's label files.
+
+    A folder without a list of classes is taken to use the `known` ones, in their order.
+
+    Raises:
+        UsageError: the folder has another layout, or it has files and the classes' numbers are unknown.
+    """
     files = [*files_below(data)]
     classes_file = data / CLASSES_FILE
     for file in files:

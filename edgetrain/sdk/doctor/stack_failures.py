@@ -1,4 +1,8 @@
-"""Explain why CloudFormation could not deploy a stack, from the first resource that failed."""
+"""Explain why CloudFormation could not deploy a stack, from the first resource that failed.
+
+`cli/doctor/account.py` calls this when it checks the stacks in an AWS account. One failure usually causes others, so
+the stack's events are searched for the earliest.
+"""
 
 import re
 from typing import Any, Final
@@ -7,7 +11,8 @@ WITHOUT_CLOUDFRONT: Final = (
     "`edgetrain deploy -c cloudfront=no` deploys everything else, and you then open the web app from this machine; "
     "ask AWS support or your organisation to allow CloudFront"
 )
-#: Pattern in a resource's type and its error -> remedy. The first match counts.
+#: A regular expression for the text "TYPE: REASON" of a failed resource -> the remedy. The first match counts, and the
+#: last, empty pattern matches everything.
 REMEDIES: Final = {
     r"^AWS::CloudFront::.*(must be verified|Access ?[Dd]enied|not authorized)": WITHOUT_CLOUDFRONT,
     r"^AWS::SageMaker::.*(ResourceLimitExceeded|service limit)": (
@@ -21,7 +26,10 @@ BEGINNINGS: Final = ("CREATE_IN_PROGRESS", "UPDATE_IN_PROGRESS")
 
 
 def explain_failure(cloudformation: Any, stack: str) -> tuple[str, str] | None:
-    """Return the first failure of a stack's last deployment and its remedy, or None if nothing has failed."""
+    """Return the first failure of a stack's last deployment and its remedy, or None if nothing has failed.
+
+    `cloudformation` is a boto3 client, and `stack` is the stack's name. The failure has the form "TYPE: REASON".
+    """
     pages = cloudformation.get_paginator("describe_stack_events").paginate(StackName=stack)
     first = None
     for event in (event for page in pages for event in page["StackEvents"]):  # the newest comes first

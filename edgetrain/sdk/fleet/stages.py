@@ -2,6 +2,10 @@
 
 A roll-out in stages gives a version to a growing percentage of the devices. The function WatchFleet advances or halts
 it, also when nobody follows it. *Counts* are the histograms of inputs and answers that devices may share.
+
+`Models.rollout` calls `check_stages` before it begins the roll-out, and `follow_stages` if the user wants to wait for
+it. A `StagePlan` has the percentages, and the shortest time of each stage. `devices` is the state table's store of
+devices and roll-outs, and `note` shows a sentence to the user. A *tick* is one call of WatchFleet.
 """
 
 import time
@@ -33,6 +37,7 @@ def check_stages(
         )
         return
     sample = devices.task_devices.sample(task, datetime.now(UTC).timestamp())
+    # The sample has reports of the task's devices. A device has a *source* row only if it has shared counts.
     if not devices.monitoring.find_sources(sample.reports):
         note(
             f"No device has shared counts of task {task} yet, and no stage passes without them. Start devices with "
@@ -44,6 +49,8 @@ def follow_stages(
     connection: Connection, devices: DeviceStore, begun: RolloutDocument, note: Callable[[str], None]
 ) -> RolloutDocument:
     """Note each change of a roll-out's stages, and return it when it is complete or has halted.
+
+    `begun` is the result of the call that began the roll-out. Interrupting this function does not stop the roll-out.
 
     Raises:
         RolloutChanged: another roll-out or a rollback has replaced it.

@@ -1,4 +1,9 @@
-"""The files of the pretrained detector DETR. Its weights are converted once, and kept in the user's cache."""
+"""The files of the pretrained detector DETR. Its weights are converted once, and kept in the user's cache.
+
+The published weights come from the Hugging Face hub, and `convert` makes a LiteRT model of them. `first_detectors.py`
+and `public.py` publish the resulting files as a version. `detr` is the module with the model's constants, such as its
+classes and checksums, and `objects` is the built-in task that DETR belongs to by default.
+"""
 
 import hashlib
 from collections.abc import Callable
@@ -28,6 +33,7 @@ def detr_files(say: Callable[[str], None], task: str = objects.TASK, *, fail_fas
     folder = writable_folder(detr.NAME)
     cached = folder / keys.MODEL_FILE
     model = cached.read_bytes() if cached.is_file() else b""
+    # The conversion's result has a known checksum, so a cached file that is missing, damaged or outdated is rebuilt.
     if hashlib.sha256(model).hexdigest() != detr.MODEL_SHA256:
         weights = load(detr.WEIGHTS.read(say, fail_fast=fail_fast))
         say(f"converting {detr.WEIGHTS.repository} to LiteRT")
@@ -36,6 +42,7 @@ def detr_files(say: Callable[[str], None], task: str = objects.TASK, *, fail_fas
         keys.MODEL_FILE: model,
         # The cached copy always names the task `objects`. Only the returned one names `task`.
         keys.DETECTOR_FILE: _encode_spec(objects.TASK),
+        # DETR's notice, followed by the text of Apache 2.0, which is also Edgetrain's own licence.
         keys.LICENSE_FILE: detr.NOTICE.encode() + bundled_file("LICENSE").read_bytes(),
     }
     for name, body in files.items():
@@ -46,6 +53,7 @@ def detr_files(say: Callable[[str], None], task: str = objects.TASK, *, fail_fas
 
 
 def _encode_spec(task: str) -> bytes:
+    """Return `detector.json` for this task: how images enter the model, and how its outputs become detections."""
     spec = DetectorSpec(
         task=task,
         title=detr.TITLE,

@@ -1,4 +1,12 @@
-"""What the exporter needs to know of a model, wherever it comes from."""
+"""What the exporter needs to know of a model, wherever it comes from.
+
+The exporter is `saving.py`, which writes a model into a user's folder in some format. Its callers describe their model
+as a `ModelSource`: a published version or a saved folder (`sources.py`), a simulation's result, or a site's own model.
+Files, the task and images are given as functions, so that only what a format needs is loaded.
+
+A *personal* model is one client's own variant of the *shared* model, which the run has trained. The *local step* is the
+client's choice between the two. A *trainer* is a task's own training code, in place of a Keras model.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -31,11 +39,11 @@ class ModelSource:
         stage: Writes the model's files into an empty folder.
         note: Gets sentences for the user.
         task: Returns the task with the Keras model, if this machine may know it.
-        trainer: For a task with its own trainer: converts the weights.
-        images: Returns the task's images, on which int8 is calibrated.
-        client: For a personal model: its client.
+        trainer: For a task with its own trainer: calls that trainer's `export` with the weights.
+        images: Takes the model's spec, and returns the task's images, on which the format int8 is calibrated.
+        client: For a personal model: its client's id.
         shared_manifest: The manifest of the version, which describes the shared weights.
-        clients: The personal models that are saved with this one, in the subfolder `clients`.
+        clients: By client, the personal models that are saved with this one, in the subfolder `clients`.
     """
 
     stage: Callable[[Path], object]

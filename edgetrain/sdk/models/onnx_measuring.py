@@ -3,6 +3,16 @@
 A version's figures are the trainer's, but endpoints and devices answer with the graph. So the graph is run by the
 predictor that answers requests, the trainer is run on the same labelled examples, and their scores are compared. The
 tolerances below leave room for what a right export may change.
+
+`evaluating.py` and `onnx_records.py` call `measure_onnx`. The terms:
+
+- A *trainer* is a task's own training code, such as a PyTorch script. Its `evaluate` returns metrics. It may also have
+  a `predict`, which returns answers (`spec.predicts`), and an `export`, which writes the *graph*: `model.onnx`.
+- *Served* results are those of the graph.
+- A `Paired` has the same examples twice: as the trainer takes them, and as the inputs of requests.
+- *Resizing* happens if a trainer reads its own images. The predictor then scales them with other code than the trainer
+  does (`interface.fit`).
+- `SHORT_METRICS` maps the short name of a metric, such as `mse`, to its full name.
 """
 
 import math
@@ -39,8 +49,8 @@ from edgetrain.sdk.models.registry import stage_files
 MSE = "mean_squared_error"
 R2 = "r2_score"
 BALANCED = "balanced_accuracy"
-#: The metrics that are compared if the trainer has a `predict`.
-#: The second of each kind shows a rare class that is lost.
+#: By the kind of task: the metrics that are compared if the trainer has a `predict`. Where there are two, the second
+#: shows if the graph loses a rare class.
 COMPARED: Final = {
     "classification": ("accuracy", BALANCED),
     "multilabel": ("binary_accuracy", "f1_score"),
@@ -52,20 +62,22 @@ UNAMBIGUOUS: Final = {
     "multilabel": {"binary_accuracy"},
     "regression": {MAE, MSE, RMSE, R2},
 }
-#: A score may differ by the first number, as that of a quantised graph does. With few examples, it may differ by the
-#: second number of answers: by one, but not by two.
+#: A score, such as an accuracy, may differ by this much, as that of a quantised graph does.
 SCORE_TOLERANCE = 0.02
+#: With few examples, a score may also differ by this many answers: by one, but not by two.
 ANSWERS_TOLERANCE = 1.5
 #: Another resizing changes some close answers, for better and worse.
 #: If it changes 4 % of n answers, the difference of the scores has the standard deviation sqrt(0.04 / n). Three of
 #: these are 0.6 / sqrt(n).
 RESIZING_TOLERANCE: Final = 0.6
-#: An error may differ by this share of itself, plus this share of the labels' standard deviation.
+#: A regression's error may differ by the first share of itself, plus the second share of the labels' standard
+#: deviation.
 ERROR_TOLERANCE = 0.05
 DEVIATION_TOLERANCE = 0.01
 #: With fewer examples, equal figures show nothing.
 MIN_EXAMPLES: Final = 10
-#: A detector's threshold may be the very score of a box, which the graph rounds differently.
+#: A detector's threshold may be the very score of a box, which the graph rounds differently. So the comparison lowers
+#: the threshold by this much.
 SCORE_ROUNDING: Final = 1e-3
 
 #: Scores, with the difference between them that is tolerated.
@@ -86,8 +98,8 @@ def measure_onnx(
         load_trainer: Returns the trainer's program.
         weights: The weights that were exported.
         sets: The test sets.
-        note: Is told that the two agree, or why they were not measured, unless the trainer exports no graph at all.
-            Reporting a difference is left to the caller.
+        note: Gets a sentence if the two agree, or if they could not be measured, unless the trainer exports no graph at
+            all. Reporting a difference is left to the caller.
     """
     try:
         files = export()
@@ -117,6 +129,7 @@ def measure_onnx(
 
 
 def _select_differing(compared: Iterable[Compared]) -> list[OnnxScores]:
+    """Return the scores in which the graph and the trainer differ by more than the tolerance, in either direction."""
     return [one for one, tolerance in compared if abs(one.served - one.trainer) > tolerance]
 
 
@@ -125,7 +138,7 @@ def _compare_boxes(
 ) -> list[Compared]:
     """Compare the AP50 of the boxes that a request gets.
 
-    Those with lower scores do not count, because a graph may drop them.
+    Boxes below the detector's threshold do not count, because a graph may drop them.
     """
     assert predictor.detector is not None  # noqa: S101
     spec = program.spec
@@ -152,11 +165,13 @@ def _compare_answers(
     """Compare the metrics of a model that answers with classes, labels or numbers."""
     spec = _describe_comparison(program.spec, predictor.interface.labels)
     if not program.spec.predicts and SHORT_METRICS.get(spec.metrics[0], spec.metrics[0]) not in {*ACCURACIES, MAE, MSE}:
-        pairs = [max(pairs, key=len)]  # its value for several test sets is not their mean
+        # This metric's value for several test sets is not the mean of their values, so only the largest set is used.
+        pairs = [max(pairs, key=len)]
     parts = [part for pair in pairs for part in pair.trainer]
     examples = sum(map(len, pairs))
 
     def ask() -> Iterator[tuple[Array, Array]]:
+        """Yield the graph's answers to each request, with the true labels."""
         for pair in pairs:
             with closing(pair.requests()) as requests:
                 for inputs, labels in requests:
@@ -169,6 +184,7 @@ def _compare_answers(
     if program.spec.predicts:
         answered = (piece for x, y in parts for piece in predicted(program, weights, x, y, for_loss=False))
         trainer_tally = tally_answers(spec, answered, examples)
+        # `ROWS` is the tally's number of labels. The two can be compared only if they have counted equally many.
         if trainer_tally[ROWS] != tally[ROWS]:
             raise DataInvalid(f"predict returns {trainer_tally[ROWS]:,} labels, and the examples have {tally[ROWS]:,}")
         trainer_metrics = metrics_of(spec, trainer_tally, detailed=True)
@@ -216,7 +232,11 @@ def _describe_comparison(spec: TaskSpec, labels: tuple[str, ...]) -> TaskSpec:
 
 
 def _compute_tolerance(scores: OnnxScores, found: Assessment, *, is_resized: bool) -> float:
-    """Return by how much a right export's metric may differ. `found` describes the labels."""
+    """Return by how much a correct export's metric may differ.
+
+    `found` is the assessment of the graph's answers. Only its facts about the labels are used: their standard
+    deviation, and the size of each class.
+    """
     name = SHORT_METRICS.get(scores.metric, scores.metric)
     # The baseline's RMSE is the labels' standard deviation.
     floor = DEVIATION_TOLERANCE * found.baseline.get(RMSE, 0)
@@ -228,6 +248,7 @@ def _compute_tolerance(scores: OnnxScores, found: Assessment, *, is_resized: boo
         return 2 * ERROR_TOLERANCE * scores.trainer + floor**2
     if name == R2:
         return 2 * ERROR_TOLERANCE * (1 - scores.trainer) + DEVIATION_TOLERANCE**2
+    # These two metrics are means over classes, so a small class makes them less stable than other scores.
     sizes = [one.examples for one in found.classes.values() if one.examples] if name in (BALANCED, "f1_score") else []
     return _compute_score_tolerance(sizes or [scores.examples], is_resized=is_resized)
 

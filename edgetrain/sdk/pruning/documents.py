@@ -1,4 +1,8 @@
-"""The JSON document of `edgetrain prune`."""
+"""The JSON document of `edgetrain prune`.
+
+`Deployment.prune` returns it, and `--json` prints it. `sdk/schemas.py` publishes its JSON Schema, which includes the
+classes' docstrings and the fields' descriptions.
+"""
 
 from typing import Literal
 
@@ -6,6 +10,9 @@ from pydantic import Field
 
 from edgetrain.contracts.base import Document
 
+#: What can be pruned. An evaluation is a run without rounds, and a training is a central one. A stray file is a file in
+#: a task's uploaded sources that the task's code does not name. `selection.py` derives the user's choices from these
+#: names.
 Kind = Literal["run", "evaluation", "training", "version", "dataset", "stray-file"]
 
 

@@ -3,6 +3,14 @@
 An import or a simulation that names an unknown task gets a new one: the module for the data's kind of input *proposes*
 the source of a task file, with the reasons for its choices. The file is the user's from then on. For a task that
 exists, this module only checks that the options do not contradict it.
+
+`sdk/arguments/opening.py` and the command `train` call `open_or_generate_task`. The terms:
+
+- A *kind of input* is tables, arrays, images, logs or sound. A *source* of data is the name of their format, such as
+  `csv`. The *source* of a proposal is its Python code.
+- *Public values* are the ranges and categories of `--bounds` and `--categories`, which the user knows without looking
+  at the data.
+- A note that is a `Detail` is printed only with `--verbose`.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -76,6 +84,7 @@ def open_or_generate_task(
         with open_existing_task(get_task_lazily(name, reporter.note), options, reporter, frames) as task:
             yield task
         return
+    # With a slash, the text counts as a file's path, and not as a task's name.
     path = str(file) if "/" in str(file) else f"./{file}"
     if dataset is not None:
         proposal = Proposal(public_task_source(dataset))
@@ -104,6 +113,7 @@ def open_or_generate_task(
         for reason in condense(proposal.reasons, "- "):
             reporter.note(reason)
         reporter.note(Detail(f"\n{proposal.source}"))
+        # The user gets a note if the new file has the name of a Python module, and so would hide it.
         note_hidden_module(file, reporter.note)
         # A proposal has a `basis` if it was made from something other than the data.
         if proposal.basis is None:
@@ -119,7 +129,7 @@ def open_existing_task(
 ) -> Iterator["Task"]:
     """Yield a task, or raise `UsageError` if the options contradict it.
 
-    If the block refuses the data, say what is new in them.
+    If the block refuses the data, its error gets what is new in them, such as further classes, and the remedy.
     """
     from edgetrain.datasets.public_values import parse_public_values
     from edgetrain.datasets.tables.contradictions import compare_notation
@@ -139,6 +149,7 @@ def _choose_proposer(source: str | None, options: DataOptions) -> InputKind | No
     if source is None or source not in list_formats():
         return None
     kind = choose_kind(source, options.given())
+    # A kind generates a task only from the first of its formats.
     return kind if kind.proposes and kind.formats[0].name == source else None
 
 

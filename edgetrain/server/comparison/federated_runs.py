@@ -1,4 +1,16 @@
-"""Ask the gate about the version of a run with `promote`: on its imported test set, on devices or at sites."""
+"""Ask the gate about the version of a run with `promote`: on its imported test set, on devices or at sites.
+
+The state PromoteResult (`server/rounds/promote_result.py`) calls one of the two functions, and acts on the `Decision`.
+This module only collects the evidence. The terms:
+
+- The *gate* (`decide_going_live`) has the rules for whether a new version may replace the live one. It takes `Scores`,
+  or `Unmeasured` with the reason for which there are none.
+- The *owners* are the devices or sites that hold the data, and the *place* says which of the two.
+- An `Evaluation` is a run without rounds, in which the owners measure one version.
+- A *caveat* is a sentence on why a comparison may be unfair. It is shown, and decides nothing.
+- A *change* of interface is a difference between the two versions' inputs or answers.
+- A *protected* run has differential privacy, for clients or for examples.
+"""
 
 from functools import partial
 
@@ -50,13 +62,15 @@ def judge_run_in_cloud(
         in_verdict = index.list_caveats(run.input.base_version)
         caveats += tuple(caveat for caveat in index.earlier_caveats if caveat not in in_verdict)
         if live is not None and live_result.metrics:
+            # Both versions' results are stored with the task's models, as a `MeasuredPair`.
             both = {new.version: metrics, live.version: live_result.metrics}
             record_comparison(models, run.task, MeasuredPair(metrics=both, caveats=caveats))
     change = find_change(models.get, new, live)
     caveats += list_promotion_remarks(new.lineage.get(THRESHOLDS, {}), new.version, live, change)
     scores = Scores(
         spec.score,
-        new.metrics | metrics,  # only the published metrics have a detector's constant box
+        # The fresh metrics take precedence. Only the published ones have a detector's baseline, the constant box.
+        new.metrics | metrics,
         live_version=None if live is None else live.version,
         live_metrics=live_result.metrics,
         obstacle=live_result.obstacle,
@@ -82,12 +96,14 @@ def judge_run_at_owners(
         return decide_going_live(_get_own_results(run, new))
     place = None if run.compared_at == "nowhere" else run.compared_at
     pair = pair_versions(run, new, live.version, place)
+    # This gives both versions' results, or the evaluation that is still needed, or a text on why there are no results.
     results = measure_pair(stores, pair, partial(find_finished_result, stores))
     if isinstance(results, Evaluation):
         if not has_failed:
             return results
         results = f"the {place} have not measured version {results.input['base_version']}"
     is_change_accepted = run.input.accept_interface_change
+    # The *track record* has what the gate needs besides today's scores, such as what the live version has reached.
     track_record = read_track_record(
         stores,
         pair,
@@ -100,7 +116,10 @@ def judge_run_at_owners(
 
 
 def _get_own_results(run: RunRecord, new: Manifest) -> Scores | Unmeasured:
-    """Return what the run itself has measured. That is enough for a first version, so the owners need do no more."""
+    """Return what the run itself has measured, for a version that replaces none.
+
+    There is nothing to compare it with, so the owners are asked for no evaluation.
+    """
     if new.metrics:
         return Scores.without_comparison(new.metrics)
     if run.compared_at == "nowhere":

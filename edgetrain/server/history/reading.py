@@ -4,6 +4,18 @@ Each step of a round leaves a small JSON record: the cohort that was selected, t
 round and its evaluation. This module joins them into the classes of `facts.py`. Models and updates are not read.
 
 The result is not redacted. Pass it through `redaction.py` before it is shown.
+
+Reports, the API's routes for runs and the Python API read runs through this module. The terms:
+
+- A run's *record* (`RunRecord`) is its `run.json` in RunsBucket, with its input and settings. Its *row* in the state
+  table has its status and its progress.
+- A round is *closed* once its next model is stored. Its `closed.json` lists the updates that counted, and the refused
+  ones.
+- A client is *remote* if it is a device, a browser or a site, and not one of the operator's functions. Names with
+  `device` here include all three.
+- An *evaluation* is a run without rounds, which only measures a version. Its results are stored under the number
+  `EVALUATION_ROUND`.
+- *Quality* is a model's detailed results, such as those by class.
 """
 
 from collections.abc import Mapping
@@ -65,6 +77,7 @@ class _ReadRound:
     facts: RoundFacts
     cohort: Cohort
     closed: ClosedRound
+    #: By client, the receipts of the updates that counted.
     receipts: Mapping[str, Receipt]
     sealed: SealedRound | None
 
@@ -82,9 +95,11 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
     participation: dict[str, Participation] = {}
     rounds = list[RoundFacts]()
     tickets = TicketOutcomes()
+    # `row.rounds` is the most rounds that there can be. The reading stops at the first one that is not closed.
     for read in read_rounds(row.rounds, partial(_read_round, stores, history, record)):
         rounds.append(read.facts)
         _add_participation(participation, read)
+        # A private run gets no totals of its tickets.
         if read.sealed is not None and record.input.privacy is None:
             tickets.add(read.sealed)
     spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
@@ -165,12 +180,14 @@ def read_round(stores: RunRecordStores, record: RunRecord, number: int) -> Round
 
 
 def _read_round(stores: RunRecordStores, history: RunHistory, record: RunRecord, number: int) -> _ReadRound | None:
+    """Read the records of one round. Return None if it is not closed."""
     finished = history.closed(record.run_id, number)
     if finished is None:
         return None
     closed = finished.closed
     cohort = history.cohort(record.run_id, number)
     sealed = find_record(stores.runs, keys.sealed_round(record.run_id, number), SealedRound)
+    # A sealed update may still be refused afterwards, so only the receipts of those in `closed.json` are kept.
     accepted = {entry.client for entry in closed.updates}
     receipts = {
         receipt.client: receipt for receipt in (sealed.accepted if sealed else ()) if receipt.client in accepted
@@ -218,7 +235,11 @@ def _add_participation(participation: dict[str, Participation], round_: _ReadRou
 
 
 def _read_head_sha256(runs: ObjectStore, run_id: str, rounds: int) -> str | None:
-    """Return the SHA-256 of the last round's `closed.json`, or None if there is no such record."""
+    """Return the SHA-256 of the last round's `closed.json`, or None if there is no such record.
+
+    Each `closed.json` has the checksum of the one before it. So this *head* of the chain covers all of the run's
+    rounds.
+    """
     try:
         return read_digested(runs, keys.closed_round(run_id, rounds), ClosedRound)[1] if rounds else None
     except ObjectNotFound:

@@ -6,6 +6,21 @@ further because its roll-out may still halt. The modules in `schedules/` have th
 
 No call, or *tick*, waits for an execution. Each step replaces the schedule's row on condition that it is unchanged, and
 names in that row what the next step starts. So ticks may be lost, repeated or concurrent.
+
+`lambdas/operations/run_schedules/` calls `run_schedules`. The function is deployed twice, once for each *architecture*:
+federated runs and central trainings. Both read all schedules, and `services.architecture` says which one this is.
+Further terms:
+
+- A schedule's *purpose* is `retrain` or `evaluate`, and that is also its `name`. The exception is the schedule of the
+  deployment's setting `-c retrain`, whose name is `deployed`.
+- To *claim* a due time is to store its attempt as the schedule's `current` one.
+- A schedule's `problem` is an ended attempt that needs *attention*, which is an entry that the operator sees.
+- `schedule.rollout` is the plan of stages for new versions. `stores.devices.rollout` returns the task's actual
+  roll-out.
+- An attempt's `data_state` is equal for the same data, so that a later attempt can see that nothing is new.
+- `schedules.ended` stores the ended attempts, and the totals that the schedule's budgets of money and privacy need.
+
+Times in the rows are texts from `format_time`, which sort as the times do.
 """
 
 from collections.abc import Mapping
@@ -27,8 +42,10 @@ from edgetrain.server.operations.schedules.training import follow_run, follow_tr
 from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.schedule_attention import update_attention
 
+#: After this time, a tick begins no further schedule. The others wait for the next tick.
 ALLOWANCE: Final = Allowance(processor_seconds=10, seconds=35)
-#: For one task's attempts that an earlier release has stored without totals.
+#: The time in which a tick adds up one task's attempts, if an earlier release of Edgetrain has stored them without
+#: totals.
 TOTALS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 
 
@@ -83,9 +100,10 @@ def _run_schedule(services: Services, schedule: TaskSchedule, now: datetime) -> 
 def _mirror_setting(
     services: CentralServices, schedules: list[TaskSchedule], due_at: str | None, now: datetime
 ) -> bool:
-    """Keep a schedule's row for the setting `-c retrain` while that is deployed, and return whether it has changed.
+    """Make the schedule's row agree with the setting `-c retrain`, and return whether the row was written.
 
-    The setting's own rule decides when it is due, and passes that time as `due_at`.
+    The row exists while that setting is deployed. It has no interval: the setting's own EventBridge rule decides when
+    it is due, and passes that time as `due_at`.
     """
     store = services.stores.schedules
     given = services.deployed_input
@@ -97,6 +115,7 @@ def _mirror_setting(
     fields: dict[str, Any] = {"input": {**given}, "is_removed": False}
     if due_at is not None:  # a late repetition must not replace a newer time
         fields["asked_at"] = max(format_time(datetime.fromisoformat(due_at)), (row and row.asked_at) or "")
+    # The row to which `fields` are applied if none is stored yet.
     first = TaskSchedule(
         task=given["task"],
         purpose="retrain",
@@ -112,7 +131,10 @@ def _mirror_setting(
 
 
 def _follow_rollout(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule:
-    """Return a schedule as the task's roll-out leaves it: paused, or with the next step of its release."""
+    """Return a schedule as the task's roll-out leaves it: paused, or with the next step of its release.
+
+    The caller stores the result if it differs from `schedule`.
+    """
     stores = services.stores
     if schedule.purpose != "retrain" or schedule.is_removed:
         return schedule
@@ -127,6 +149,7 @@ def _follow_rollout(services: Services, schedule: TaskSchedule, now: datetime) -
     without_release = schedule.model_copy(update={"release": None})
     if release is None:
         return without_release
+    # The release has changed, so the stored history of attempts is corrected.
     stores.schedules.ended.revise(schedule.release, release)
     return _note_outcome(without_release, release, now)
 
@@ -207,7 +230,7 @@ def _take_step(services: Services, schedule: TaskSchedule, attempt: Attempt) -> 
 
 
 def _is_decided(stores: RetrainingStores, problem: Attempt | None) -> bool:
-    """Return whether a version that was left to a person has gone live, or a later one."""
+    """Return whether a `problem` is settled: its version was left to a person, and it or a later one is live now."""
     if problem is None or problem.outcome != "needs_person" or problem.version is None:
         return False
     return (find_live_version(stores.models, stores.devices, problem.task) or 0) >= problem.version
@@ -215,6 +238,8 @@ def _is_decided(stores: RetrainingStores, problem: Attempt | None) -> bool:
 
 def _store(stores: RetrainingStores, schedule: TaskSchedule, changed: TaskSchedule) -> TaskSchedule | None:
     """Replace a schedule's row, after showing what needs attention. Return None if another process was faster."""
+    # The attention entry is written before the row, and without a condition. So first check that the row is still
+    # current.
     if schedule not in stores.schedules.schedules(schedule.task):
         return None
     update_attention(stores.schedules, stores.monitoring, changed)
@@ -225,6 +250,8 @@ def _claim(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSch
     """Begin the attempt of a due time, and move `next_at` into the future. Return the changed row, or None."""
     stores = services.stores
     store = services.stores.schedules
+    # A removed schedule's row is deleted only now that its last attempt has ended. The function then returns None
+    # below.
     if schedule.is_removed and schedule.current is None:
         update_attention(store, stores.monitoring, schedule)
         store.delete(schedule)
@@ -254,17 +281,22 @@ def _find_due_time(schedule: TaskSchedule, now: datetime) -> tuple[str | None, s
         return schedule.asked_at, schedule.next_at
     first = datetime.fromisoformat(schedule.next_at)
     every = timedelta(seconds=schedule.every_seconds)
+    # The latest of the times first, first + every, first + 2 * every and so on that is not in the future.
     last = first + (now - first) // every * every
     return schedule.asked_at or format_time(last), format_time(last + every)
 
 
 def _plan(services: Services, schedule: TaskSchedule, attempt: Attempt) -> Attempt | None:
-    """Return the planned attempt, or None if it has to wait for a change of the live version."""
+    """Return the planned attempt, or None if it has to wait for a change of the live version.
+
+    A planned attempt may have ended already, as skipped or failed.
+    """
     rollout = services.stores.devices.rollout(schedule.task)
     if schedule.name == "retrain" and rollout is not None and rollout.is_staged:
         return attempt.end(
             "skipped", f"the roll-out of version {rollout.ordered.version} has not passed all its stages"
         )
+    # The last release is still in stages, or is being withdrawn, so the live version is about to change.
     if schedule.release is not None and schedule.release.outcome != "promoted":
         return None
     instance_type = services.instance_type if isinstance(services, CentralServices) else None

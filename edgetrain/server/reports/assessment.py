@@ -2,6 +2,14 @@
 
 An `Assessment` holds the detailed results of a classifier or a regression on its test set. The reports of runs and of
 central trainings both show it with these functions.
+
+The functions return `Markup`, which is HTML. `element` builds a tag, and the argument `numbers` of `table` names the
+columns that are aligned right. The module `numbers` formats figures.
+
+`AnswerResults` is the base class of `Assessment`, and also holds the results of one head or of new clients. A *truth*
+is an example's label, and an *answer* is the model's prediction. `results.numbers` has a regression's errors for each
+number that it predicts. *Naive* answers need no model, such as a forecast's earlier reading. A *timeline* has a
+forecaster's latest answers with their times.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,6 +28,7 @@ from edgetrain.server.reports.sections import section, shown_of
 from edgetrain.server.reports.seen_images import ShownInput
 
 WORST_TITLE: Final = "Worst examples"
+#: The most rows in a table of classes or numbers, and the most input columns in the table of the worst examples.
 MAX_ROWS: Final = 250
 
 
@@ -50,6 +59,7 @@ def _build_tables(
     results: AnswerResults, plotted: Mapping[str, PlottedAnswers], timeline: Timeline | None = None
 ) -> list[Markup]:
     """Build whatever these results have: tables of classes, a confusion matrix, or plots and errors of numbers."""
+    # Each pair is the content of a table, and the function that builds it. A table without content is left out.
     parts = (
         (results.classes, _tabulate_classes),
         (results.confusion, _tabulate_confusion),
@@ -72,6 +82,7 @@ def _build_tables(
 
 
 def _draw_timeline(timeline: Timeline) -> Markup:
+    """Draw the forecasts and the true values over time."""
     times = timeline.times
     truths = timeline.truths
     whose = "" if timeline.client is None else f" of {timeline.client}"
@@ -91,7 +102,7 @@ def _draw_timeline(timeline: Timeline) -> Markup:
 
 
 def title_of_examples(verdict: Verdict | None) -> str:
-    """Return the title of the section with single examples."""
+    """Return the title of the section with single examples: the worst ones, or without an assessment the images."""
     return seen_images.TITLE if verdict is None or verdict.assessment is None else WORST_TITLE
 
 
@@ -116,6 +127,7 @@ def worst_examples(results: Assessment, inputs: Mapping[int, ShownInput], owners
             if example.row in files
         ]
         return section("pictures", WORST_TITLE, lead, element("div", figures, class_="charts seen"))
+    # Without images, the examples are the rows of a table. All have the same columns, so the first gives their names.
     cells = {row: shown for row, shown in inputs.items() if not isinstance(shown, bytes)}
     all_names = [*next(iter(cells.values()), ())]
     names = all_names[:MAX_ROWS]
@@ -136,6 +148,7 @@ def worst_examples(results: Assessment, inputs: Mapping[int, ShownInput], owners
 
 
 def _draw_example(example: WorstExample, file: bytes, client: str | None) -> Markup:
+    """Build the figure of one test image, with its label, the model's answer and its client. `file` is a PNG file."""
     side = seen_images.SIDE
     label = f"Test image {example.row}"
     image = element("image", href=seen_images.embed_png(file), width=side, height=side)
@@ -169,6 +182,8 @@ def _tabulate_trade(trade: Trade) -> Markup:
 
 
 def _tabulate_confusion(results: AnswerResults) -> Markup:
+    """Build the confusion matrix. Right answers are bold, and wrong ones are emphasised."""
+    # The columns: first the true classes in the order of the rows, and then classes that occur only as answers.
     names = [*dict.fromkeys([*results.confusion, *results.classes])]
 
     def cell(truth: str, answer: str) -> Markup | str:
@@ -188,6 +203,7 @@ def _tabulate_naive(results: AnswerResults) -> Markup:
 
 
 def _tabulate_errors(results: AnswerResults) -> Markup:
+    """Build the table of a regression's labels and errors, with a row for each predicted number."""
     columns = [
         "number",
         "mean of the labels",

@@ -2,6 +2,10 @@
 
 A learner's clients send integer sums over their examples (ADR 74). So its run must not have more examples than those
 sums can hold, nor more rounds than the learner can use. Central training does not run learners at all.
+
+`run.py` and `resuming.py` call the checks before a run starts or resumes. An argument `learner` is None for a task
+without one, which passes. `wanted` is the run's input, and `index` lists the imported clients with their numbers of
+examples.
 """
 
 from heapq import nlargest
@@ -13,7 +17,11 @@ from edgetrain.inputs.declarations import is_forecast
 
 
 def advise_network(spec: TaskSpec) -> str:
-    """Return how to get a task that can have differential privacy, in place of this one with a learner."""
+    """Return advice for a user who wants differential privacy for a task with a learner, whose sums take no noise.
+
+    It is the end of an error's message. A forecast has no such alternative, trees (`is_standalone`) need a new task
+    with a network, and a linear layer can be trained by DP-SGD instead.
+    """
     # The name is cut, so that it stays within the 64 characters of an id.
     name = f"{spec.task[:50]}_private"
     if is_forecast(spec):
@@ -41,7 +49,11 @@ def check_learner_rounds(learner: LearnerSpec | None, rounds: int) -> None:
 
 
 def check_room_in_sums(learner: LearnerSpec | None, wanted: RunInput, index: DataIndex) -> None:
-    """Raise `InvalidRunInput` if a client has too many examples for an update, or a round's total could overflow."""
+    """Raise `InvalidRunInput` if a client has too many examples for an update, or a round's total could overflow.
+
+    The run's `max_examples` limits one client, and the learner's limits a whole round. An evaluation has no rounds, and
+    so no sums.
+    """
     if learner is None or wanted.is_evaluation:
         return
     # The worst case is a round that draws the largest clients. `functions` is the number of imported clients in it.
@@ -52,6 +64,7 @@ def check_room_in_sums(learner: LearnerSpec | None, wanted: RunInput, index: Dat
             f"expected at most {wanted.max_examples:,} (max_examples); divide them among more clients, "
             f"which gives the learner {learner.name} the same model"
         )
+    # This also counts each device with the most examples that it may use.
     if (most := wanted.count_most_examples(largest)) > learner.max_examples:
         option = "--max-device-examples" if wanted.devices else "--clients-per-round"
         raise InvalidRunInput(

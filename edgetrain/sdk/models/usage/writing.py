@@ -1,4 +1,9 @@
-"""Add `USAGE.md` and `usage.json` to a staged model."""
+"""Add `USAGE.md` and `usage.json` to a staged model.
+
+The two files tell people and programs how to run a saved model without Edgetrain. This module collects the facts, and
+`page.py` writes the text. `saving.py` calls `write_usage` after it has added the wanted format. A *staged* model is in
+a temporary folder, whose files will then replace the model in the user's folder.
+"""
 
 from pathlib import Path
 from typing import Final
@@ -17,14 +22,17 @@ from edgetrain.sdk.models.usage.facts import ModelFiles
 from edgetrain.sdk.models.usage.page import describe_usage
 from edgetrain.storage.base import parse_record
 
-#: An ONNX file names its producer within so many bytes.
+#: An ONNX file names its producer within this many bytes from its beginning.
 HEADER_BYTES: Final = 64
 
 
 def write_usage(model: StagedModel, folder: Path) -> None:
-    """Describe a staged model's files, and its other formats that will stay in `folder`.
+    """Write the two files into the staged model's folder. `folder` is the user's, and is only read.
 
-    A detector has its `detector.json` instead, and a trainer's export is known only to its author.
+    If `folder` has the same model already, its other formats will stay there, so they are described, too.
+
+    Nothing is written for a detector, which has its `detector.json` instead. Nor is it for a model without
+    `model.tflite`, such as a trainer's, whose export is known only to its author.
     """
     has_own_files = all((model.folder / name).is_file() for name in (keys.SPEC_FILE, keys.MODEL_FILE))
     if not has_own_files or model.spec.kind == "detection":
@@ -39,12 +47,13 @@ def write_usage(model: StagedModel, folder: Path) -> None:
     paths |= {path.name: path for path in model.folder.iterdir()}
     takes_columns = keys.ONNX_FILE in paths and _takes_columns(paths[keys.ONNX_FILE])
     files = ModelFiles(paths, frozen.output(), list_answer_parts(model.spec, frozen), takes_columns)
+    # Only a personal model has this file, which says whose model it is.
     body = model.read(keys.CLIENT_FILE)
     owner = None if body is None else parse_record(body, keys.CLIENT_FILE, ClientModel).description
     write_files(model.folder, describe_usage(model.spec, files, owner))
 
 
 def _takes_columns(onnx_file: Path) -> bool:
-    """Return whether a graph has an input for each column. Such a file is marked by the name of its producer."""
+    """Return whether an ONNX file has an input for each column of a table. The name of its producer shows that."""
     with onnx_file.open("rb") as file:
         return COLUMNS_PRODUCER.encode() in file.read(HEADER_BYTES)

@@ -1,4 +1,9 @@
-"""Sign with the publisher's key, which never leaves KMS."""
+"""Sign with the publisher's key, which never leaves KMS.
+
+The *publisher* is the deployment's signing key, an ECDSA key on the curve P-256. `rollouts.py` signs the manifests of
+versions and the orders of roll-outs with it. A device gets the public key when it enrols (`enrolling.py`), and accepts
+only models and orders with a valid signature.
+"""
 
 import hashlib
 from dataclasses import dataclass
@@ -23,7 +28,11 @@ class KeyService(Protocol):
 
 @dataclass(frozen=True)
 class Publisher:
-    """Signs for a deployment. `key_id` is also the audience of device tokens, because it lasts as long as the data."""
+    """Signs for a deployment, with the KMS key `key_id`.
+
+    That id is also the audience (`aud`) of the tokens with which devices call the API. It suits that purpose because
+    the key lasts as long as the deployment's data.
+    """
 
     kms: KeyService
     key_id: str
