@@ -1,4 +1,8 @@
-"""Limits of AWS's services that the cloud enforces (service quotas, 2026)."""
+"""Limits of AWS's services that the cloud enforces (service quotas, 2026).
+
+The embedded cloud applies them so that an application which would fail on AWS fails here, too. Each is a maximum,
+unless its name or its comment says otherwise, and most names end with their unit.
+"""
 
 from typing import Final
 
@@ -11,10 +15,12 @@ S3_KEY_BYTES: Final = KIB
 S3_METADATA_BYTES: Final = 2 * KIB  # names and values of an object's user metadata
 
 # AWS Step Functions (service quotas, 2026).
-STATE_PAYLOAD_BYTES: Final = 262_144
-HISTORY_EVENTS: Final = 25_000
+STATE_PAYLOAD_BYTES: Final = 262_144  # of a state's input or output
+HISTORY_EVENTS: Final = 25_000  # of one execution
 TASK_TOKEN_CHARACTERS: Final = 2048
-REDRIVABLE_EVENTS: Final = 24_999  # an execution with more events, or that ended longer ago, cannot be redriven
+# To redrive an execution is to restart it from where it failed. That is refused if it has too many events, or ended
+# too long ago.
+REDRIVABLE_EVENTS: Final = 24_999
 REDRIVABLE_SECONDS: Final = 14 * 86_400
 EXECUTION_NAME_CHARACTERS: Final = 80
 INLINE_MAP_CONCURRENCY: Final = 40
@@ -23,12 +29,12 @@ STATE_MACHINE_DEFINITION_BYTES: Final = MIB
 STATE_NAME_CHARACTERS: Final = 80
 MAP_LABEL_CHARACTERS: Final = 40
 STATE_SECONDS: Final = 99_999_999  # maximum wait, timeout or retry interval
-ERROR_CHARACTERS: Final = 256
-CAUSE_CHARACTERS: Final = 32_768
-INTRINSIC_CHARACTERS: Final = 10_000
-INTRINSIC_RANGE_LENGTH: Final = 1_000
-EXECUTIONS_PAGE: Final = 1_000
-DEFAULT_EXECUTIONS_PAGE: Final = 100
+ERROR_CHARACTERS: Final = 256  # of a failure's name
+CAUSE_CHARACTERS: Final = 32_768  # of a failure's explanation
+INTRINSIC_CHARACTERS: Final = 10_000  # of the text that some intrinsic functions take, such as States.Hash
+INTRINSIC_RANGE_LENGTH: Final = 1_000  # of the result of States.ArrayRange
+EXECUTIONS_PAGE: Final = 1_000  # entries in one page of a list, such as that of executions
+DEFAULT_EXECUTIONS_PAGE: Final = 100  # the same, if the request names no number
 ACTIVITY_POLL_SECONDS: Final = 60  # how long GetActivityTask waits for a task
 
 # AWS Lambda.
@@ -37,15 +43,15 @@ LAMBDA_ASYNC_PAYLOAD_BYTES: Final = MIB
 LAMBDA_RESPONSE_BYTES: Final = LAMBDA_SYNC_PAYLOAD_BYTES + 100
 LAMBDA_CONCURRENT_EXECUTIONS: Final = 1_000  # an account's usual quota; new accounts have 10
 LAMBDA_MIN_UNRESERVED: Final = 100  # of that quota, what functions cannot reserve
-LAMBDA_INIT_SECONDS: Final = 10
+LAMBDA_INIT_SECONDS: Final = 10  # a slower initialisation takes from the function's own timeout
 LAMBDA_VCPU_MB: Final = 1_769  # memory that corresponds to one vCPU
-LAMBDA_LOG_TAIL_BYTES: Final = 4 * KIB
-LAMBDA_LOG_EVENT_BYTES: Final = 256 * KIB
-LAMBDA_EVENT_AGE_SECONDS: Final = 6 * 3_600
-LAMBDA_UNPACKED_BYTES: Final = 250 * MIB
+LAMBDA_LOG_TAIL_BYTES: Final = 4 * KIB  # the end of its log that an invocation can return
+LAMBDA_LOG_EVENT_BYTES: Final = 256 * KIB  # a longer line is split
+LAMBDA_EVENT_AGE_SECONDS: Final = 6 * 3_600  # how long an asynchronous invocation may wait and be retried
+LAMBDA_UNPACKED_BYTES: Final = 250 * MIB  # of a function's unzipped code
 
 # Amazon EventBridge.
-EVENTS_AT_ONCE: Final = 10
+EVENTS_AT_ONCE: Final = 10  # entries of one PutEvents
 EVENTS_BYTES: Final = 256 * KIB  # total of one PutEvents
 
 # Amazon API Gateway (HTTP APIs) and SageMaker.
@@ -56,8 +62,9 @@ HTTP_API_AUTHORIZER_SECONDS: Final = 10  # maximum duration of an authorizer's f
 HTTP_API_AUTHORIZER_TTL_SECONDS: Final = 3_600  # maximum time for which its response is cached
 SAGEMAKER_SERVERLESS_PAYLOAD_BYTES: Final = 4 * MIB
 SAGEMAKER_REALTIME_PAYLOAD_BYTES: Final = 25 * MIB
-SAGEMAKER_MODEL_SECONDS: Final = 60
+SAGEMAKER_MODEL_SECONDS: Final = 60  # for an endpoint's container to answer an invocation
 SAGEMAKER_MESSAGE_CHARACTERS: Final = 2_048  # of a ModelError's Message and OriginalMessage
 
-#: Uses of Fn::GetStackOutput in a template that AWS has throttled (aws/aws-cdk, issue 38010).
+#: CloudFormation: a template with this many uses of Fn::GetStackOutput is refused as throttled. Each use calls
+#: DescribeStacks, and AWS has throttled such a template (aws/aws-cdk, issue 38010).
 THROTTLED_LOOK_UPS: Final = 75

@@ -2,6 +2,11 @@
 
 That is the path of a Python file, or a name. A name is looked up among Edgetrain's own tasks, then among those of
 installed packages, and last as `NAME.py` in the current folder.
+
+Commands and the Python API call this module. `get_task` executes a task's file, which may import TensorFlow and take
+seconds. `get_task_lazily` and `read_task_name` avoid that if they can. An *installed* task is an entry point of the
+group `edgetrain.tasks` in another package. An argument counts as a file if it ends with `.py` or has a slash
+(`loading.is_file`).
 """
 
 from collections.abc import Callable
@@ -21,6 +26,7 @@ from edgetrain.tasks.files.model_file import of_class
 from edgetrain.tasks.files.stand_ins import known_task, name_recalled
 from edgetrain.tasks.files.without_keras import stated_name
 
+#: The built-in tasks, by name.
 _TASKS: dict[str, type[Task]] = {task.name: task for task in (BuiltInDetection, Digits, Femnist, Shakespeare)}
 
 
@@ -58,7 +64,8 @@ def get_task_lazily(name: str, note: Callable[[str], None] | None = None) -> Tas
 def _resolve_task(name: str, load_file: Callable[[Path], Task]) -> Task:
     """Return the task for a path or a name.
 
-    A name is looked up among built-in tasks, installed ones, and the current folder's files.
+    A name is looked up among built-in tasks, installed ones, and the current folder's files. `load_file` returns the
+    task in a file.
     """
     if loading.is_file(name):
         task = load_file(from_home(name))
@@ -133,6 +140,8 @@ def read_task_name(task: str) -> str:
 
 def find_external_task(task: str, note: Callable[[str], None] | None = None) -> Task | None:
     """Return the task if it is defined in a file or an installed package, and so may have changed; otherwise None.
+
+    A name that only `NAME.py` in the current folder has also gives None. `note` is as in `get_task_lazily`.
 
     Raises:
         TaskNotFound: the file does not exist.

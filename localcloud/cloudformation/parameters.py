@@ -1,4 +1,8 @@
-"""Resolve a template's parameters: defaults, types, and values in Systems Manager."""
+"""Resolve a template's parameters: defaults, types, and values in Systems Manager.
+
+`rollout.py` calls `resolve_parameters` before it deploys a stack. The errors have CloudFormation's code
+`ValidationError`. Of a parameter's constraints, only `AllowedValues` is checked.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Any, Final
@@ -6,13 +10,17 @@ from typing import Any, Final
 from localcloud.cloudformation.errors import invalid
 from localcloud.cloudformation.template import Template
 
+#: The beginning of a type such as `AWS::SSM::Parameter::Value<String>`, whose value is read from Systems Manager.
 FROM_SSM: Final = "AWS::SSM::Parameter::Value<"
 
 
 def resolve_parameters(
     template: Template, given: Mapping[str, str], find_parameter: Callable[[str], str]
 ) -> dict[str, Any]:
-    """Return the value of every parameter; `find_parameter` reads from Systems Manager.
+    """Return the value of every parameter that the template declares: a string, a number or a list.
+
+    `given` has the request's values, which override the defaults. `find_parameter` takes the name of a parameter in
+    Systems Manager, and returns its value.
 
     Raises:
         StackError: a parameter is missing, unknown, or has the wrong type.
@@ -49,7 +57,7 @@ def _typed(name: str, declaration: Mapping[str, Any], value: Any, find_parameter
 
 def _number(name: str, value: Any) -> int | float:
     try:
-        return int(str(value))  # `int` would cut off the fraction of a default such as 0.5
+        return int(str(value))  # without `str`, `int` would cut off the fraction of a default such as 0.5
     except ValueError:
         pass
     try:

@@ -1,4 +1,13 @@
-"""The API of user pools: moto's, with checks that Cognito makes and moto does not."""
+"""The API of user pools: moto's, with checks that Cognito makes and moto does not.
+
+moto is the library that imitates AWS's services, and it stores the pools, their app clients and their users.
+`UserPools` gets the requests for the service `cognito-idp` before moto does. The sign-in page and the OAuth endpoints
+are in other modules.
+
+Here a `pool` or a `user` is moto's own record, which this module changes directly. A `Client` is an *app client*: an
+application that may sign users in. `body` is a request's JSON, and raising `Refused` gives an error in Cognito's
+format. Most checks pass if the pool or client does not exist, and leave that error to moto.
+"""
 
 import json
 from collections.abc import Callable, Mapping
@@ -16,10 +25,11 @@ from localcloud.cognito.state import SignInState
 from localcloud.json_api import Refused
 from localcloud.wsgi import Application, Reply, Request, call
 
+#: The OAuth scopes that every pool has. Others have to be declared by one of its resource servers.
 SYSTEM_SCOPES: Final = frozenset({"openid", "email", "phone", "profile", "aws.cognito.signin.user.admin"})
 #: Pool settings that an update cannot change. moto's update resets them.
 UNCHANGEABLE: Final = ("UsernameAttributes", "AliasAttributes", "UsernameConfiguration")
-#: Authentication flow of the API -> client setting that allows it.
+#: An authentication flow of the API -> the settings of a client, of which any one allows it.
 AUTH_FLOWS: Final = {
     "USER_PASSWORD_AUTH": {"ALLOW_USER_PASSWORD_AUTH", "USER_PASSWORD_AUTH"},
     "ADMIN_USER_PASSWORD_AUTH": {"ALLOW_ADMIN_USER_PASSWORD_AUTH", "ADMIN_NO_SRP_AUTH"},
@@ -31,6 +41,7 @@ AUTH_FLOWS: Final = {
 }
 #: Operations in which moto signs tokens. The pool needs its own signing key before them.
 SIGNS: Final = frozenset({"InitiateAuth", "AdminInitiateAuth", "RespondToAuthChallenge", "AdminRespondToAuthChallenge"})
+#: Operations that end all of a user's sessions.
 SIGNS_OUT: Final = frozenset({"AdminUserGlobalSignOut", "AdminDeleteUser", "AdminDisableUser"})
 #: The fields of a user about second factors.
 FACTORS: Final = ("MFAOptions", "UserMFASettingList", "PreferredMfaSetting")
@@ -40,10 +51,17 @@ class UserPools:
     """Answers for service `cognito-idp`."""
 
     def __init__(self, moto: Application, state: SignInState, mail: Path | None = None) -> None:
-        """`mail` is the folder for e-mails. Without one, they are dropped."""
+        """Store the collaborators.
+
+        Args:
+            moto: The WSGI application that answers the requests after the checks.
+            state: The sessions and refresh tokens of the sign-in page.
+            mail: The folder for e-mails. Without one, they are dropped.
+        """
         self._mail = mail
         self._moto = moto
         self._state = state
+        # Operation -> the check that runs before moto, and raises `Refused` for an invalid request.
         self._before: dict[str, Callable[[dict[str, Any]], None]] = {
             "DeleteUserPool": _check_deletion,
             "CreateUserPoolDomain": _check_domain,
@@ -56,6 +74,7 @@ class UserPools:
 
     def answer(self, request: Request) -> Reply:
         """Validate a request, call moto, and correct moto's result."""
+        # The header has the form `SERVICE.OPERATION`.
         operation = request.header("x-amz-target").rpartition(".")[2]
         try:
             body = json.loads(request.body() or b"{}")
@@ -80,13 +99,14 @@ class UserPools:
     def _ask(self, request: Request, operation: str, body: dict[str, Any], signed_out: tuple[str, str] | None) -> Reply:
         """Answer a validated request, and correct what moto does differently from Cognito.
 
-        `signed_out` is the pool and identity of a user whose sessions end if the request succeeds.
+        `signed_out` is the pool's id and the `sub` of a user whose sessions end if the request succeeds.
         """
         pool = find_pool(str(body.get("UserPoolId", "")))
         if pool is not None and operation == "AdminCreateUser":
             return create_user(pool, body, lambda: call(self._moto, request.environ), self._mail)
         if pool is not None and operation == "ListUsers" and (listed := list_by_email(pool, body)) is not None:
             return listed
+        # These are saved before the call, so that they can be put back after an UpdateUserPool.
         unchangeable_settings = (
             {name: pool.extended_config[name] for name in UNCHANGEABLE if name in pool.extended_config} if pool else {}
         )
@@ -126,6 +146,7 @@ def _nothing(_body: dict[str, Any]) -> None:
 
 
 def _check_deletion(body: dict[str, Any]) -> None:
+    """Refuse to delete a pool that is protected, or that still has a domain."""
     pool = find_pool(str(body.get("UserPoolId", "")))
     if pool is None:
         return
@@ -143,6 +164,7 @@ def _check_deletion(body: dict[str, Any]) -> None:
 
 
 def _check_domain(body: dict[str, Any]) -> None:
+    """Refuse a domain that is taken, and a second domain for a pool."""
     if body.get("Domain") in backend().user_pool_domains:
         raise Refused("InvalidParameterException", "Domain already associated with another user pool.")
     pool = find_pool(str(body.get("UserPoolId", "")))
@@ -160,7 +182,7 @@ def _check_client_update(body: dict[str, Any]) -> None:
 
 
 def _check_oauth(body: Mapping[str, Any], *, has_secret: bool) -> None:
-    """Check that the OAuth flows are compatible and the scopes exist."""
+    """Check that a client's OAuth flows are compatible, that its scopes exist, and that its URLs are valid."""
     flows = set(body.get("AllowedOAuthFlows") or ())
     if "implicit" in flows:
         raise Refused("InvalidOAuthFlowException", "the embedded cloud does not support the implicit flow")
@@ -186,6 +208,7 @@ def _check_oauth(body: Mapping[str, Any], *, has_secret: bool) -> None:
 
 
 def _check_password(body: dict[str, Any]) -> None:
+    """Refuse a password that violates the pool's policy."""
     pool = find_pool(str(body.get("UserPoolId", "")))
     if pool is None:
         return
@@ -196,6 +219,7 @@ def _check_password(body: dict[str, Any]) -> None:
 
 
 def _check_flow(body: dict[str, Any]) -> None:
+    """Refuse a sign-in by an authentication flow that the client does not allow."""
     client = find_client(str(body.get("ClientId", "")))
     flow = str(body.get("AuthFlow", ""))
     if client is None or flow not in AUTH_FLOWS:
@@ -205,7 +229,7 @@ def _check_flow(body: dict[str, Any]) -> None:
 
 
 def _name_as_stored(body: dict[str, Any]) -> None:
-    """Replace the name by its stored spelling, because moto compares names case-sensitively."""
+    """Replace the body's `Username` by its stored spelling, because moto compares names case-sensitively."""
     pool = find_pool(str(body.get("UserPoolId", "")))
     user = find_user(pool, str(body["Username"])) if pool is not None and "Username" in body else None
     if user is not None:
@@ -220,7 +244,10 @@ def _without_unset_factors(reply: Reply) -> Reply:
 
 
 def _hide_unknown_user(operation: str, body: Mapping[str, Any], reply: Reply) -> Reply:
-    """Hide that a user does not exist, if the client is configured to."""
+    """Answer a sign-in of an unknown user as one with a wrong password, if the client is configured to.
+
+    That is the client's setting `PreventUserExistenceErrors`. Any other reply is returned unchanged.
+    """
     if not operation.endswith("InitiateAuth") or b"UserNotFoundException" not in b"".join(reply.body):
         return reply
     client: Client | None = find_client(str(body.get("ClientId", "")))

@@ -1,4 +1,12 @@
-"""Tokens with Cognito's claims (developer guide: "Understanding the access token", "Understanding the ID token")."""
+"""Tokens with Cognito's claims (developer guide: "Understanding the access token", "Understanding the ID token").
+
+`login.py` makes a `Grant` when a person signs in, and `exchange.py`, which has the OAuth endpoints, calls the functions
+here. The tokens are JSON Web Tokens, signed with their pool's key. An *access token* authorises calls of an API, and an
+*ID token* describes the user.
+
+A `Client` is an app client of a user pool. `user` and `pool` are the records of moto, the library that stores them.
+`now` is in seconds since 1970, and `client.life_of` gives a token's validity in seconds.
+"""
 
 import hashlib
 import uuid
@@ -13,6 +21,7 @@ from joserfc.errors import JoseError
 from localcloud.cognito.keys import ALGORITHM, issuer_of, key_set, signing_key
 from localcloud.cognito.pools import Client
 
+#: The scope with which a client also gets an ID token.
 OPENID: Final = "openid"
 #: Boolean attributes. moto often stores them as strings.
 BOOLEANS: Final = frozenset({"email_verified", "phone_number_verified"})
@@ -31,8 +40,9 @@ class Grant:
     scopes: tuple[str, ...]
     #: Time of the sign-in, in seconds since 1970.
     auth_time: int
+    #: The client's value from its request to sign in, which the ID token repeats.
     nonce: str | None = None
-    #: Shared by all tokens of one sign-in, and used to revoke them.
+    #: The claim `origin_jti`. All tokens of one sign-in share it, and it is used to revoke them.
     origin: str
 
 
@@ -43,6 +53,7 @@ def new_origin() -> str:
 
 def person_tokens(client: Client, user: Any, grant: Grant, now: float) -> dict[str, Any]:
     """Return the token endpoint's response: an access token and, with scope `openid`, an ID token."""
+    # Both tokens of one response have the same `event_id`.
     event = str(uuid.uuid4())
     access = _signed(client, access_claims(client, user, grant, event, int(now)))
     answer = {"access_token": access, "expires_in": client.life_of("AccessToken"), "token_type": "Bearer"}
@@ -72,7 +83,10 @@ def access_claims(client: Client, user: Any, grant: Grant, event: str, now: int)
 
 
 def id_claims(client: Client, user: Any, grant: Grant, event: str, now: int, access: str) -> dict[str, Any]:
-    """Return the claims of an ID token: the attributes that the client may read."""
+    """Return the claims of an ID token, with the user's attributes that the client may read.
+
+    `access` is the signed access token that is issued with it.
+    """
     # OpenID Connect defines `at_hash` as the left half of the access token's hash.
     half = hashlib.sha256(access.encode()).digest()[:16]
     return {
@@ -95,7 +109,7 @@ def id_claims(client: Client, user: Any, grant: Grant, event: str, now: int, acc
 
 
 def machine_tokens(client: Client, scopes: tuple[str, ...], now: float) -> dict[str, Any]:
-    """Return the token endpoint's response to a client that acts for itself."""
+    """Return the token endpoint's response to a client that acts for itself (the grant `client_credentials`)."""
     issued_at = int(now)
     claims = {
         "sub": client.id,
@@ -117,7 +131,10 @@ def machine_tokens(client: Client, scopes: tuple[str, ...], now: float) -> dict[
 
 
 def read_access_token(token: str, pool: Any, now: float) -> Mapping[str, Any] | None:
-    """Return the claims of a valid access token of `pool`, or None."""
+    """Return the claims of a valid access token of `pool`, or None.
+
+    This does not check whether the sign-in was revoked.
+    """
     try:
         claims = jwt.decode(token, key_set(pool), algorithms=[ALGORITHM]).claims
     except (JoseError, ValueError):
@@ -128,7 +145,10 @@ def read_access_token(token: str, pool: Any, now: float) -> Mapping[str, Any] | 
 
 
 def attributes_of(client: Client, user: Any) -> dict[str, Any]:
-    """Return the user's attributes that the client may read, without `sub`."""
+    """Return the user's attributes that the client may read, without `sub`.
+
+    A client without a list of readable attributes may read all.
+    """
     readable = client.record.get_readable_fields()
     return {
         name: str(value).lower() == "true" if name in BOOLEANS else value
@@ -138,6 +158,7 @@ def attributes_of(client: Client, user: Any) -> dict[str, Any]:
 
 
 def _groups(user: Any) -> dict[str, list[str]]:
+    """Return the claim `cognito:groups`, or no claim for a user who is in no group."""
     groups = sorted(group.group_name for group in user.groups)
     return {"cognito:groups": groups} if groups else {}
 

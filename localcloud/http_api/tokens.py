@@ -1,4 +1,9 @@
-"""Validate JSON Web Tokens for JWT authorizers: signature, issuer, audience, times and scopes."""
+"""Validate JSON Web Tokens for JWT authorizers: signature, issuer, audience, times and scopes.
+
+This imitates API Gateway's HTTP APIs. `gateway.py` calls `authorise` for a route that has such an authorizer, and
+passes the claims on to the route's function. An `Authorizer` has the expected issuer, the accepted audiences, and the
+*identity source*, which says where a request has its token. `lambda_authorizers.py` raises the same `Refused`.
+"""
 
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -15,6 +20,7 @@ from localcloud.http_api.definition import Authorizer
 FindKeys = Callable[[str], KeySet | None]
 ALGORITHMS: Final = ["RS256"]
 BEARER: Final = re.compile(r"bearer\s+", re.IGNORECASE)
+#: An identity source, such as `$request.header.Authorization`.
 SOURCE: Final = re.compile(r"\$request\.(?P<where>header|querystring)\.(?P<name>.+)")
 
 
@@ -42,7 +48,8 @@ class Refused(Exception):
     """The request is rejected. `status` is 401 or 403, or 500 if the decision failed.
 
     `challenge` is the value of www-authenticate.
-    `known` has information about the caller for the access log (see `Admitted`).
+    `reason` explains the refusal. `known` has what is known about the caller for the access log, in the form that
+    `Authorised.in_log` returns.
     """
 
     def __init__(self, status: int, challenge: str, reason: str, known: Mapping[str, Any] | None = None) -> None:
@@ -63,6 +70,9 @@ def authorise(
     now: float,
 ) -> Authorised:
     """Validate the token of a request. `scopes` are the route's, and `now` is in seconds since the epoch.
+
+    The token needs only one of the scopes, and a route without scopes accepts every valid token. The names of the
+    `headers` are in lower case.
 
     Raises:
         Refused: 401 without a valid token, 403 if it has none of the scopes.
@@ -121,6 +131,7 @@ class _KeyNotFound(ValueError):
 
 
 def _key(keys: KeySet, header: Mapping[str, Any]) -> Any:
+    """Return the issuer's key that the token's header names by its key id, `kid`."""
     signing_key = next((key for key in keys.keys if key.kid == header.get("kid")), None)
     if signing_key is None:
         raise _KeyNotFound("the token's kid is not one of the issuer's keys")
@@ -128,6 +139,7 @@ def _key(keys: KeySet, header: Mapping[str, Any]) -> Any:
 
 
 def _check_claims(claims: Mapping[str, Any], authorizer: Authorizer, now: float) -> None:
+    """Raise `ValueError` unless the issuer and an audience are the authorizer's, and the token is valid `now`."""
     if claims.get("iss") != authorizer.issuer:
         raise ValueError("the token does not have a valid issuer")
     # As in API Gateway, `client_id` counts only without `aud`. Cognito's access tokens have no `aud`.
@@ -137,6 +149,7 @@ def _check_claims(claims: Mapping[str, Any], authorizer: Authorizer, now: float)
     expires = _number(claims, "exp")
     if expires is None or expires <= now:
         raise ValueError("the token has expired")
+    # "Not before" and "issued at" are optional, unlike the time of expiry.
     for name in ("nbf", "iat"):
         since = _number(claims, name)
         if since is not None and since > now:
@@ -144,6 +157,7 @@ def _check_claims(claims: Mapping[str, Any], authorizer: Authorizer, now: float)
 
 
 def _number(claims: Mapping[str, Any], name: str) -> float | None:
+    """Return a numeric claim, or None if it is missing. Raise `ValueError` if it has another type."""
     value = claims.get(name)
     if value is None:
         return None
@@ -153,10 +167,12 @@ def _number(claims: Mapping[str, Any], name: str) -> float | None:
 
 
 def _scopes(claims: Mapping[str, Any]) -> set[str]:
+    """Return the token's scopes, from `scope` and `scp`. Each may be a list, or a string with spaces between scopes."""
     return {scope for name in ("scope", "scp") for text in _texts(claims.get(name)) for scope in text.split()}
 
 
 def _texts(value: Any) -> list[str]:
+    """Return the strings in a claim, which may be one value or a list."""
     values = value if isinstance(value, list) else [value]
     return [value for value in values if isinstance(value, str)]
 

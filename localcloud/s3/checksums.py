@@ -1,4 +1,9 @@
-"""S3's checksums, of complete bodies and of objects uploaded in parts."""
+"""S3's checksums, of complete bodies and of objects uploaded in parts.
+
+A client may send a checksum with an object or a part, as the base64 of its digest, in a header such as
+`x-amz-checksum-crc32`. The modules that receive bodies, uploads and copies compute the same with `ALGORITHMS`, and
+compare the two with `check`. The errors have S3's own codes.
+"""
 
 import base64
 import binascii
@@ -34,7 +39,10 @@ class Crc32:
 
 @cache
 def _table(polynomial: int) -> list[int]:
-    """Return the lookup table of a reflected CRC."""
+    """Return the lookup table of a reflected CRC, which takes each byte's lowest bit first.
+
+    The entry for a byte is the result of its eight steps, so that `update` needs only one step for each byte.
+    """
     table = []
     for byte in range(256):
         value = byte
@@ -87,10 +95,12 @@ OTHER_HEADERS: Final = frozenset({PREFIX + "mode", PREFIX + "type", PREFIX + "al
 
 
 def header_of(algorithm: str) -> str:
+    """Return the name of the header with an algorithm's checksum, such as `x-amz-checksum-crc32`."""
     return PREFIX + algorithm.lower()
 
 
 def encoded(digest: bytes) -> str:
+    """Return a digest as headers have it."""
     return base64.b64encode(digest).decode()
 
 
@@ -106,7 +116,7 @@ def algorithm_named(name: str) -> str:
 
 
 def check_content_md5(sent: str, md5: bytes) -> None:
-    """Verify a Content-MD5 header.
+    """Verify the value `sent` in a Content-MD5 header against the `md5` digest of the received body.
 
     Raises:
         S3Error: InvalidDigest for a malformed value, BadDigest for a wrong one.
@@ -123,7 +133,7 @@ def check_content_md5(sent: str, md5: bytes) -> None:
 
 
 def check(algorithm: str, sent: str, digest: bytes) -> None:
-    """Verify a checksum.
+    """Verify the checksum that a client has `sent`, in base64, against the `digest` of the received body.
 
     Raises:
         S3Error: InvalidRequest for a malformed value, BadDigest for a wrong one.

@@ -1,4 +1,11 @@
-"""`states:startExecution`: an execution starts another, and can wait for it (`.sync`, `.sync:2`)."""
+"""`states:startExecution`: an execution starts another, and can wait for it (`.sync`, `.sync:2`).
+
+`tasks.py` runs such a Task state: it makes the call of `nested_call`, and with `.sync` then awaits `nested_ended`.
+
+A `Step` is a state while it is executed. `step.lane.notes` are values that are saved with it, so that they survive an
+*interruption*, such as a restart of the cloud. `step.run.around` is the execution's access to the rest of the cloud. A
+`Document` is a JSON value, and an `ExecutionRow` is an execution as it is stored.
+"""
 
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -18,10 +25,12 @@ from localcloud.stepfunctions.task_calls import TaskCall
 def nested_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     """Return the call that starts the other execution.
 
-    If it is repeated after an interruption, it does not start another one.
+    `parameters` are the state's resolved parameters for StartExecution. If the call is repeated after an interruption,
+    it does not start another execution.
     """
     arguments = dict(parameters.value)
     started_with = arguments.get("Input", {})
+    # A state may give the input as JSON, and the API takes it as text.
     arguments["Input"] = started_with if isinstance(started_with, str) else to_text(started_with)
     # A generated name is saved in the notes, so that a repeated call uses the same one.
     if arguments.get("Name") is None:
@@ -31,6 +40,7 @@ def nested_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     call = service_call(step, Document(arguments))
 
     def found() -> dict[str, Any] | None:
+        """Return StartExecution's response if the call took effect before an interruption, or None to repeat it."""
         arn = execution_arn(str(arguments.get("StateMachineArn")), arguments["Name"])
         row = step.run.around.executions.find(arn)
         # An execution from before this attempt was scheduled only has the same name, and is not this call's result.

@@ -2,6 +2,10 @@
 
 The options come in SageMaker's custom attributes, such as `task=objects;min_score=0.3`. This module parses only the
 bodies of SageMaker's format for object detection; `edgetrain.models.inference.reading` parses all others.
+
+This is part of the container that answers predictions on a SageMaker endpoint. `app.py` calls it for each
+`POST /invocations`, and turns a `Refused` into the error response. The *custom attributes* are a header that SageMaker
+passes on from the caller to the container.
 """
 
 import base64
@@ -21,12 +25,14 @@ from edgetrain.ids import is_id
 from edgetrain.inputs.refusals import LOG_OPTIONS
 from edgetrain.inputs.tables.reading import Reading
 
+#: The media types of a body that is a single image.
 IMAGES: Final = frozenset({"image/jpeg", "image/png", "application/x-image"})
 JSON: Final = "application/json"
 ATTRIBUTES_HEADER: Final = "X-Amzn-SageMaker-Custom-Attributes"
-#: The attributes may also end the content type.
+#: Callers may repeat the attributes at the end of the content type, because AWS does not document that serverless
+#: endpoints forward the header.
 ATTRIBUTES_IN_CONTENT_TYPE: Final = re.compile(r'; *attributes="([^"]*)"$')
-#: Attributes that take one of a few words.
+#: Attributes that take one of a few words. `QUERY_READING` names the options that say how a table is written.
 ATTRIBUTE_CHOICES: Final = {
     "format": ["detections"],
     **{name: [*CHOICES[name]] for name in QUERY_READING},
@@ -35,7 +41,9 @@ ATTRIBUTE_CHOICES: Final = {
     "count": ["no"],
 }
 ATTRIBUTE_NAMES: Final = ("task", "test", "min_score", "max_detections", *ATTRIBUTE_CHOICES, *LOG_OPTIONS)
+#: The highest version that the attribute `test` may name.
 MAX_VERSION: Final = 999_999
+#: A plain decimal number. Unlike `float`, it accepts no sign, no exponent and no "nan".
 NUMBER: Final = re.compile(r"\d+(?:\.\d+)?|\.\d+")
 
 
@@ -54,17 +62,19 @@ class RequestOptions:
 
     min_score: float | None = None
     max_detections: int | None = None
+    #: The task whose live version answers.
     task: str | None = None
     #: Whether to answer in SageMaker's format for object detection, instead of with predictions.
     as_detections: bool = False
-    #: The version to test, instead of answering.
+    #: The version to load and test, which a promotion sends. Nothing is predicted then.
     test: int | None = None
-    #: How rows are written, and the separator of the file that rows in JSON come from.
+    #: How the rows of a table are written.
     reading: Reading = field(default_factory=Reading)
+    #: The separator of the file from which rows in JSON come: a semicolon, or None.
     separator: str | None = None
     # The options for a sensor log (`rate`, `time_column`). They have nothing to do with the container's log.
     for_logs: dict[str, str] = field(default_factory=dict)
-    #: Whether the request joins the histograms that watch the version.
+    #: Whether the request is counted in the histograms of inputs and answers, by which a version is monitored.
     is_counted: bool = True
 
 

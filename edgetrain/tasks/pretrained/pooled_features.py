@@ -1,5 +1,8 @@
 """Turn a backbone's feature maps into one vector for a linear classifier (ADR 52).
 
+A *backbone* is a pretrained network with frozen weights. A *feature map* is the output of one of its stages:
+[n, height, width, channels]. `efficientnet.py` and `mobilenet.py` end their backbones with `pool_features`.
+
 Importing this module imports TensorFlow.
 """
 
@@ -11,20 +14,25 @@ import numpy as np
 import numpy.typing as npt
 from keras import layers, ops
 
-#: The length of every image's vector.
-#: It does not depend on the data, so one learning rate and one clip norm suit all of them.
+#: The Euclidean length of every image's vector. It does not depend on the data, so one learning rate and one clip norm
+#: suit all data sets.
 LENGTH: Final = 10.0
-#: Added to an average before its logarithm is taken. SiLU is never below -0.28.
+#: Added to an average, so that it is positive when its logarithm is taken. The activation SiLU is never below -0.28.
 OFFSET: Final = 0.5
+#: The layer normalisation adds this to the variance. It has nothing to do with privacy.
 EPSILON: Final = 1e-6
 
 
 def pool_features(maps: Sequence[Any], means: Sequence[npt.NDArray[np.float32]], last_weight: float = 1.0) -> Any:
-    """Return the concatenated averages of Keras's feature maps, each normalised to a fixed length.
+    """Add the Keras layers that turn feature maps into one vector, and return it: [n, the channels of all maps].
 
+    Each map gives one *part* of the vector: its average over the image for each channel, normalised to a fixed length.
     Early maps describe textures, and late ones objects. A logarithm keeps a few strong channels from dominating.
-    `means` are the usual averages of each map's channels, on which the features are centred.
-    The last part is `last_weight` times as long as the others.
+
+    Args:
+        maps: The feature maps, as Keras tensors.
+        means: For each map, the usual averages of its channels, on which the features are centred.
+        last_weight: The last part is this many times as long as each of the others.
     """
     weights = [*(1.0 for _ in maps[:-1]), last_weight]
     # The parts' squared lengths add up to LENGTH^2. After the layer normalisation, a part's length is the root of its

@@ -1,11 +1,20 @@
 """Forecast weeks, months or years by exponential smoothing within one window (ADR 81).
 
 Such logs are too short to learn a season and a trend from many features. So the forecast is computed by fixed rules,
-and the model's layer only corrects it from a few features (`forecast`).
+and the model's trained layer only corrects it from a few features.
 
 The window is scaled to its range and moved above zero, and the season's factors are divided out. The forecast is the
 smoothed level, carried forward by a part of the slope, times the factor of the target time. It is then mixed with the
 reading a year before. A *filter* here is a vector of weights for the window's samples.
+
+`forecast.py` calls `smooth_series` while it builds a Keras model. So the values of type `Any` are Keras tensors, with
+the number of windows n as their first axis. The filters are NumPy arrays, computed once by `_weigh_level`,
+`_weigh_slope`, `_weigh_trend` and `_weigh_season`. They become the frozen weights of dense layers.
+
+A *window* has `length` samples of a series, the oldest first. Its *range* is its highest reading minus its lowest. The
+*level* is a weighted mean that prefers recent samples, and the *slope* is the change in one step. The *trend* is the
+mean of the year around a sample. The *season* is the pattern that repeats each year, and its *factor* is the ratio of a
+reading to the trend.
 """
 
 from typing import Any, Final, NamedTuple
@@ -29,11 +38,11 @@ QUICK_SLOPE_DECAY: Final = 0.5
 SEASON_DECAY: Final = 0.8
 #: The share of the slope that the forecast continues. The layer learns how much more of it holds.
 DAMPING: Final = 0.5
-#: A season is a factor if the lowest reading is above this share of the window's range.
-#: From a further share below, it is added.
+#: The season is multiplicative if the lowest reading is above `POSITIVE` times the window's range. It is additive if
+#: that reading is below `POSITIVE - TRANSITION` times the range, and in between it is a mixture.
 POSITIVE: Final = 0.03
 TRANSITION: Final = 0.01
-#: A series is moved so many ranges above zero to make the factors of its season as good as additive.
+#: For an additive season, the series is moved this many ranges above zero. There, a factor acts almost as a sum does.
 FAR: Final = 10.0
 # The smallest factor of a season. Readings are divided by the factors, so these must stay above zero.
 MIN_FACTOR: Final = 0.05
@@ -42,7 +51,15 @@ MIN_CHANGE: Final = 1e-3
 
 
 class Smoothed(NamedTuple):
-    """A `forecast` [n, 1], the `usual_change` [n, 1] of its series without the season, and `features` in that unit."""
+    """The result of `smooth_series`.
+
+    Attributes:
+        forecast: [n, 1], in the series' own unit.
+        usual_change: [n, 1], by how much the series usually changes over the forecast's distance, apart from its
+            season.
+        features: [n, features], the inputs of the trained layer, in units of `usual_change`, with large values
+            compressed.
+    """
 
     forecast: Any
     usual_change: Any
@@ -85,6 +102,7 @@ def smooth_series(series: Any, ahead: int, year: int) -> Smoothed:
     level_filter = _weigh_level(length, LEVEL_DECAY, slope, ahead)
     level = apply_filters(adjusted, [level_filter])
     others = [_weigh_level(length, decay, slope, ahead) - level_filter for decay in OTHER_LEVEL_DECAYS]
+    # These two features are the change that the whole slope would bring, and how a quicker slope differs from it.
     slopes = [ahead * slope, ahead * (_weigh_slope(length, QUICK_SLOPE_DECAY) - slope)]
     differences = [apply_filters(adjusted, [*others, *slopes]) * factor]
     forecast = level * factor
@@ -112,8 +130,8 @@ def smooth_series(series: Any, ahead: int, year: int) -> Smoothed:
 def _choose_floor(lowest: Any, extent: Any) -> Any:
     """Return how many ranges above zero a window's lowest reading is placed.
 
-    It stays where it is, up to `FAR`. If it is near zero or below, it moves to `FAR`, which makes the season as good as
-    additive.
+    `lowest`, the window's range `extent` and the result are [n, 1]. The reading keeps its real distance from zero, up
+    to `FAR`. If it is near zero or below, it moves to `FAR`, which makes the season almost additive.
     """
     actual = ops.minimum(ops.maximum(lowest, 0.0), FAR * extent) / extent
     # Rises from 0 to 1 over `TRANSITION`, so the forecast does not jump when a reading crosses the threshold.
@@ -124,7 +142,7 @@ def _choose_floor(lowest: Any, extent: Any) -> Any:
 def _measure_season(positive: Any, floor: Any, year: int) -> tuple[Any, Any]:
     """Return the season's factor at each sample, and the share of the trend that it leaves unexplained there.
 
-    Factors that noise could explain shrink towards 1.
+    Both are [n, length], as `positive` is. Factors that noise could explain shrink towards 1.
     """
     length = positive.shape[1]
     trend = ops.maximum(apply_filters(positive, [*_weigh_trend(length, year)]), floor)
@@ -140,9 +158,9 @@ def _measure_season(positive: Any, floor: Any, year: int) -> tuple[Any, Any]:
 
 
 def _weigh_year_before(positive: Any, factors: Any, ahead: int, year: int) -> Any:
-    """Return the share of the reading a year before in the forecast.
+    """Return the share [n, 1] that the reading a year before gets in the forecast. Smoothing gets the rest.
 
-    It and smoothing count inversely to their errors in the last year.
+    Both methods are tried on the window's last year, and each is weighted by the inverse of its mean squared error.
     """
     length = positive.shape[1]
     distance = min(ahead, length - year)
@@ -162,6 +180,7 @@ def _weigh_year_before(positive: Any, factors: Any, ahead: int, year: int) -> An
 
 
 def _measure_mean_square(x: Any) -> Any:
+    """Return the mean square of each window: [n, length] becomes [n, 1]."""
     return ops.mean(x * x, 1, keepdims=True)
 
 
@@ -200,7 +219,10 @@ def _weigh_season(length: int, year: int) -> Array:
 
 
 def _weigh_level(length: int, decay: float, slope: Array, ahead: int) -> Array:
-    """Return the filter for a weighted mean, which a share of the `slope` carries to the time that is forecast."""
+    """Return the filter for a weighted mean, which a share of the slope carries to the time that is forecast.
+
+    `slope` is a filter from `_weigh_slope`. With a `decay` of 0, the mean is the last sample.
+    """
     weights = _decay(length, decay)
     weights /= weights.sum()
     # A weighted mean describes the series `age` samples ago, so the slope has to cover that time, too.
@@ -216,8 +238,8 @@ def _weigh_slope(length: int, decay: float) -> Array:
 
 
 def _decay(length: int, share: float) -> Array:
-    """Return weights that end with 1, and of which each is a share of the next.
+    """Return `length` weights that end with 1, and of which each is `share` times the next.
 
-    Unlike powers, products have the same bits everywhere.
+    They are computed as products, because powers may differ in their last bits between processors.
     """
     return np.cumprod([1.0, *[share] * (length - 1)])[::-1].copy()

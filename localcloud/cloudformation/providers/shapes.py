@@ -1,4 +1,10 @@
-"""Call operations with a template's values, converted according to botocore's service models."""
+"""Call operations with a template's values, converted according to botocore's service models.
+
+The embedded cloud's CloudFormation creates, changes and deletes a resource by calling its service's API, through the
+`Service` that `resource_type.py` makes. A template's properties are nearly that API's parameters, and this module
+bridges the differences. A *shape* is botocore's description of a value's type, and a *member* is a field of a structure
+or an element of a list.
+"""
 
 import json
 from collections.abc import Iterable, Mapping
@@ -8,6 +14,7 @@ from botocore.exceptions import ClientError
 
 from localcloud.loopback import Loopback
 
+#: botocore's types of numbers -> Python's.
 NUMBERS: Final = {"integer": int, "long": int, "float": float, "double": float}
 TRUTHS: Final = {"true": True, "false": False}
 #: Error codes for a resource that does not exist.
@@ -24,7 +31,11 @@ GONE_WORDS: Final = ("Could not find", "RecordNotFound")
 
 
 class Service:
-    """The API of one service inside the cloud. `renamed`: name in templates -> name in the API."""
+    """The API of one service inside the cloud.
+
+    `clients` gives boto3 clients that the cloud answers within this process, and `name` is the service's name in boto3.
+    `renamed` maps a property's name in templates to its name in the API.
+    """
 
     def __init__(self, clients: Loopback, name: str, renamed: Mapping[str, str]) -> None:
         self._clients = clients
@@ -32,7 +43,10 @@ class Service:
         self._renamed = renamed
 
     def ask(self, operation: str, parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Call an operation by its name in boto3. botocore rejects an unknown parameter by name."""
+        """Call an operation by its name in boto3, and return its response.
+
+        An unknown parameter is passed on, so that botocore's error names it.
+        """
         client = self._clients.client(self._name)
         model = client.meta.service_model.operation_model(client.meta.method_to_api_mapping[operation])
         answer: dict[str, Any] = getattr(client, operation)(**converted(model.input_shape, parameters, self._renamed))
@@ -66,6 +80,7 @@ def converted(shape: Any, value: Any, renamed: Mapping[str, str]) -> Any:
             pairs = value if isinstance(value, Mapping) else {pair["Key"]: pair["Value"] for pair in value}
             return {name: converted(shape.value, entry, renamed) for name, entry in pairs.items()}
         case "list":
+            # A single value becomes a list of one.
             return [
                 converted(shape.member, element, renamed) for element in (value if isinstance(value, list) else [value])
             ]
@@ -83,7 +98,7 @@ def converted(shape: Any, value: Any, renamed: Mapping[str, str]) -> Any:
 
 
 def _member(members: Iterable[str], name: str) -> str:
-    """Return the member for a name in a template.
+    """Return the structure's member that a name in a template means, or the name itself if there is none.
 
     `RoleArn` is `roleArn` in some services, a tag's `Key` is `TagKey` in KMS, and DeleteAlarms takes `AlarmNames`.
     """

@@ -1,4 +1,9 @@
-"""Extract metrics from a program's output with the regular expressions in MetricDefinitions."""
+"""Extract metrics from a program's output with the regular expressions in MetricDefinitions.
+
+A request for a training job names its metrics, each with an expression whose first group matches the value, such as
+`loss=([0-9.]+)`. `job.py` creates a `Metrics` for each job. An `Event` is a line of the job's log: (milliseconds since
+1970, text). A `Metric` has its time in seconds.
+"""
 
 import math
 import re
@@ -12,7 +17,7 @@ class Metrics:
     """The last value of each metric. One thread adds lines, and any thread can read."""
 
     def __init__(self, expressions: Mapping[str, "re.Pattern[str]"], known: Iterable[Metric] = ()) -> None:
-        """`known` has metrics from before an interruption."""
+        """Take the expressions by their metrics' names. `known` has the job's metrics from before an interruption."""
         self._expressions = expressions
         self._latest = {metric.name: metric for metric in known}
 
@@ -32,7 +37,10 @@ class Metrics:
 
 
 def _number(match: "re.Match[str] | None") -> float | None:
-    """Return the first group as a number, or None if JSON cannot represent it."""
+    """Return the first group as a number. Return None without a match, and if the group is not a finite number.
+
+    JSON cannot represent NaN or infinity.
+    """
     try:
         value = float(match[1]) if match else math.nan
     except (TypeError, ValueError):
