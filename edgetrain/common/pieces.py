@@ -1,4 +1,9 @@
-"""Hold a file's content in several buffers, so that a large one is hashed, stored and sent without a joined copy."""
+"""Hold a file's content in several buffers, so that a large one is hashed, stored and sent without a joined copy.
+
+An update, for example, is `Pieces` of its header and the memory of its tensors. Stores take a `Body`, which is either
+that or plain bytes, and `storage/s3.py` hands it to boto3 as a `PiecesFile`. The functions `pieces_of` and `verified`
+are for streams instead, whose pieces are in memory only one at a time.
+"""
 
 import hashlib
 import io
@@ -15,7 +20,7 @@ COPIED_BYTES: Final = limits.MIB
 
 
 class Parted(Protocol):
-    """Bytes that are read part by part."""
+    """Bytes of a known length, of which any range can be read with `part`. `Pieces` is one implementation."""
 
     def __len__(self) -> int: ...
 
@@ -26,6 +31,7 @@ class Pieces:
     """Bytes that consist of these buffers, in order. The buffers must not change while it is in use."""
 
     def __init__(self, buffers: Iterable[bytes | memoryview]) -> None:
+        # The cast makes lengths and slices count bytes, whatever the type of a buffer's elements is.
         self._buffers = tuple(memoryview(buffer).cast("B") for buffer in buffers if len(buffer))
         # The offset of each buffer, followed by the total length.
         self._starts = tuple(accumulate(map(len, self._buffers), initial=0))
@@ -42,6 +48,7 @@ class Pieces:
     def part(self, offset: int, size: int) -> bytes:
         """Return `size` bytes from `offset` on, or fewer at the end."""
         slices = []
+        # This is the buffer that contains the byte at `offset`.
         index = bisect_right(self._starts, offset) - 1
         while size > 0 and index < len(self._buffers):
             begin = offset - self._starts[index]
@@ -69,7 +76,7 @@ def digest_of(body: Body) -> bytes:
 
 
 def pieces_of(path: Path) -> Iterator[bytes]:
-    """Yield a file's content."""
+    """Yield a file's content in pieces of `COPIED_BYTES`."""
     with path.open("rb") as file:
         while piece := file.read(COPIED_BYTES):
             yield piece
@@ -91,6 +98,7 @@ def verified(pieces: Iterable[bytes], size: int | None, sha256: str, error: Exce
     for piece in pieces:
         digest.update(piece)
         received += len(piece)
+        # A stream that is too long is not read any further. The check below then raises.
         if size is not None and received > size:
             break
         yield piece
@@ -99,7 +107,7 @@ def verified(pieces: Iterable[bytes], size: int | None, sha256: str, error: Exce
 
 
 class PiecesFile(io.RawIOBase):
-    """Pieces as a file for reading. It is seekable, so that a request can be retried."""
+    """A `Parted` as a file for reading. It is seekable, so that a request with this body can be retried."""
 
     def __init__(self, pieces: Parted) -> None:
         self._pieces = pieces

@@ -16,6 +16,9 @@ without restarts.
 
 A cosine may differ in its last bit between two machines.
 Therefore SelectClients computes a round's rates once and writes them into the cohort, where all other steps read them.
+
+Here a *cohort* is the record that SelectClients writes for a round, and `run` is the run's record. A cohort has a rate
+only if that rate has a schedule. Otherwise `get_client_rate` and `get_server_rate` return the run's constant one.
 """
 
 from math import cos, pi
@@ -32,6 +35,7 @@ def compute_rate_factor(schedule: Schedule | None, round_number: int, rounds: in
 
 def _compute_decay(schedule: Schedule, round_number: int, rounds: int) -> float:
     """Return the schedule's factor in a round without the warm-up, by the equations at the top of this module."""
+    # This is r - 1. It stops at R, so that rounds which were added later all have the same factor.
     done = min(round_number - 1, rounds)
     final = schedule.final or 0.0
     gamma = schedule.gamma or 1.0

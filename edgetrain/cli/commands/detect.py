@@ -1,4 +1,9 @@
-"""`edgetrain detect`: detect objects in an image."""
+"""`edgetrain detect`: detect objects in an image.
+
+The command calls the task's endpoint through the Python API, or the HTTP API if it has a user, a token or a URL. Both
+return the same document. `cli/groups.py` fills the parameters `deployment` (the Python API) and `as_json` (`--json`).
+`feedback.py` also uses `SIDES`, `checked_ending` and `write_image`.
+"""
 
 import io
 from pathlib import Path
@@ -19,7 +24,9 @@ if TYPE_CHECKING:
 
 #: File name extension of an image with boxes -> Pillow's name of the format.
 ENDINGS = {".jpg": "JPEG", ".jpeg": "JPEG", ".png": "PNG"}
+#: The JPEG quality of that image.
 QUALITY = 92
+#: The headings of a box's edges, which are printed as fractions of the image's width and height.
 SIDES = ("left", "top", "right", "bottom")
 
 
@@ -106,12 +113,14 @@ def detect(
         except RequestRefused as error:
             raise UsageError(str(error)) from error
     else:
+        # Decoding applies the API's limits before anything is sent, and gives the image's size and media type.
         decoded = read_image(body)
         api = DetectionApi(api_url or deployment.api_url(), _token(deployment, token, user), http_send(), console.note)
         document = api.detect(body, decoded, task=task, min_score=min_score, max_detections=max_detections)
     if out is not None:
         from edgetrain.models.detection.drawing import draw
 
+        # `OwnImage` marks the user's own file, which may be larger than the API allows.
         write_image(draw(read_rgb(OwnImage(body)), document.detections), out)
         document = document.model_copy(update={"out": str(out.absolute())})
     if as_json:
@@ -131,7 +140,8 @@ def detect(
         console.table(("label", "score", *SIDES), rows, right=("score", *SIDES))
     else:
         console.result(f"No objects detected in {image}.")
-    # Version 1 of the task `objects` is the small pretrained detector.
+    # Version 1 of the task `objects` is the small pretrained detector. An answer without a version is taken to be from
+    # that one, too.
     if task == PRETRAINED_TASK and document.model_version in (None, 1):
         console.note("This detector is small. `--task coco` uses a better one.")
     if out is not None:
@@ -139,10 +149,12 @@ def detect(
 
 
 def checked_ending(out: Path) -> Path:
-    """Check the file name extension of an image, and return the path. A pipe or a device needs none.
+    """Check the file name extension of the image to write, and return the path.
+
+    A pipe or a device file, such as `/dev/stdout`, needs no extension.
 
     Raises:
-        UsageError: it is not one of `ENDINGS`.
+        UsageError: the extension is not one of `ENDINGS`.
     """
     if out.suffix.lower() not in ENDINGS and not is_stream(out):
         raise UsageError(f"--out is {out}: expected a file name that ends with {', '.join(ENDINGS)}")

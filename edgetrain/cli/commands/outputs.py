@@ -1,4 +1,8 @@
-"""`edgetrain outputs`: print the stack outputs of the deployed application."""
+"""`edgetrain outputs`: print the stack outputs of the deployed application.
+
+An *output* is a named value that a CloudFormation stack publishes, such as a bucket's name. `cli/groups.py` fills the
+parameters `deployment` (the Python API) and `as_json` (`--json`).
+"""
 
 from typing import TYPE_CHECKING, Annotated
 
@@ -20,6 +24,8 @@ def outputs(
     as_json: bool,
 ) -> None:
     """Print the stack outputs: names and URLs of the buckets, the table, the state machine and the API."""
+    # These are the outputs of all stacks together. `check` raises `NotDeployed` if the storage or the federation is
+    # missing.
     flat = dict(deployment.outputs(check=True))
     if name is not None and name not in flat:
         raise UsageError(f"there is no output {name!r}: expected one of {', '.join(sorted(flat))}")

@@ -2,6 +2,9 @@
 
 The input is answered in batches, so that it need not fit into memory. The output waits in a *spool*, which moves from
 memory to a temporary file as it grows.
+
+`cli/groups.py` fills the parameters `deployment` (the Python API) and `as_json` (`--json`). `with_reading_options` adds
+the options that say how a table or a log is read, and passes their values as `options`. `from_home` expands a `~`.
 """
 
 import io
@@ -85,6 +88,7 @@ def predict(
         check_writable(out)
     # Reading options are passed together with their file, as its `csv`. The check above has left exactly one path.
     rows = replace(options, csv=paths[0]) if options.given() else paths
+    # MODEL is a device's folder, a saved model's folder, or else a task. Only a task needs the deployment.
     is_folder = belongs_to_device(folder) or is_model_folder(model)
     if is_folder and version is not None:
         raise UsageError(f"--version is for a task, and {model} is a folder: leave it out")
@@ -92,6 +96,7 @@ def predict(
     if is_folder:
         batches = predictions.predict_in_batches(folder, rows, threshold or None)
     else:
+        # The user may have mistyped a folder, so an error about the task also says that there is no such folder.
         with naming_missing_folder(model):
             batches = deployment.models.predict_in_batches(model, rows, version=version, thresholds=threshold or None)
     if as_json:
@@ -113,16 +118,18 @@ def predict(
             console.note(shortened(note))
         spool.seek(0)
         if out is not None:
+            # This form of `iter` reads the spool piece by piece, until a piece is empty.
             save_file(out, iter(lambda: spool.read(SPOOL_BYTES).encode(), b""))
         elif not as_json:
             while lines := spool.readlines(SPOOL_BYTES):
+                # `console.result` adds the last line end again.
                 console.result("".join(lines).removesuffix("\n"))
     if as_json:
         console.emit(PredictionsDocument.from_result(joined))
 
 
 def _append(spool: IO[str], text: str) -> None:
-    """Add text to the output that waits, or raise `UsageError` if the temporary folder cannot take it."""
+    """Add text to the spool, or raise `UsageError` if the temporary folder cannot take it."""
     from edgetrain.common.whole_files import describe_write_error
 
     try:

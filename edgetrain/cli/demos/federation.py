@@ -1,6 +1,11 @@
 """`edgetrain demo`: a complete federation on this machine, up to a published model, a plot and predictions.
 
-`demonstrate` has the steps. The other demonstrations also use `deployed_cloud` and `fresh_cloud`.
+`demo` is the command, and `demonstrate` has its steps. The other demonstrations in this package reuse `deployed_cloud`,
+`fresh_cloud` and `spread`.
+
+The *reference* is the result of a central training on the pooled data, with which the federated model is compared.
+`Steps` prints the numbered steps, and each step's `say` prints a line below its title. A `Federation` has the stores of
+a deployment: its buckets, its state table and its state machine.
 """
 
 import shutil
@@ -38,8 +43,9 @@ SEED = 0
 ROUNDS = 10
 #: The accuracy on the test set that the demo has to reach.
 AIM: Final = 0.90
+#: Port 0 lets the operating system choose one that is free.
 FREE_PORT: Final = 0
-#: The number of digits that are drawn, and the characters for more and more ink.
+#: The number of digits that are drawn as text, and the characters for a pixel, from blank to full ink.
 SHOWN = 5
 INK = " .+#"
 #: Files and folders in the output folder; CLOUD is deleted at the end.
@@ -82,6 +88,8 @@ def demo(*, out: Out = OUT, as_json: bool) -> None:
     if as_json:
         console.emit(run)
     if missed is not None:
+        # With `--json` the run has been printed already. `give_up` prints the error as text, and not as a second
+        # document.
         raise give_up(missed) if as_json else missed
     say = console.note if as_json else console.result
     say(
@@ -103,6 +111,7 @@ def demonstrate(out: Path) -> "tuple[ImportDocument, TrainDocument, RunDocument]
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.session import Session
 
+    # `deployed_cloud` runs the first two steps, and five follow here.
     steps = Steps(7)
     with ExitStack() as running:
         # Central training uses the second core, which is idle until the rounds begin.
@@ -136,8 +145,8 @@ def deployed_cloud(
         running: The cloud is stopped when this stack closes.
         steps: Prints the steps.
         out: The demo's output folder, which gets the cloud's data directory.
-        stacks: The stacks to deploy, without their dependencies.
-        parts: What the step's title calls them.
+        stacks: The stacks to deploy. Their dependencies are deployed too, and need not be named.
+        parts: What the second step's title calls these stacks.
     """
     with steps.step("Start a separate embedded cloud") as say:
         cloud = running.enter_context(fresh_cloud(out / CLOUD))
@@ -153,7 +162,7 @@ def fresh_cloud(folder: Path) -> "Iterator[RunningCloud]":
     """Start a cloud with an empty data directory on a free port, and stop it at the end of the block.
 
     Raises:
-        CloudAlreadyRunning: another demo uses the folder; it continues.
+        CloudAlreadyRunning: another demo uses the folder. That demo is not disturbed.
     """
     from edgetrain.deployment import process
 

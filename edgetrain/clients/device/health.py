@@ -1,6 +1,10 @@
 """Watch what keeps a device from its job: input that gets no answer, and a disk that cannot be written.
 
 `Device` puts both into its reports, so that the operator learns of a device that is online but does not work.
+
+A *refusal* is input that got no answer. It has a `cause`, which is one of a few fixed words, and the `columns` that the
+input lacked. A *version* is the number of the published model that answers. `Answerer` calls `count` for the input, and
+`Device` calls `sum_up` and `probe_disk` whenever it checks whether a report is due.
 """
 
 import errno
@@ -18,8 +22,10 @@ from edgetrain.clients.device.refusals import Refusal
 from edgetrain.contracts.devices import DeviceProblem, RefusalCause, RefusedInput
 from edgetrain.federated.fleet.health import is_serious
 
+#: No space is left, the user's quota is used up, or the file has reached its maximum size.
 FULL_DISK: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
-#: More than a file system stores in a file's own entry.
+#: The size of the file that `probe_disk` writes. A file system may store a tiny file in its own metadata, even if the
+#: disk is full.
 PROBE_BYTES: Final = 8 * limits.KIB
 
 
@@ -40,18 +46,21 @@ class HealthMonitor:
         self._probe = folder / "probe"
         self._disk = disk
         self._lock = threading.Lock()
+        # The counts since the last `sum_up`: the version that they are about, the inputs that it has answered, and its
+        # refusals by cause and missing columns.
         self._version = 0
         self._answered = 0
         self._causes: Counter[tuple[RefusalCause, tuple[str, ...]]] = Counter()
         #: Whether any input was refused since the program's start.
         self.has_refused = False
+        # `_stored` is what `refused.json` contains, and `_latest` is the last result of `sum_up`.
         self._stored: RefusedInput | None = None
         with suppress(OSError, ValidationError):  # without the file, the next input shows the health
             self._stored = RefusedInput.model_validate_json(self._file.read_bytes())
         self._latest = self._stored
 
     def count(self, version: int, answered: int = 0, refusal: Refusal | None = None) -> None:
-        """Count inputs that a version has answered, or one that it has refused."""
+        """Count inputs that a version has answered, or one that it has refused. Another version restarts the counts."""
         with self._lock:
             if version != self._version:
                 self._version = version
@@ -63,9 +72,10 @@ class HealthMonitor:
                 self.has_refused = True
 
     def sum_up(self, version: int | None) -> RefusedInput | None:
-        """Return what the running `version` has refused since the last call.
+        """Return what the running `version` has refused since the last call, or None, and restart the counts.
 
-        Without new input, the last result holds.
+        The result counts all refusals, and names the most frequent cause. Without new input, the last result is
+        returned again, unless it is about another version. `version` is None if no version runs.
         """
         with self._lock:
             if count := self._causes.total():
@@ -83,7 +93,10 @@ class HealthMonitor:
             return self._latest
 
     def probe_disk(self) -> DeviceProblem | None:
-        """Return why no file can be written, if so. The probe is removed without a sync, to spare flash memory."""
+        """Write a test file, and return the disk's problem, or None if the write works.
+
+        The file is removed without a sync, to spare flash memory.
+        """
         try:
             try:
                 with self._probe.open("wb") as file:
@@ -95,6 +108,7 @@ class HealthMonitor:
         return None
 
     def _store(self, refused: RefusedInput | None) -> None:
+        """Write `refused` to the file, or remove the file for None. The disk is touched only if the value changes."""
         if refused != self._stored:
             with suppress(OSError):  # `probe_disk` reports it, and the next call tries again
                 if refused is None:

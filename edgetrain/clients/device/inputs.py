@@ -3,6 +3,10 @@
 A `Source` is a folder, a file, standard input or a camera. `Runner` calls its `read` again and again, and passes each
 `Input` to `Answerer`. An input is an image, a `Chunk` of a file, a notice for the owner, or an error. Errors are
 yielded and not raised, so that bad input does not end the source.
+
+`Runner` is in `running.py`, and `Answerer` in `answering.py`. An *instance* is what the model gives one answer for: a
+row, an image, or a *window*, which is a stretch of a log or a sound. A `Predictor` is the loaded model of one *version*
+of the task. Sources need it, because it says which columns and windows the model takes.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -17,7 +21,7 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.predictor import Predictor
 
 STANDARD_INPUT: Final = "-"
-#: Seconds between two looks at a folder without new files, and the longest that a source waits for input.
+#: The seconds between two scans of a folder without new files, and the longest time that a source waits for input.
 LOOK_SECONDS: Final = 1.0
 # Where an instance is in its file: the number of its line or row, or the times of its window.
 Place = int | Span
@@ -25,10 +29,10 @@ Place = int | Span
 
 @dataclass(frozen=True)
 class InputImage:
-    """An image's name for display, and its file.
+    """An image's name for display, and the bytes of its file.
 
-    One of a stream has its number (from 1) as `frame`. One of a live camera also has the `time` of its arrival,
-    and is decoded.
+    An image from a stream has its number (from 1) as `frame`. An image from a live camera also has the `time` of its
+    arrival, and is already decoded.
     """
 
     name: str
@@ -39,7 +43,15 @@ class InputImage:
 
 @dataclass(frozen=True)
 class Instances:
-    """Instances of a file, with the number of each one's line (from 1) or row (from 0). Windows also have `spans`."""
+    """Several instances of one file, in their order.
+
+    Attributes:
+        file: the file's name for display.
+        unit: what `numbers` count: lines (from 1) or rows (from 0).
+        numbers: the line or row of each instance.
+        inputs: the instances themselves, as the model's `Predictor` takes them.
+        spans: for windows, the start and the end of each, perhaps followed by the forecast's time and the series.
+    """
 
     file: str
     unit: Literal["line", "row"]
@@ -49,7 +61,7 @@ class Instances:
 
     @property
     def places(self) -> tuple[Place, ...]:
-        """Where each one is in its file, whichever version has read it."""
+        """Where each instance is in its file. A place means the same whichever version has read the file."""
         return self.spans or self.numbers
 
     def part(self, begin: int, end: int) -> Self:
@@ -79,7 +91,8 @@ class Chunk:
     """A piece of a file, which can be read again by another version.
 
     Versions may differ in their columns or windows, so if the running version changes, the same bytes give other
-    `parts`. Reading also advances the source: it continues from the state that the last reading has left.
+    `parts`. `read` is the source's function that turns the piece into parts. It is called at once, and again for each
+    change of the version. Each call also sets the source's state, so the source continues from the last reading.
     """
 
     def __init__(self, read: Callable[[Predictor], Iterable[Part]], predictor: Predictor) -> None:
@@ -88,7 +101,7 @@ class Chunk:
         self.parts = read(predictor)
 
     def read_parts(self, predictor: Predictor) -> Iterable[Part]:
-        """Return the parts as this version reads them."""
+        """Return the parts as the version of `predictor` reads them. They are read again only if it has changed."""
         if predictor is not self._predictor:
             self.parts = self._read(predictor)
             self._predictor = predictor
@@ -99,22 +112,22 @@ Input = InputImage | Chunk | Notice | InputInvalid
 
 
 class Source:
-    """A source of input. `pause` is the seconds between two calls of `read`.
-    One that `is_live` skips input by design.
-    """
+    """The base class of a device's sources of input."""
 
+    #: The seconds between two calls of `read`.
     pause = 0.0
+    #: Whether it skips input by design, as a camera does with the frames that arrive while the model is busy.
     is_live = False
     #: Whether it ends without waiting for anything, as a file does.
     ends_by_itself = False
+    #: The source sets this when no more input will come.
     has_ended = False
 
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
         """Yield what is new since the last call, and an error for each part that cannot be read.
 
-        `is_last`: no call follows.
-
-        A part counts as answered when the caller asks for the next one.
+        `is_last` means that no further call follows. The source counts a part as answered when the caller asks for the
+        next one.
 
         Raises:
             UsageError: the source has video that a device does not decode.

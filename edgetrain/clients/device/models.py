@@ -10,6 +10,16 @@ interruption at any moment.
 
 A rollback must also work on a full disk, so a return to a release that the state already names needs no write. The
 withdrawn release is removed, which keeps a restart from running it again.
+
+Each task on a device has one `Models`. `device.py` calls its `update` with the API's answer to each poll, and its
+`predict` for the input. Further terms:
+
+- The *publisher* is the key that signs orders and manifests. The device trusts it, and not the API.
+- An *order* is the signed part of a roll-out. It names the new `version` and the `previous` one, and the API assigns
+  one of the two to this device. Its `sequence` number rises with each order, so that old ones cannot be replayed.
+- An *offer* is the assigned version after verification: its manifest, and the URLs of its files.
+- The state's `etag` identifies the API's last answer. Clearing it makes the API send its full answer again.
+- The state's `testing` counts the starts of a release's self-test, and its `trial` those of the trial.
 """
 
 import threading
@@ -43,16 +53,21 @@ from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.predictor import Predictor
 
+#: The reason that is reported for a version whose self-test or trial was started too often without ending.
 CRASHED: Final = f"the program crashed {limits.DEVICE_TRIAL_STARTS} times while testing this version"
 
 
-#: Loads a release's folder and runs its manifest's test; raises `SelfTestFailed`.
+#: Loads a release's folder and runs its self-test, or raises `SelfTestFailed`. A `GoldenTest` is the manifest's record
+#: of what a detector must find in a test image.
 Load = Callable[[Path, GoldenTest | None], Predictor]
 
 
 @dataclass(frozen=True)
 class Running:
-    """The version that runs."""
+    """A loaded version: the one that runs, or the fallback.
+
+    `release` is the name of its folder. `doubts` finds the answers of which the model is unsure.
+    """
 
     version: int
     release: str
@@ -88,10 +103,12 @@ class Models:
         self._lock = threading.RLock()
         self.releases = Releases(folder / "versions", disk)
         self._file = StateFile(folder, disk)
+        # For the running version: its failures in a row, and the instances that it has answered since it was loaded.
         self._errors = self._successes = 0
         #: The version that answers. Only `_run` and `_fall_back` replace it.
         self.running: Running | None = None
-        #: The fallback by its release, once it was needed for a comparison; None if it cannot be loaded.
+        #: The loaded fallback, by the name of its release, once input had to be tried with it. The value is None if it
+        #: cannot be loaded.
         self._compared: dict[str, Running | None] = {}
         self._start()
 
@@ -103,14 +120,17 @@ class Models:
     # --- updating
 
     def update(self, assigned: Told, download: Download) -> str | None:
-        """Follow the API's answer; return a message if something changed.
+        """Install the version that the API has `assigned`, and return a message for the owner if something changed.
+
+        If the order is valid but its version is refused, the failure is stored for the next report, and the running
+        version continues.
 
         Raises:
             ReleaseRefused: the order is not signed by the publisher, or is out of date; nothing changes.
             ApiUnavailable: a download failed; try again later.
             OSError: the disk is full or broken. The running version continues.
         """
-        self._remember()  # what a full disk did not take earlier
+        self._remember()  # retries a write of the state that a full disk has refused earlier
         if assigned.model is None:
             return None
         seen = self.state.sequence, self.state.order_sha256
@@ -124,6 +144,7 @@ class Models:
         try:
             offer = verify_offer(assigned.model, order, self._publisher, usable_memory())
             return self._install(order.body, followed, offer, download)
+        # This subclass of `ReleaseRefused` means a replayed offer, and must not be recorded as the version's failure.
         except RolloutOutdated:
             raise
         except ReleaseRefused as error:
@@ -167,10 +188,12 @@ class Models:
                 failure=None,
             )
             if not self._file.is_stored:
-                self._remember(fallback=None)  # or a restart would run it
+                # The disk still names the replaced release. Without it in the state, the sweep below removes it, so
+                # that a restart cannot run it again.
+                self._remember(fallback=None)
             self._run(Running(version, offer.release, predictor, Doubts.read(offer.manifest)))
         self._sweep()
-        self._remember()  # that may have made room
+        self._remember()  # the sweep may have made room for a state that could not be written
         return f"version {version} runs"
 
     def _refuse_lost_version(self, order: RolloutOrder, offer: Offer) -> None:
@@ -201,6 +224,7 @@ class Models:
         if version == order.version and order.previous is not None:
             is_needed = kept is not None and _parse_version(kept) == order.previous != before.version
             return kept if is_needed else before.release
+        # In a rollback, the running release is the withdrawn one, and is not kept.
         is_rollback = before.version > version or offer.release == kept
         return None if is_rollback else before.release
 
@@ -255,7 +279,8 @@ class Models:
             # Only single instances count, because the caller halves a failing batch. A lack of memory always counts
             # against the version; another error only if the fallback does not share it.
             if len(inputs) == 1 and (isinstance(error, MemoryError) or not self._fails_fallback_too(inputs)):
-                # The reason is sent to the API, and the messages of other models may describe their input.
+                # The reason is sent to the API. Only a detector's error is sent in full, because the message of another
+                # model may describe its input.
                 self._record_error(running, type(error).__name__ if running.predictor.detector is None else str(error))
             raise
         self._record_success(running, len(inputs))
@@ -269,6 +294,7 @@ class Models:
                 self._remember(trial=trial.model_copy(update={"starts": 0}))
 
     def _record_success(self, running: Running, instances: int) -> None:
+        """Count answered instances, and end the trial when the version has answered enough of them."""
         with self._lock:
             if self.running is not running:  # another version replaced it meanwhile
                 return
@@ -278,6 +304,7 @@ class Models:
                 self._remember(trial=None)
 
     def _record_error(self, running: Running, reason: str) -> None:
+        """Count a failure of the version, and fall back after `limits.DEVICE_ERRORS_IN_ROW` of them in a row."""
         with self._lock:
             if self.running is not running:
                 return
@@ -356,6 +383,7 @@ class Models:
         return Running(manifest.version, release, predictor, Doubts.read(manifest))
 
     def _load_or_fall_back(self, release: str) -> None:
+        """Make a stored release the running one, or fall back if it is damaged or fails its self-test."""
         try:
             running = self._compared.get(release) or self._open(release)
         except SelfTestFailed as error:
@@ -368,11 +396,13 @@ class Models:
             self._run(running)
 
     def _fall_back(self, reason: str | None) -> None:
-        """Run the previous version.
+        """Run the fallback in place of the current version.
 
-        If there is none, continue with the current one, or with none until the API assigns one.
+        Without a fallback, a version that is loaded keeps running. If none is loaded, none runs until the API assigns
+        one.
 
-        `reason` is reported to the API as the cause of the version's failure; None: the version is not at fault.
+        `reason` is reported to the API as the cause of the version's failure. None means that the version is not at
+        fault.
         """
         state = self.state
         changes: dict[str, Any] = {}
@@ -394,6 +424,7 @@ class Models:
         return _failure(version, sequence, reason.replace(f"{self.releases.path('')}/", ""))
 
     def _run(self, running: Running) -> None:
+        """Let a loaded version answer from now on, with fresh counts, and unload the fallback."""
         self._errors = self._successes = 0
         self.running = running
         self._compared = {}
@@ -404,7 +435,7 @@ class Models:
             self._file.write(self.state.model_copy(update=changes))
 
     def _remember(self, **changes: Any) -> None:
-        """Change the state even if the disk is full."""
+        """Change the state even if the disk is full. It then stays in memory, and a later call writes it."""
         with self._lock:
             self._file.remember(self.state.model_copy(update=changes))
 

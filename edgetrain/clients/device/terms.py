@@ -2,6 +2,13 @@
 
 The policy comes from a file (`--policy`), or is made from the command's options. Either way, devices and sites are then
 checked by the same rules (`clients/shared/rules.py`).
+
+These `Terms` are the owner's, and not the terms of a round. `terms_of_options` makes them from options, and
+`sdk/sites/device_policy.py` from a file. `training.py` applies them to each piece of work.
+
+Data *leave* when they are sent to the operator. A policy's `shares` list what may leave besides updates. Its
+`min_group` is the fewest examples about which anything is reported. *Sums* are the update of a learner, such as boosted
+trees. With *masks* (secure aggregation), the operator can read only the total of many devices.
 """
 
 import math
@@ -19,7 +26,7 @@ from edgetrain.ids import is_id
 
 #: The fewest examples whose tally or sums leave without masks, unless a policy's file says otherwise.
 MIN_GROUP: Final = 5
-#: A policy's settings, as the options that they are made of.
+#: The name of a policy's setting in a refusal -> what an owner who has used options is shown in its place.
 OPTIONS: Final = {
     "max_epsilon": "--max-epsilon",
     "mask_keeper": "--mask-keeper",
@@ -34,17 +41,18 @@ class Terms:
     """The owner's policy for one task.
 
     `home` is the folder with the audit log of a policy's file. It is None if the terms come from options: every program
-    is then allowed.
+    is then allowed. `no_metrics` keeps all tallies on the device, whatever the policy allows.
     """
 
     task: str
     policy: SitePolicy
     home: Path | None = None
     no_metrics: bool = False
-    #: Whether it is known that no allowed trainer reads the files itself.
+    #: Whether it is known that no allowed trainer (a task's own training code) reads the data's files itself.
     takes_arrays: bool = False
 
     def __post_init__(self) -> None:
+        # `test_recent` limits the measurement to the newest test examples, so it has no effect without metrics.
         if self.rules.test_recent is not None and not self.shares_metrics:
             name = "--test-recent" if self.home is None else "test_recent"
             raise UsageError(f"{name} is set, but this device shares no metrics: allow them, or leave it out")
@@ -56,12 +64,12 @@ class Terms:
 
     @property
     def codes(self) -> tuple[str, ...]:
-        """Return the hashes of the Python files that may run."""
+        """Return the hashes of the Python files that may run: users' strategies and trainers."""
         return tuple(dict.fromkeys(self.rules.strategies + self.rules.trainers))
 
     @property
     def shares_metrics(self) -> bool:
-        """Return whether tallies may leave. A limit on epsilon does not cover them."""
+        """Return whether tallies may leave. They never do with a limit on epsilon, which would not cover them."""
         return "metrics" in self.rules.shares and not self.no_metrics and self.policy.max_epsilon is None
 
     def make_rules(self, *, is_masked: bool) -> TaskPolicy:
@@ -70,13 +78,14 @@ class Terms:
         A device shares only metrics and its loss in addition to updates. If the work `is_masked`, the operator sees
         only a sum over many devices, so there is no minimum of examples unless a policy's file sets one.
         """
+        # `sums` is not needed here: `check_work` looks for it in the whole policy.
         shares = tuple(share for share in self.rules.shares if share in ("metrics", "loss"))
         least = 1 if is_masked and self.home is None else self.rules.min_group
         # Unless the policy says otherwise, the run's seed decides the order of a device's examples. A site's is secret.
         return self.rules.model_copy(update={"shares": shares, "min_group": least, "order": self.rules.order or "seed"})
 
     def explain_refusal(self, refusal: WorkRefused) -> str:
-        """Return a refusal in the owner's words."""
+        """Return the message of a refusal, with the names of options if the owner has used those and no file."""
         if self.home is not None:
             return f"{refusal.code}: {refusal}"
         return re.sub(rf"\b({'|'.join(OPTIONS)})\b", lambda found: OPTIONS[found[0]], str(refusal))
@@ -99,7 +108,10 @@ def terms_of_options(
     takes_arrays: bool = False,
     test_recent: int | None = None,
 ) -> Terms:
-    """Return the policy that allows all that these options do not forbid.
+    """Return the terms that allow everything that these options do not forbid.
+
+    `mask_keeper` is the public key of the keeper for whom updates must be masked. `max_epsilon` and `delta` are the
+    privacy budget. `codes` are the hashes that `--allow-code` permits, as strategies and as trainers.
 
     Raises:
         UsageError: an option is invalid.

@@ -2,6 +2,10 @@
 
 Each update is clipped to a norm, and Gaussian noise is added, so that the model reveals little about any one client.
 `examples.py` has the weaker guarantee for single examples, and `uses.py` the accounting over several runs.
+
+The models here follow a round. `PrivacySettings` is the field `privacy` of a run's input. From it, the step
+ReservePrivacy makes each round's `RoundPrivacy`, charges the task's budget, and stores a `ReservedRound`. Clients get
+only `ClientPrivacy`, in the round's terms. CloseRound records `SpentPrivacy`. The *service* is the operator's side.
 """
 
 from typing import Annotated, Any, Final, Literal, Self
@@ -11,6 +15,7 @@ from pydantic import BeforeValidator, Field, model_validator
 from edgetrain.contracts.base import Contract, Identifier, Sha256, optional
 from edgetrain.contracts.privacy.uses import DEFAULT_DELTA, ModelPrivacy
 
+#: The value of `clip_norm` with which the norm follows the median norm of the updates, from round to round.
 ADAPTIVE: Final = "adaptive"
 MAX_CLIP_NORM: Final = 10_000.0
 #: Where noise is added: by `CloseRound` to a round's sum, or by each client to its own update.
@@ -37,6 +42,7 @@ class PrivacySettings(Contract):
     epsilon: float | None = Field(
         default=None, gt=0, le=50, description="Maximum privacy loss per client over all rounds. Determines the noise."
     )
+    # The delta of (epsilon, delta)-differential privacy: roughly, the probability that the bound epsilon fails.
     delta: float = Field(default=DEFAULT_DELTA, gt=0, lt=1)
     where: NoisePlace = Field(default="server", description="Whether the service or each client adds the noise.")
     device_rounds: int | None = optional("The most rounds of the run that one device takes part in.", ge=1)
@@ -46,6 +52,7 @@ class PrivacySettings(Contract):
 
     @model_validator(mode="after")
     def _is_whole(self) -> Self:
+        """Check the settings that depend on one another."""
         if (self.noise_multiplier is None) == (self.epsilon is None):
             raise ValueError("expected either epsilon or noise_multiplier")
         if self.where == "client" and self.clip_norm == ADAPTIVE:
@@ -74,7 +81,9 @@ class RoundPrivacy(Contract):
     clip_norm: float = Field(gt=0)
     noise_multiplier: float = Field(gt=0)
     where: NoisePlace
+    # The chance of each imported client to be drawn for the round. It is 1 if the run has no imported clients.
     sampling_probability: float = Field(gt=0, le=1)
+    # The run's `clients_per_round`. The actual number varies, because each client is drawn independently.
     expected_clients: int = Field(ge=1)
     epsilon: float = Field(ge=0)
     delta: float
@@ -93,6 +102,7 @@ class ReservedRound(Contract):
     """`privacy.json`: a round whose share of the budget is reserved, and the clients that were drawn for it."""
 
     privacy: RoundPrivacy
+    # Only imported clients, which Lambda functions train, are drawn.
     clients: tuple[Identifier, ...]
 
 
@@ -102,4 +112,5 @@ class SpentPrivacy(Contract):
     epsilon: float = Field(ge=0)
     delta: float
     next_clip_norm: float
+    # A copy of `RoundPrivacy.model`: the loss together with all earlier uses of the budget.
     model: ModelPrivacy | None = optional()

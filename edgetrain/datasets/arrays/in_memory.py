@@ -2,6 +2,11 @@
 
 `ArraySource` serves data that a user passes in Python. `WithTestSet` adds a test set that belongs to no client, such as
 that of `--public-test`.
+
+A *source* (`ClientSource`) yields *parts*, each with one client's training or test examples, and an import stores them.
+`HoldOut` has the settings of the test set, such as its `share`. An example's *side* is whether it trains or tests; it
+keeps the side that it had in earlier imports (`earlier_sides`). `notes` report what was skipped or renamed, and
+`caveats` why figures on the test set may not hold for new examples.
 """
 
 import hashlib
@@ -22,7 +27,7 @@ from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource, chec
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
 
-#: `x`, `y`, and perhaps the examples' weights.
+#: The inputs `x`, the labels `y`, and perhaps a third array with the examples' weights.
 Arrays = tuple[npt.NDArray[Any], ...]
 
 
@@ -33,12 +38,14 @@ class ArraySource(ClientSource):
     """
 
     kind: ClassVar[str] = "arrays"
-    #: All examples in their original order, if Edgetrain has divided them.
+    #: All examples in their original order, if Edgetrain has divided them among made-up clients. The caller sets this.
     undivided: Arrays | None = None
 
     def __init__(
         self, task: Task, clients: Mapping[str, Arrays], hold_out: HoldOut, columns: tuple[str, ...] = ()
     ) -> None:
+        # A client's id is its name in a form that is valid in keys. `_clients` is sorted by id, and lacks the empty
+        # ones.
         ids = client_ids(clients)
         self._names = [*clients]
         empty = self._empty = [name for name, (x, y, *_) in clients.items() if x.shape[:1] == y.shape[:1] == (0,)]
@@ -80,6 +87,8 @@ class ArraySource(ClientSource):
             yield from make_parts(
                 self._task, client, f"client {client}", (x, y, weights[0] if weights else None), self._hold_out, sides
             )
+        # If consecutive examples resemble each other, as in a log, a random test set flatters the model. That gives a
+        # caveat.
         neighbours = Neighbours(self._hold_out)
         # Dividing the examples at random has separated neighbours, so they are compared in their original order.
         in_original_order = self._clients.values() if self.undivided is None else [self.undivided]

@@ -2,6 +2,11 @@
 
 The *window* is the length of an example, the *hop* is the distance from one window to the next, and the *horizon*
 (`--ahead`) is how far a forecast looks ahead. Users give them as times, and a `Calendar` converts these to samples.
+
+`propose.py` calls these functions when it generates a task. A *log* is a table of readings over time. A *sample*, or
+*step*, is one row at the log's *rate*, which is in rows per second. A calendar has a `unit` if its steps are whole days
+or months, which differ in their seconds. A *channel* is a column of readings. A *season* is a period with which the
+readings may repeat, such as a day or a year. A parameter `given` is an option's value as the user typed it.
 """
 
 import math
@@ -18,7 +23,8 @@ from edgetrain.inputs.logs.units import parse_length
 
 #: A horizon may differ from a whole number of steps by this fraction, because a measured rate is not exact.
 TOLERANCE: Final = 0.05
-#: A forecast's default window has at least so many samples and horizons, and at most this share of a client's rows.
+#: A forecast's default window has at least `MIN_SAMPLES` samples, and `MIN_HORIZONS` times the horizon. It is cut to
+#: `MAX_SHARE` of a client's rows.
 MIN_SAMPLES: Final = 32
 MIN_HORIZONS: Final = 4
 MAX_SHARE: Final = 1 / 3
@@ -26,15 +32,16 @@ MAX_SHARE: Final = 1 / 3
 MIN_SEASONAL_HORIZON: Final = 300
 #: From this horizon on, it includes a whole year.
 MIN_YEARLY_HORIZON: Final = 4 * WEEK
-#: The years of a window of weeks or months: at most, and by its unit if the logs' length is unknown.
+#: For steps of weeks or months, the window has whole years: at most `MAX_YEARS`. If the logs' length is unknown, it has
+#: `USUAL_YEARS`, by the calendar's unit. Weeks have the unit `days`.
 MAX_YEARS: Final = 6
 USUAL_YEARS: Final = {"days": 1, "months": 3}
 #: Such a window shows the season itself, so its years may take this share of the rows.
 MAX_SHARE_FOR_YEARS: Final = 0.5
 #: The fewest years that show a season. A log has them in its windows if it has a further year to learn from.
 SEASON_YEARS: Final = 2
-#: A forecast's default hop is so long that all windows together have at most MAX_NUMBERS numbers,
-#: and a reading is in at most MAX_REPEATS windows.
+#: A forecast's default hop is long enough that all windows together have at most `MAX_NUMBERS` numbers, and that a
+#: reading is in at most `MAX_REPEATS` windows.
 MAX_NUMBERS: Final = 2**26
 MAX_REPEATS: Final = 1024
 
@@ -88,7 +95,7 @@ def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
             f"--ahead is {given}, and the logs have a row every {calendar.describe(1)}: expected 1 to "
             f"{limits.MAX_WINDOW_SAMPLES:,} whole steps, such as --ahead {example}; or another --rate to resample to"
         )
-    # Steps in the calendar, and very long ones, keep their rate.
+    # Steps of days or months, a rounded month, and steps of more than a week keep their rate.
     if calendar.unit or is_rounded or 1 / calendar.rate > WEEK:
         return ahead, calendar
     return ahead, Calendar(exact)
@@ -102,6 +109,7 @@ def choose_forecast_rate(given: object, clock: Clock) -> float:
     steps.
     """
     seconds = parse_length(given, "ahead").seconds
+    # A horizon in rows has no seconds. It keeps the measured rate, and so do steps of a day or more.
     if not seconds or 1 / clock.rate >= DAY:
         return clock.rate
     if clock.archive_rate is not None:
@@ -114,9 +122,10 @@ def choose_forecast_rate(given: object, clock: Clock) -> float:
 
 
 def choose_lengths(options: DataOptions, rate: float, *, may_be_private: bool = False) -> tuple[int, int]:
-    """Return the window and the hop for labelled logs.
+    """Return the window and the hop for labelled logs, in samples.
 
-    Windows for private runs do not overlap, so a sample is in only one.
+    By default, windows overlap by half. If the task `may_be_private`, they do not overlap by default, because the
+    privacy of single examples requires that a sample is in only one of them.
     """
     length = count_window(options.window, Calendar(rate))
     if options.hop is not None:
@@ -130,6 +139,7 @@ def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.in
     It covers whole seasons (days or years), as far as they fit into the limit and into a part of a client's `rows`.
     """
     rate = calendar.rate
+    # `day`, `most`, `length` and `year` are numbers of samples.
     day = DAY * rate
     most = int(min(limits.MAX_WINDOW_SAMPLES, MAX_SHARE * rows))
     length = max(MIN_SAMPLES, MIN_HORIZONS * ahead)
@@ -143,6 +153,7 @@ def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.in
     if calendar.unit is None or year <= 1:
         return length
     if not calendar.has_long_steps:
+        # The window then reaches back to the same time of the previous year, if that fits.
         wants_year = ahead >= calendar.count_steps(MIN_YEARLY_HORIZON) and year + ahead < most
         return max(length, year + ahead + 1) if wants_year else length
     if math.isinf(rows):
@@ -156,7 +167,10 @@ def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.in
 def choose_forecast_hop(length: int, calendar: Calendar, readings: int) -> int:
     """Return a forecast's default hop, for windows of this `length` and this number of `readings` of all channels.
 
+    `readings` is 0 if that number is unknown, or must not be used.
+
     The hop has no common factor with the steps of a week, so the windows end at every time of the week in turn.
     """
+    # A reading is in length / hop windows, so all windows together have readings * length / hop numbers.
     least = math.ceil(max(length / MAX_REPEATS, readings * length / MAX_NUMBERS))
     return next(hop for hop in count(least) if math.gcd(hop, max(1, calendar.count_steps(WEEK))) == 1)

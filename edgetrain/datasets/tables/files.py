@@ -2,6 +2,10 @@
 
 `Tables` hides where the tables come from, and yields them one at a time with their clients. It keeps only the last file
 in memory. The survey for a new task (`survey.py`) and the import itself (`rows.py`) both read through it.
+
+A `Table` has the named columns of cells of one file or DataFrame. A `ClientFolder` lists a folder's files, and takes
+each file or subfolder at its top for a client. A `Reading` says how text becomes cells, and which column names are
+expected. `Remarks` collects notes for the user, each with the files that it concerns.
 """
 
 import hashlib
@@ -68,6 +72,7 @@ class Tables:
         # The file that was read last: its path, how it was read, and its table.
         self._last: tuple[Path, Reading, Table] | None = None
         given = ClientFolder(given, ENDINGS, options.owner) if isinstance(given, Path) else given
+        # The tables are either in `_folder` or in `_frames`, which has the DataFrames by client id.
         self._folder = given if isinstance(given, ClientFolder) else None
         frames = {} if isinstance(given, ClientFolder) else given
         ids = client_ids(frames)
@@ -85,7 +90,8 @@ class Tables:
         return {client: _digest(convert_to_table(client, frame)) for client, frame in self._frames.items()}
 
     def remarks(self) -> Remarks:
-        """Return new remarks, which name the files that are left out."""
+        """Return new remarks, which name the files that are left out and the clients that are renamed."""
+        # The tables' names are the clients, unless a column names those, or the rows are divided among made-up ones.
         are_clients = (self.options.client_column, self.options.clients) == (None, None)
         remarks = Remarks() if self._folder is None else self._folder.remarks(are_clients=are_clients)
         client_ids(self._names if are_clients else (), remarks)
@@ -102,6 +108,7 @@ class Tables:
         options = self.options
         roles = options.label_column, options.client_column, options.person_column
         named = [name for name in (*roles, *options.ignored, *options.kept, *options.texts) if name]
+        # A file's header is found by the names that it is expected to have, so those of the options are added.
         reading = replace(reading, names=(*reading.names, *named))
         for client, read in self._read_all(reading, remarks):
             table = read
@@ -130,14 +137,17 @@ class Tables:
                 yield folder.clients[key], self._file(path, reading)
 
     def read_frame(self, name: str, frame: Any, reading: Reading) -> Table:
-        """Return a DataFrame, or a dict of columns, as a table.
+        """Return a DataFrame, or a dict of columns, as a table with this `name`.
 
-        It keeps its names, unless the user says that it has none.
+        The table keeps the DataFrame's column names, unless the user says that there is no header.
         """
         return reading.apply_to_typed_rows(apply_header_option(convert_to_table(name, frame), self.options.reading))
 
     def find_origin(self, table: Table) -> str:
-        """Return the file or folder at the top to which the table that was read last belongs."""
+        """Return the name of the folder's top-level file or subfolder that contains the table which was read last.
+
+        `table` has to be that table. For a DataFrame, the result is the table's own name.
+        """
         return table.name if self._folder is None or self._last is None else self._folder.origins[self._last[0]]
 
     @property
@@ -150,7 +160,7 @@ class Tables:
         self._last = None
 
     def _file(self, path: Path, reading: Reading) -> Table:
-        """Read a file, unless it was the last one: an import looks at its first table beforehand."""
+        """Read a file, or return it from the cache, because an import reads its first table twice in a row."""
         if self._last is None or self._last[:2] != (path, reading):
             self._last = None  # frees the previous table before the next one is read
             self._last = path, reading, read_table(path, reading)
@@ -177,7 +187,10 @@ class Tables:
 
 
 def _is_prose(path: Path, reading: Reading, *, has_others: bool) -> bool:
-    """Return whether a file is a README.txt, or text without rows of several numbers next to files of another kind."""
+    """Return whether a `.txt` file is prose, and so is skipped.
+
+    Only a `README.txt` is examined, or any `.txt` file if the folder `has_others`: files with another extension.
+    """
     if path.suffix.lower() != ".txt" or not (has_others or path.stem.lower() == "readme"):
         return False
     try:
@@ -189,7 +202,9 @@ def _is_prose(path: Path, reading: Reading, *, has_others: bool) -> bool:
 
 
 def _digest(table: Table) -> str:
+    """Return the SHA-256 of a table's column names and cells, in hex."""
     total = hashlib.sha256(repr(table.names).encode())
     for cells in table.columns:
+        # The bytes of an array of objects would be memory addresses, so its cells are hashed as text.
         total.update(repr(cells.tolist()).encode() if cells.dtype == object else np.asarray(cells).tobytes())
     return total.hexdigest()

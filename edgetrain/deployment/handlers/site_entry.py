@@ -3,6 +3,11 @@
 SiteWake starts the site's state machine when the operator calls. SiteCourier exchanges files with the operator.
 SiteTrain reads the owner's data. Each `serve_...` imports only what its function needs, because the three have
 different layers.
+
+These functions run in the AWS account of the site's owner. Each `handler.py` in `lambdas/site/` calls its `serve_...`
+once, in the cold start. The event of the courier and of the worker is a `SiteStep` from the site's state machine, with
+the step's name and the owner's policy. The two pass files to each other through the site's bucket. `PATIENT` is the
+configuration of boto3's clients for work that takes minutes.
 """
 
 import os
@@ -68,13 +73,18 @@ def serve_worker() -> Handler:
 
 
 def worker_step(load: "Load", limited: "Limited") -> Callable[[dict[str, Any], float], None]:
-    """Return the step of SiteTrain, or of the job in its place. It takes the event and the remaining seconds."""
+    """Return the step of SiteTrain, or of the SageMaker job in its place (`training_jobs/site/`).
+
+    The step takes the event and the remaining seconds. `load` turns a program's file into a program: `load_built`
+    refuses a task's own trainer, which only the job runs. `limited` is a context manager that limits the cores in use.
+    """
     from edgetrain.clients.site.places import in_buckets
     from edgetrain.clients.site.worker import Worker
 
     store = _bucket()
     worker = Worker(
         store,
+        # The worker reads a copy of the owner's files, which this keeps up to date in the temporary folder.
         in_buckets(lambda bucket: S3ObjectStore(store.client, bucket), Path(tempfile.gettempdir(), "data")),
         load=load,
         limited=limited,
@@ -94,6 +104,7 @@ def worker_step(load: "Load", limited: "Limited") -> Callable[[dict[str, Any], f
 
 
 def _bucket() -> S3ObjectStore:
+    """Return the site's own bucket, through which its functions exchange files."""
     (bucket,) = named(os.environ, "SITE_BUCKET")
     return S3ObjectStore(client("s3", PATIENT), bucket)
 

@@ -1,8 +1,11 @@
-"""Compile the modules of a layer with the functions' version of Python.
+"""Compile the modules of a Lambda layer with the functions' version of Python.
 
-Lambda's folders are read-only, so a module without bytecode is compiled again in every cold start.
-The bytecode is not checked against its source (PEP 552):
-a layer never changes, and the dates in its zip file would invalidate bytecode with timestamps.
+Lambda's folders are read-only, so a module without bytecode is compiled again in every cold start. The bytecode is not
+checked against its source (PEP 552): a layer never changes, and the dates in its zip file would invalidate bytecode
+with timestamps.
+
+`layers.py` calls `with_bytecode` before it writes a layer's zip file. `edgetrain doctor` warns if `find_compiler` finds
+nothing. A *compiler* is simply a Python interpreter of the right version.
 """
 
 import contextlib
@@ -27,6 +30,7 @@ OPT: Final = "/opt"
 DESCRIBE: Final = (
     "import sys; print(sys.implementation.name, '%d.%d.%d %s' % sys.version_info[:4]); print(sys.executable)"
 )
+#: The interpreter's arguments. `-I -S` keep the user's environment and installed packages out of the compilation.
 COMPILE: Final = ("-I", "-S", "-W", "ignore", "-m", "compileall", "-q", "--invalidation-mode", "unchecked-hash")
 
 
@@ -57,6 +61,7 @@ def find_compiler(version: str) -> Compiler | None:
 
 
 def _candidates(version: str) -> Iterator[str]:
+    """Yield the paths of interpreters that may have this version. Later ones are searched for only if needed."""
     yield sys.executable
     if found := shutil.which(f"python{version}"):
         yield found
@@ -91,6 +96,7 @@ def with_bytecode(entries: Mapping[str, bytes], compiler: Compiler | None) -> di
         for name in (name for name in entries if name.endswith(".py")):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_bytes(entries[name])
+        # `-d` sets the folder that the bytecode records for its sources, in place of the temporary one.
         command = [compiler.python, *COMPILE, "-d", OPT, "."]
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         if done.returncode:

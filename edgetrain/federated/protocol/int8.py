@@ -4,6 +4,11 @@ A tensor is q * s, with integers q from -127 to 127 and one scale s, the smalles
 A number d becomes q = floor(d / s + u), with u uniform in [0, 1), so its expected value is d (Alistarh et al.,
 "QSGD", 2017, section 3.1). The moving means and variances of normalisation layers stay float32:
 a variance must not fall below zero.
+
+This is the update format `int8` of `formats.py`. A client calls `quantise_update`, and the aggregation reads the file
+through `Int8Reader`. `delta` is the update: the trained weights minus the global model's. `specs` describe the model's
+tensors, in the model's order. A *parameter's* position counts through all tensors in that order, which need not be the
+order in the file.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -23,7 +28,7 @@ from edgetrain.federated.weights import split_into_chunks
 #: The tensor with the scales of all int8 tensors, in the model's order.
 SCALES: Final = "int8//scales"
 MAX_LEVEL: Final = 127
-#: Far below the steps of the sums, and far above the smallest float32.
+#: The smallest scale. It is far below the resolution of the fixed-point sums, and far above the smallest float32.
 MIN_SCALE: Final = 2.0**-100
 
 
@@ -41,7 +46,8 @@ def quantise_update(
 ) -> dict[str, npt.NDArray[Any]]:
     """Round an update stochastically to int8. `delta` must be finite.
 
-    Return the scales, the tensors named in `statistics` (moving means and variances) as float32, and the rest.
+    Return the file's tensors: `SCALES`, those named in `statistics` (moving means and variances) as float32, and all
+    others as int8.
     """
     scales = []
     rounded = {}
@@ -51,6 +57,7 @@ def quantise_update(
         values = delta[spec.name].reshape(-1)
         integers = np.empty(spec.size, np.int8)
         scales.append(choose_scale(float(max(values.max(initial=0), -values.min(initial=0)))))
+        # Working in blocks keeps the float64 copies small.
         for start, stop in split_into_chunks(spec.size, BLOCK):
             steps = values[start:stop].astype(np.float64) / scales[-1]
             integers[start:stop] = np.floor(steps + rng.random(stop - start, np.float32))
@@ -86,7 +93,12 @@ class Int8Reader:
         self._tensors = [(spec.size, begins[spec.name], scale_by_name.get(spec.name)) for spec in rules.specs]
 
     def read(self, start: int, into: Float32) -> None:
-        """Fill `into` with the parameters from `start` on. Neighbours in the file are read in one request."""
+        """Fill `into` with the parameters from position `start` on.
+
+        Tensors that are adjacent in the file are read in one request.
+        """
+        # Each tensor has the positions from `first` to `first + size`. If `low` to `high` of them are wanted, it gives
+        # a range: its first byte in the file, its end, the part of `into` that it fills, and its scale.
         ranges: list[tuple[int, int, Float32, np.float32 | None]] = []
         first = 0
         for size, begin, scale in self._tensors:
@@ -111,6 +123,7 @@ class Int8Reader:
         offset = ranges[0][0]
         body = np.empty(ranges[-1][1] - offset, np.int8)
         self._source.read_into(offset, body.data.cast("B"))
+        # A client's scale may overflow or be NaN. The later checks of the values refuse such an update.
         with np.errstate(all="ignore"):
             for begin, end, into, scale in ranges:
                 part = body[begin - offset : end - offset]

@@ -2,6 +2,11 @@
 
 libsndfile stops early in some files without an error. So this module also checks that a file was decoded to its end,
 with `containers.py` for Ogg and WAV, and `mp3_frames.py` for MP3.
+
+Imports (`datasets/audio/`) and predictions (`encode.py`) call `decode_file`. `soundfile` is the Python binding of
+libsndfile. In its words, a *frame* has one sample of each channel; an MP3 frame is a compressed block of up to 1152 of
+those. A `Block` has a rate and consecutive samples, with all channels mixed into one. In messages, `FORMATS` lists the
+supported formats, and `CONVERT` says how to convert a file.
 """
 
 import re
@@ -20,7 +25,7 @@ from edgetrain.inputs.audio.mp3_frames import find_frames, restate_length
 from edgetrain.inputs.audio.spec import CONVERT, FORMATS
 from edgetrain.inputs.audio.wav_stream import WAV_START, Block, WavStream, check_format, mix_channels
 
-#: How files start that people take for sound files -> what they are.
+#: The first bytes of a sound format that libsndfile cannot decode, as a pattern -> its name in the refusal.
 OTHER_FORMATS: Final = {
     rb"....ftyp": "an MP4, M4A or 3GP file",
     rb"\xff[\xf0\xf1\xf8\xf9]": "an AAC file",
@@ -31,6 +36,7 @@ OTHER_FORMATS: Final = {
 }
 #: libsndfile's error for a file in none of its formats.
 UNRECOGNISED: Final = 1
+#: The frames that are decoded at once. A WAV file without a length is read in pieces of as many bytes.
 BLOCK_FRAMES: Final = 65_536
 # Enough for `WAV_24`, the longest pattern of a file's start.
 START_BYTES: Final = 36
@@ -38,7 +44,7 @@ START_BYTES: Final = 36
 NO_LENGTH: Final = np.iinfo(np.int64).max
 #: The most samples that a decoder drops because the encoder has added them: four MP3 frames.
 MAX_PADDING: Final = 4 * 1152
-#: The start of a plain WAV file of 24 bits, with its channels and the bytes of a frame.
+#: The start of a plain WAV file of 24 bits. Group 1 is its number of channels, and group 2 the bytes of a frame.
 WAV_24: Final = re.compile(rb"RIFF....WAVEfmt ....\x01\x00(.)\x00.{8}(.)\x00\x18\x00", re.DOTALL)
 
 
@@ -75,7 +81,8 @@ def _read_blocks(file: BinaryIO, where: str) -> Iterator[Block]:
     for pattern, name in OTHER_FORMATS.items():
         if re.match(pattern, start, re.DOTALL):
             raise InputInvalid(f"{where} is {name}: expected {FORMATS}; {CONVERT}", code="input_type")
-    if (found := WAV_24.match(start)) and ord(found[2]) == 4 * ord(found[1]):  # libsndfile would guess, often wrongly
+    # With four bytes for each sample, libsndfile would guess which of them is the padding, and often wrongly.
+    if (found := WAV_24.match(start)) and ord(found[2]) == 4 * ord(found[1]):
         raise InputInvalid(
             f"{where} pads 24 bits to 32 without saying how, as `arecord -f S24_LE` does: "
             "record with S16_LE, S24_3LE or S32_LE",
@@ -135,6 +142,7 @@ def _measure_sound(file: BinaryIO, where: str) -> tuple[BinaryIO, int]:
         return file, stated
     if container != "MP3":
         return file, 0
+    # The samples in all of the MP3 file's frames, by their rate and number of channels.
     samples = Counter[tuple[int, int]]()
     for frame in find_frames(file):
         samples[frame.rate, frame.channels] += frame.samples
@@ -146,7 +154,7 @@ def _measure_sound(file: BinaryIO, where: str) -> tuple[BinaryIO, int]:
 
 
 class _Unnamed:
-    """A file without its name, from whose ending soundfile would guess a format."""
+    """Hides a file's name, because soundfile would guess a format from its extension."""
 
     def __init__(self, file: BinaryIO) -> None:
         self.read = file.read

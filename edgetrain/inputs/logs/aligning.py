@@ -2,6 +2,9 @@
 
 Sensors that write their own rows leave the other channels empty, so rows with equal times are merged. A slow sensor has
 no reading in most rows, so its latest one is repeated. `ordering.Timeline` does both.
+
+A *log* is a table of readings over time. A *channel* is one of its columns that the model takes as input, and a gap is
+NaN. `Windows` has a task's settings for logs. Its `slow_channels` give the seconds for which a reading stays valid.
 """
 
 import numpy as np
@@ -21,6 +24,7 @@ def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Ar
         values: The channels and then the labels [n, width], with NaN for missing ones.
         channels: The number of channels.
     """
+    # `times` are the different times, `firsts` the first row of each, and `groups` each row's position in `times`.
     times, firsts, groups = np.unique(seconds, return_index=True, return_inverse=True)
     if len(times) == len(seconds):
         return seconds, values
@@ -33,8 +37,8 @@ def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Ar
     for column, counts in enumerate(readings.T):
         rows = np.flatnonzero(is_known[:, column])
         row_groups = groups[rows]
-        # A value's rank among those of its column and time. Of `counts` values, rank k goes into row k * sizes //
-        # counts.
+        # `ranks` numbers the column's values within each time, from 0. Of a time's `counts` values, that of rank k goes
+        # into the time's row `k * sizes // counts`.
         ranks = np.arange(len(rows)) - (counts.cumsum() - counts)[row_groups]
         merged[starts[row_groups] + ranks * sizes[row_groups] // counts[row_groups], column] = values[rows, column]
     return np.repeat(times, sizes), merged
@@ -47,12 +51,13 @@ class SlowReadings:
     """
 
     def __init__(self, settings: Windows) -> None:
+        #: The seconds for which a reading is repeated, by the position of its channel.
         self._max_ages = {settings.channels.index(name): age for name, age in settings.slow_channels.items()}
         #: The time and the value of each channel's latest reading.
         self._latest: dict[int, tuple[float, float]] = {}
 
     def fill(self, seconds: Array, values: Array) -> None:
-        """Fill the gaps of the next rows in place. Their times are rising."""
+        """Fill the gaps of the log's next rows, `values` [n, width], in place. Their times `seconds` [n] rise."""
         for channel, max_age in self._max_ages.items():
             is_known = ~np.isnan(values[:, channel])
             time, value = self._latest.get(channel, (-np.inf, np.nan))
@@ -65,5 +70,5 @@ class SlowReadings:
             self._latest[channel] = times[-1], readings[-1]
 
     def forget(self) -> None:
-        """Begin anew, as after a restart of the clock."""
+        """Forget the latest readings, so that none is repeated after the log's end or a restart of its clock."""
         self._latest.clear()

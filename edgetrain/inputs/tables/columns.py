@@ -4,6 +4,11 @@ Each of `Number`, `Category`, `Date` and `Text` turns the cells of one column in
 a further input follows them, which is 1 where the cell has no value. `Columns` puts all inputs into one vector, in the
 order of the columns. The numbers are not standardised here: the model does that with `Columns.means` and
 `Columns.variances`.
+
+Users write these classes in a task's file, as `edgetrain.tables`. Imports and predictions both call `Columns.encode`,
+so a row gives the same inputs in training and in use. A *gap* is a cell without a value, and a `place` is a column's
+position in a `Table`. A *mark* is the `.` or `,` in a number, except in "the mark of gaps", which is that further
+input. The cells themselves are parsed in `values.py`.
 """
 
 import math
@@ -27,11 +32,11 @@ from edgetrain.notes import Note
 
 #: Parts of a date that repeat -> their length in seconds. Each becomes a sine and a cosine.
 CYCLES: Final = {"hour": DAY, "weekday": 7 * DAY, "season": YEAR}
-#: The part that does not: the years since 2000.
+#: The part of a date that does not repeat: the years since 2000.
 TREND: Final = "year"
-#: Part of a stored data set's note, by which later comparisons know that it has such gaps.
+#: The end of the note on gaps that the model cannot tell from values. Comparisons find that note by its code.
 UNMARKED_GAPS: Final = "are filled, but the task has no input that marks them"
-#: The inputs of a generated column of text, and the most of any.
+#: The number of inputs for a column of text: by default, and at most.
 BUCKETS = 4096
 MAX_BUCKETS = 65_536
 #: The most hashed inputs of all rows of a table: 2 GiB.
@@ -79,6 +84,7 @@ class Number:
         bare = without_unit(table, place, self.unit)
         remedy = "" if self.mean is None else for_gaps()
         rule = MarkRule(table.decimal, table.separator, self.decimal, self.thousands, self.mean, self.deviation)
+        # *Flags* are yes and no, read as 1 and 0. They fit only a column whose mean is in that range.
         takes_flags = 0 <= (self.mean or 0) <= 1
         # A prediction reads each cell by the task's rule, so that its answer does not depend on the batch. An import
         # prefers the decimal mark that the column's own cells prove (ADR 54).
@@ -231,7 +237,8 @@ class Columns:
         ignored: Columns that are left out on purpose, and so get no note in a prediction.
     """
 
-    added: tuple[str, ...] = ()  # for columns that an earlier version has cached
+    # These defaults are for objects that an earlier release has cached without the two attributes.
+    added: tuple[str, ...] = ()
     ignored: tuple[str, ...] = ()
 
     def __init__(
@@ -327,6 +334,7 @@ class Columns:
             names=(*table.names, *lacking),
             columns=[*table.columns, *[np.full(len(table), "", object)] * len(lacking)],
             units=table.units and (*table.units, *[""] * len(lacking)),
+            # `_read` caches the parsed columns, so a table with other cells starts without it.
             _read={},
         )
 
@@ -356,6 +364,7 @@ class Columns:
                 "divide the table, or train a task whose Text has fewer `buckets`"
             )
         x = np.empty((len(table), self.width), np.float32)
+        # `begin` is the position of the next input in an example. `track` shows the progress of an import.
         begin = 0
         pairs = zip(self.columns, places, strict=True)
         for column, place in pairs if alone else track(f"Encoding {table.name}", pairs, len(places)):
@@ -374,6 +383,7 @@ class Columns:
         return x
 
     def _read_frame(self, frame: Any) -> Table:
+        """Return a DataFrame as a table in which the task's `missing` texts count as gaps."""
         if not hasattr(frame, "columns") or not hasattr(frame, "iloc"):
             raise DataFileInvalid(
                 f"the rows are {type(frame).__name__}: expected a DataFrame; `edgetrain.encode` takes other forms"
@@ -387,7 +397,7 @@ def name_category(column: str, value: str) -> str:
 
 
 def describe_unmarked_gaps(gaps: str) -> Note:
-    """Return the note on gaps that cannot be told from values once they are filled. It begins with `gaps`."""
+    """Return the note on gaps that cannot be told from values once they are filled. `gaps` is its first words."""
     return Note(f"{gaps} {UNMARKED_GAPS}", "unmarked_gaps")
 
 

@@ -3,6 +3,12 @@
 The classes of `columns.py` call these readers with what the task knows from its training data. A reader mostly parses
 each different cell once (`_read_each`), and `codes` then maps the rows to these cells. For a prediction, cells are read
 `alone`: no other row may influence the result, so that it is the same in any batch (ADR 54).
+
+A `place` is a column's position in the table. A *gap* is a cell without a value, and `table.missing` has the user's
+further texts for one, such as `-999`. Those that are numbers are called `codes_of_gaps`. A *mark* is the `.` or `,` in
+a number, and a cell such as `1.250` has two *readings*, 1.25 and 1250, between which a `MarkRule` chooses. An *answer*,
+or *flag*, is a spelling of yes or no, and `EVERY` maps all of them to booleans. `plain` removes differences of letter
+case and spacing. `table.note` records a remark for the user about some rows.
 """
 
 import math
@@ -50,10 +56,10 @@ from edgetrain.inputs.tables.totals import WORDS as TOTALS
 from edgetrain.inputs.tables.words import hash_words
 from edgetrain.notes import Note
 
-#: In place of a category's position.
+#: What `read_categories` returns in place of a category's position, for a word that the task lacks and for a gap.
 UNKNOWN = -1
 GAP = -2
-#: What a note says about times, by the zone of their column.
+#: The end of the note on times whose zone is ignored, by the zone that the task has for their column.
 ZONE_NOTES: Final = {
     None: "are taken as they are written, because the task has no zone",
     LOCAL: "are taken as they are written, because those of the training data had no zone",
@@ -78,7 +84,8 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
     """
     column = table.columns[place]
     codes_of_gaps = gap_numbers(table.missing)
-    # The fast path needs a mark that no cell can contradict. With None, it takes only whole numbers of a packed column.
+    # The fast path needs a mark that no cell can contradict. With None, it takes only whole numbers of a *packed*
+    # column, which is how a large file's cells are kept as bytes.
     certain_mark = rule.given or rule.decimal
     if column.dtype.kind == "f" or rule.has_points:
         certain_mark = "."
@@ -114,12 +121,13 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
 
 
 def read_categories(table: Table, place: int, values: Sequence[str], *, alone: bool) -> tuple[Array, Array]:
-    """Return the position of each cell among the `values`, which is negative if it has none, and which cells are gaps.
+    """Return each row's position among the task's categories `values`, or `UNKNOWN` or `GAP`, and which rows are gaps.
 
-    Unless cells are read `alone`, the others may show that `F` or `1` is not an answer.
+    Other spellings of yes and no are mapped to the task's. Unless cells are read `alone`, the column's other cells may
+    show that `F` or `1` does not mean no or yes.
 
     Raises:
-        DataFileInvalid: a cell is a number that several of the values are.
+        DataFileInvalid: a cell's number equals several categories, such as `007` and `7`, and is spelled like none.
     """
     by_text = {plain(value): position for position, value in enumerate(values)}
     # The categories that are numbers, by their usual spelling. Several may have the same, as `007` and `7` do.
@@ -130,6 +138,7 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
     cells, codes = distinct(table.columns[place])
     codes_of_gaps = gap_numbers(table.missing)
     answers = place_answers(values) if alone else _answers_together(table, place, values)
+    # If all categories are numbers, the words in `NO_NUMBER`, such as `none`, are gaps and not unknown categories.
     are_numbers = sum(map(len, by_number.values())) == len(values)
     by_number.setdefault("-0", by_number.get("0", []))  # earlier tasks may have both as categories
 
@@ -156,6 +165,7 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
         return answers.get(spell_number(numbers[0]), UNKNOWN) if numbers else UNKNOWN
 
     places = _read_each(table, place, cells, codes, read).astype(np.int64)
+    # One name more than is shown lets `listed` indicate that there are further ones.
     names = listed([read_cell_text(cells[position]) for position in np.flatnonzero(places == UNKNOWN)[: SHOWN + 1]])
     column = table.describe_column(place)
     remark = Note(f"Categories of {column} {UNKNOWN_CATEGORIES} ({names})", "unknown_categories", subject=column)
@@ -180,7 +190,10 @@ def read_words(table: Table, place: int, buckets: int) -> tuple[Array, Array]:
 
 
 def _answers_together(table: Table, place: int, values: Sequence[str]) -> dict[str, int]:
-    """Do the same as `place_answers` for the spellings that a whole column has."""
+    """Map a column's spellings of yes and no to the positions of the categories with the same meaning.
+
+    Unlike `place_answers`, this looks at all of the column's cells to decide whether a spelling is an answer.
+    """
     if not answers_among(values):
         return {}
     texts, codes = index_words(table, place)
@@ -192,8 +205,9 @@ def _answers_together(table: Table, place: int, values: Sequence[str]) -> dict[s
 class DateRule:
     """What is known about a column of dates (`edgetrain.tables.Date`).
 
-    If it `needs_day`, a time alone is refused.
-    Unless cells are read `alone`, the column's other dates may show the order.
+    `day_first` is the order of day and month in the training data, and `zone` their time zone, or `LOCAL` if they named
+    none. With `needs_day`, a time without a date is refused. Unless cells are read `alone`, the column's other dates
+    may show the order.
     """
 
     day_first: bool | None = None
@@ -214,11 +228,12 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
         return quick
     cells, codes = distinct(table.columns[place])
     zone = parse_zone(rule.zone)
+    # `order` is True if the day is first. The user's option wins, then the task's order, then what the cells show.
     order = rule.day_first if table.day_first is None else table.day_first
     if order is None and not rule.alone and (shown := day_orders(cells).keys() - {None}):
         order = True in shown
-    # An import takes dots for the day first, so a prediction does not take them for the opposite without
-    # the user's word.
+    # An import takes dates with dots to begin with the day. So if the task has the month first, a prediction refuses
+    # such a date if it is ambiguous, unless the user names the order.
     doubts_dots = rule.alone and table.day_first is None and order is False
     # The cells that get a note: times whose zone is ignored, and numbers that are taken as milliseconds.
     unconverted = set[Cell]()
@@ -255,7 +270,10 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
 
 
 def _read_moment(cell: Cell, order: bool | None, *, doubts_dots: bool) -> datetime:
-    """Return a cell's moment with the day first or not. Without an `order`, the cell itself has to show it."""
+    """Return a cell's date and time, or raise `_CellInvalid`.
+
+    `order` is True if the day is first, and False if the month is. With None, the cell itself has to show the order.
+    """
     text = read_cell_text(cell)
     unordered = UNORDERED.match(text)
     # Groups 1 and 3 are the date's first two numbers, and group 2 is its separator. Dots mean that the day is first,
@@ -281,7 +299,7 @@ def _read_moment(cell: Cell, order: bool | None, *, doubts_dots: bool) -> dateti
 
 
 def _is_empty(cell: Cell, table: Table) -> bool:
-    """Return whether a cell is a gap in a column of numbers or dates."""
+    """Return whether a cell is a gap in a column of numbers, dates or free text."""
     if is_gap(cell, table.missing) or read_cell_text(cell).lower() in NO_NUMBER:
         return True
     return bool(table.missing) and any(number in gap_numbers(table.missing) for number in find_readings(cell)[:1])
@@ -290,7 +308,10 @@ def _is_empty(cell: Cell, table: Table) -> bool:
 def _read_each(
     table: Table, place: int, cells: Sequence[Cell], codes: Array, read: Callable[[Cell], float]
 ) -> npt.NDArray[np.float64]:
-    """Read each of a column's different cells, and name the first row of one that is refused."""
+    """Return the result of `read` for each of a column's different `cells`.
+
+    `codes` has each row's position in `cells`. If `read` refuses a cell, `DataFileInvalid` names its first row.
+    """
     values = np.empty(len(cells))
     for code, cell in enumerate(cells):
         try:
@@ -305,6 +326,7 @@ def _note_other_marks(
     table: Table, place: int, rule: MarkRule, cells: Sequence[Cell], codes: Array, values: Array
 ) -> None:
     """Add a note if cells such as `1.250` were read with another decimal mark than other cells of the column prove."""
+    # A cell *proves* a mark if it is a number only with that one. `THOUSANDS` matches the cells with two readings.
     for mark in proofs(cells) if rule.given is None else ():
         proven = replace(rule, given=mark)
         differs = np.array(

@@ -9,6 +9,21 @@ as its `WORK` tensors.
 
 A round's sums are one vector in three parts: the counts of the labels, the counts on the grid if the round has any, and
 the *rest*. The rest holds the plan's histograms, the first round's moments, or the linear part's products.
+
+Clients call `compute_sums`, and CloseRound calls `compute_next_model`, through the interface in `learners/base.py`. A
+`Step` has the round's number, from 1 in each run, and `min_group`, the fewest examples on which the server may base a
+threshold. Further terms:
+
+- A *feature* is a number, a category, or one hash bucket of a text's words (`is_word`).
+- A *score* is one raw output of the forest: a logit, or a predicted number. `objective.outputs` is their number.
+- *Terms* has two meanings. An example's terms are its gradients and Hessians, as integers. `linear_terms` are the
+  inputs of the *linear part*, a ridge regression to whose scores the trees add theirs (`linear_start.py`).
+- The *scales* are divisors that bring an example's terms near to 1 before they are rounded (`objective.py`).
+- Clients count the values of each number in the *cells* of a *grid*. From these counts the server derives the
+  *candidates*, which are the thresholds that a split may use (`quantiles.py`).
+- *Version* means `Trees.version`, and not a published model. Version 2 adds the linear part, and the *evidence*, which
+  measures whether the residuals still depend on the features, so that trees do not fit noise (`evidence.py`).
+- `Kernels` has the loops over the examples, and a `Walker` uses them to find each example's leaves.
 """
 
 from collections import defaultdict
@@ -41,15 +56,17 @@ from edgetrain.federated.learners.trees.plan import MAX_BINS, Plan, count_channe
 from edgetrain.federated.learners.trees.planning import Planner, count_leaves
 from edgetrain.federated.learners.trees.walking import Walker
 
-#: Unless the task sets `sums`, an update has at most 1 MB. Only very many columns or classes get more, up to 16 MB.
+#: Limits on the number of sums, which have 8 bytes each. Unless the task sets `sums`, an update has at most 1 MB. Only
+#: very many columns or classes get more, up to 16 MB.
 USUAL_SUMS: Final = 124_000
 MAX_DEFAULT_SUMS: Final = 2_000_000
 #: The features and terms that are worked on at once, and the trees that are walked at once.
 CHUNK_NUMBERS = 2**18
 CHUNK_TREES = 32
-#: Fewer examples walk the forest faster than its digest is computed.
+#: A batch with fewer examples gets no cache, because it walks the forest faster than the cache's digest is computed.
 MIN_CACHED_EXAMPLES: Final = 1000
-#: The `WORK` tensors besides the plan's.
+#: The `WORK` tensors besides the plan's, each with its type and a letter for each axis. K: scores, Y: classes or
+#: labels, X: counted features, G: cells of a grid, F: all features, C: candidates. `_read_work` has their sizes.
 LAYOUT: Final = {
     "residual_scale": ("float32", "K"),
     "weight_scale": ("float32", "1"),
@@ -66,6 +83,7 @@ class TreesLearner(StandaloneLearner):
     ones. In version 2, the `LINEAR_ROUNDS` learn the linear part instead, unless the run has begun with splits.
     """
 
+    # The largest magnitude that one example adds to a sum, and a run's default number of rounds.
     max_term = MAX_TERM
     rounds = 60
     #: A host that has the engine in C replaces this.
@@ -89,6 +107,7 @@ class TreesLearner(StandaloneLearner):
         self._number_columns = {one["name"] for one in columns if one["kind"] == "number"}
         # Several classes or labels would each need their own products, because their Hessians differ.
         has_one_hessian = self.objective.has_numbers or self.objective.outputs == 1
+        # `_start` learns the linear part. It is None if the forest has none to learn.
         self._start = None
         if self.settings.version > 1 and has_one_hessian:
             self._start = LinearStart(self.features, self.objective)
@@ -102,9 +121,12 @@ class TreesLearner(StandaloneLearner):
         """Return the number of sums, and the cells of a feature's grid."""
         objective = self.objective
         counted = len(self._counted)
+        # The most leaves of all growing trees, and the most of them that get histograms.
         leaves, split = count_leaves(self.settings.depth)
+        # `channels` is the number of sums of one bin. A category has two further bins: for unknown words and for gaps.
         channels = count_channels(objective.outputs)
         bins = [one.categories + 2 if one.categories else MAX_BINS for one in self.features]
+        # Every round needs the labels' counts, and either the leaves' sums or the first round's moments.
         fixed = objective.label_sums + max(leaves * count_terms(objective.outputs), objective.first_sums)
         # `least` has room for one histogram in each growing tree, and `ample` for all that a plan could want.
         least = fixed + counted * quantiles.MIN_CELLS + self.settings.depth * max(bins) * channels
@@ -132,9 +154,10 @@ class TreesLearner(StandaloneLearner):
         return forest.to_tensors()
 
     def read_forest(self, model: Model) -> Forest:
-        """Return a model's forest; see `Forest.read`.
+        """Return a model's forest, after checking its tensors (`Forest.read`).
 
-        All clients of a round have the same model, so the last one is checked once.
+        All clients of a round have the same model, so the forest is cached for as long as the tensors are the same
+        objects.
         """
         last, forest = self._last_read
         if forest is None or last.keys() != model.keys() or any(last[name] is not model[name] for name in last):
@@ -211,6 +234,8 @@ class TreesLearner(StandaloneLearner):
             walker = Walker(kernels, values)  # the cache has the positions of all rows
         scales, grid, _ = self._read_work(model, step)
         loss = 0.0
+        # `scores` has only the finished trees. For each chunk, `walk` adds the growing ones to `current`, and returns
+        # the leaves that the examples have `reached` in them.
         for rows in self._cut_chunks(len(y)):
             scaled = objective.scale_weights(scales, y[rows], weights[rows])
             current = scores[rows].copy()
@@ -222,6 +247,7 @@ class TreesLearner(StandaloneLearner):
             loss += part
             if step.round == 1:
                 rest[: objective.first_sums] += objective.sum_first_moments(current, y[rows], weights[rows])
+            # The counts of categories and gaps let the server choose the linear part's terms for the next round.
             if plan is None and (start := self._start) is not None:
                 start.add_counts(values[rows], rest)
                 if linear_terms is not None:
@@ -259,6 +285,9 @@ class TreesLearner(StandaloneLearner):
         for row, feature in enumerate(self._counted[: len(counts)]):
             grid[row], candidates[feature] = quantiles.refine(grid[row], candidates[feature], counts[row], step)
 
+        # `has_plan`: the trees have begun. `is_linear_next`: the next round learns the linear part. `growth` is the
+        # forest from which the next round is planned: grown after a round with a plan, or as it is before the first
+        # plan.
         has_plan = WORK + "leaves" in tensors
         is_linear_next = WORK + LINEAR + "code" in tensors and step.round + 1 in LINEAR_ROUNDS
         growth = None
@@ -291,6 +320,7 @@ class TreesLearner(StandaloneLearner):
         objective = self.objective
         labels, _, rest = self._divide_sums(total, step.round)
         plan = Plan.read(model, forest, len(self.features), len(rest))
+        # The sums of all of the plan's leaves: the count, and each score's gradient, Hessian and squared gradient.
         terms = plan.divide_sums(rest, objective.outputs)[0].sum(0).astype(np.float64)
         adjusted = objective.adjust(scales, labels, terms, step.round)
         forest = replace(forest, deviation=np.maximum(forest.deviation, adjusted.residual_scale))
@@ -305,6 +335,7 @@ class TreesLearner(StandaloneLearner):
         """Return what a round's counts say about the linear part's terms."""
         cells = zip(self._counted, grid, counts, strict=True)
         ranges = {at: quantiles.find_range(edges, in_cells, step.min_group) for at, edges, in_cells in cells}
+        # The first of the labels' counts is the number of the round's examples.
         return Counted(int(labels[0]), step.min_group, {at: one for at, one in ranges.items() if one is not None})
 
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:
@@ -325,7 +356,11 @@ class TreesLearner(StandaloneLearner):
         )
 
     def _is_counting(self, round_number: int) -> bool:
-        """Return whether a round counts values on the grid. Later counts are only for clients that were missing."""
+        """Return whether a round counts values on the grid.
+
+        The counts of late rounds are only for clients that were missing earlier, so they are left out if all rounds
+        have the same examples.
+        """
         is_repeated = self.has_same_examples and round_number > max(LINEAR_ROUNDS)
         return quantiles.is_counting(round_number) and not is_repeated
 
@@ -344,7 +379,7 @@ class TreesLearner(StandaloneLearner):
         return terms
 
     def _read_work(self, model: Model, step: Step) -> tuple[Scales, Float32, Float32]:
-        """Return a round's scales, grid and candidates."""
+        """Return a round's scales, grid and candidates: from the model, or their initial values in the first round."""
         sizes = {
             "K": self.objective.outputs,
             "1": 1,
@@ -364,9 +399,10 @@ class TreesLearner(StandaloneLearner):
         return Scales(*(work[name] for name in Scales._fields)), work["grid"], work["candidates"]
 
     def _compute_scores(self, walker: Walker, trees: int, cache: dict[str, Array] | None = None) -> Float64:
-        """Return the scores of the forest's first `trees` trees.
+        """Return the scores [examples, outputs] of the bias, the linear part and the forest's first `trees` trees.
 
-        With a cache, only those are walked that are new to it.
+        `cache` has the scores of an earlier call, with their number of trees and a digest of these. If the digest still
+        matches, only the further trees are walked. The cache is then updated.
         """
         forest = walker.kernels.forest
         values = walker.values
@@ -387,5 +423,6 @@ class TreesLearner(StandaloneLearner):
         return scores
 
     def _cut_chunks(self, examples: int) -> Iterator[slice]:
+        """Return slices of the examples, each with about `CHUNK_NUMBERS` features and terms, but 256 rows or more."""
         size = max(CHUNK_NUMBERS // (len(self.features) + count_terms(self.objective.outputs)), 256)
         return (slice(begin, begin + size) for begin in range(0, examples, size))
