@@ -1,8 +1,10 @@
 """`Session`: what all parts of a `Deployment` share.
 
-It connects on first use, and remembers the tasks that this program has imported. Its *federation* is the set of clients
-for the deployment's buckets, state table and state machine. A task is given as the user has *typed* it: by its name or
-by its file.
+`Deployment` creates one, and passes it to its parts, such as `Models`, and to each `Run`. It connects on first use, and
+remembers the tasks whose data this program has imported. Its *federation* gives access to the deployment's buckets,
+state table and state machine. A task is given as the user has *typed* it: by its name or by its file.
+
+Most imports are inside the methods, so that a command loads only the modules that it needs.
 """
 
 import os
@@ -29,6 +31,7 @@ def format_task_argument(task: object) -> str:
         UsageError: it is neither.
     """
     if isinstance(task, os.PathLike):
+        # The leading `./` keeps a relative path from being taken for a task's name.
         return os.path.join(".", task)  # noqa: PTH118 (Path would drop the dot)
     if not isinstance(task, str):
         raise UsageError(
@@ -39,7 +42,10 @@ def format_task_argument(task: object) -> str:
 
 
 class Session:
-    """A connection to a cloud, and where its notes go."""
+    """A connection to a cloud, and the `reporter` that shows notes and progress to the user.
+
+    `connect` is called once, when the connection is first needed.
+    """
 
     def __init__(self, connect: "Callable[[], Connection]", reporter: Reporter) -> None:
         self._connect = connect
@@ -49,16 +55,19 @@ class Session:
 
     @cached_property
     def connection(self) -> "Connection":
+        """The cloud's connection, which makes the clients of AWS's services."""
         return self._connect()
 
     @cached_property
     def federation(self) -> "Federation":
+        """The deployment's stores, which are found from the outputs of its stacks."""
         from edgetrain.sdk.cloud.federation import connect
 
         return connect(self.connection)
 
     @cached_property
     def endpoints(self) -> "SageMakerEndpoints":
+        """The client of the SageMaker endpoints that answer with the live versions."""
         from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 
         outputs = self.federation.outputs
@@ -67,6 +76,7 @@ class Session:
 
     @property
     def poll_interval(self) -> float:
+        """The seconds between two polls. They are longer on AWS, where requests cost money."""
         return poll_interval(self.connection.is_local)
 
     def open_federation(self, task: str | None) -> "Federation":
@@ -97,14 +107,17 @@ class Session:
     def find_task(self, typed: str) -> "Task":
         """Return a task that this program has imported, or else the task with this name or file.
 
-        Raises `TaskNotFound`.
+        An unchanged file is not executed until one of the task's methods is called.
+
+        Raises:
+            TaskNotFound: there is no such task on this machine.
         """
         from edgetrain.tasks.registry import get_task_lazily
 
         return self.imported.get(typed) or get_task_lazily(typed, self.reporter.note)
 
     def task(self, typed: str) -> "Task":
-        """Return a task with its Keras model, by its name or file.
+        """Return a task as `find_task` does, for a caller that needs its Keras model. The error adds advice.
 
         Raises:
             TaskNotFound: only the deployment knows it.

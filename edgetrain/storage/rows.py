@@ -1,10 +1,14 @@
 """Read and write the rows of the state table in DynamoDB.
 
-A *row* is a contract under a partition key and a sort key, which `edgetrain.keys` builds. It is stored as JSON in one
-attribute, so that floats stay floats. An *item* is DynamoDB's own form of a row, with all its attributes.
+A *row* is a contract (a pydantic model) under a partition key `PK` and a sort key `SK`, which
+`edgetrain.common.row_keys` builds. It is stored as JSON in one attribute, so that floats stay floats. An *item* is
+DynamoDB's own form of a row, with all its attributes.
 
 `TableRows` has the conditional writes on which runs, receipts, tickets, devices and feedback rely: `add` and `claim`
 write once, and `change` is a compare-and-swap.
+
+A parameter `kind` is the class as which a row is parsed. `translated` turns AWS's errors that a retry may overcome into
+`TransientError`, whose message begins with its argument.
 """
 
 import time
@@ -27,6 +31,7 @@ Row = TypeVar("Row", bound=Contract)
 BODY: Final = "body"
 #: DynamoDB deletes a row some time after this moment (seconds since 1970; the table's time to live).
 EXPIRES: Final = "expires_at"
+#: The condition that no item has this key yet.
 ABSENT: Final = "attribute_not_exists(PK)"
 #: How often a change is attempted before it fails because of conflicts.
 CHANGES: Final = 10
@@ -78,7 +83,7 @@ class TableRows:
     ) -> Iterator[tuple[str, Row]]:
         """Return the rows of a partition that follow `after`, with their sort keys.
 
-        A request reads `page_rows`, or else 1 MB.
+        Rows are read lazily. Each request reads `page_rows` of them, or else up to 1 MB.
         """
         return (
             (item["SK"]["S"], _read(item, kind)) for item in self.items(partition, after=after, page_rows=page_rows)
@@ -112,7 +117,8 @@ class TableRows:
     def block(self, wanted: Sequence[tuple[str, str]]) -> None:
         """Write an item without a row under each of these keys that is free.
 
-        `add` then fails, and `get` and `get_many` find nothing.
+        `add` then fails, and `get` and `get_many` find nothing. The other methods that parse rows, such as `all`, do
+        not skip these items, so such a partition has to be listed with `items`.
         """
         # A round is sealed in this way: a late client's receipt finds its key taken. `list` raises any write's error.
         with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
@@ -139,7 +145,10 @@ class TableRows:
         beside: Mapping[str, Any] = MappingProxyType({}),
         **condition: Any,
     ) -> bool:
-        """Write a row with additional attributes `beside`; return whether DynamoDB's `condition` was met."""
+        """Write a row, and return whether DynamoDB's `condition` was met.
+
+        `beside` has further attributes for the item, in DynamoDB's format. `condition` has parameters of PutItem.
+        """
         return self.put_item({**row_item(partition, sort, row), **beside}, **condition)
 
     def change(
@@ -230,6 +239,7 @@ class TableRows:
         )
 
     def _query(self, partition: str, prefix: str, after: str = "") -> dict[str, Any]:
+        """Return the parameters of a Query for a partition's items. A `prefix` takes precedence over `after`."""
         condition = "PK = :pk"
         values = {":pk": {"S": partition}}
         if prefix:
@@ -279,6 +289,7 @@ def _read(item: Any, kind: type[Row]) -> Row:
 
 
 def _name(partition: str, sort: str) -> str:
+    """Return how an error message names a row."""
     return f"state table row {partition}/{sort}"
 
 
@@ -295,11 +306,12 @@ def _write_if_condition(name: str, call: Callable[..., Any], **request: Any) -> 
 
 
 def _expiring(at: float | None) -> dict[str, Any]:
+    """Return the attribute that makes an item expire at a time in seconds since 1970, or none for None."""
     return {} if at is None else {EXPIRES: {"N": str(int(at))}}
 
 
 def _unchanged(item: Any) -> dict[str, Any]:
-    """Return the condition that a row is unchanged since it was read, byte by byte."""
+    """Return the condition that a row's JSON is still that of `item`, or for None, that there is still no item."""
     if item is None:
         return {"ConditionExpression": ABSENT}
     return {

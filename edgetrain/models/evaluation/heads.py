@@ -2,6 +2,9 @@
 
 A *head* is one named output, such as a class and a number that one network predicts together. Each head is judged like
 a separate model (`assessments.py`), so that a good total cannot hide a head that has learned nothing.
+
+A *verdict* says in words how good a model is: a `summary`, whether it `is_poor`, and perhaps a `warning` with `advice`.
+`assessments.py` calls this with the verdict on each head.
 """
 
 from collections.abc import Mapping
@@ -12,12 +15,13 @@ from edgetrain.contracts.verdicts import HeadVerdict, Verdict
 
 
 def combine_head_verdicts(summary: str, verdicts: Mapping[str, Verdict], remedy: str) -> Verdict:
-    """Return the verdict on a model from those on its heads. It is poor if one of them is.
+    """Return the verdict on a model from the `verdicts` on its heads, by name. It is poor if one of them is.
 
-    `summary` has the result of the whole model, and `remedy` names the settings that may train it better. A head's
-    warning has to name it.
+    `summary` has the result of the whole model, and `remedy` names the settings that may train it better. The heads'
+    warnings are joined into one without their names, so each has to name its head itself.
     """
     heads = {}
+    # The warning of each head that has one, without the leading `WARNING` label and the full stop.
     faults = {}
     for name, verdict in verdicts.items():
         result = verdict.summary[0].lower() + verdict.summary[1:]

@@ -1,6 +1,10 @@
 """Delete what the doctor's check has created.
 
 No route of the API can do that, so this uses the caller's AWS permissions. The API's record of changes is not touched.
+
+The *check* is `edgetrain doctor --deployed`. It creates a machine user, enrols a device, sends an image, and trains one
+round. Its `Lease` has the name that all of these share, and the device's id. `examination.py` calls `delete_leftovers`
+at the end of a check, and for an earlier check that was killed.
 """
 
 from collections.abc import Sequence
@@ -31,6 +35,7 @@ def delete_leftovers(
     # The callbacks run when the block ends, also after the early return or an error.
     with ExitStack() as steps:
         steps.callback(delete_round, federation, rows, lease.name)
+        # Without an API, the check has created only the round.
         if outputs.api_url is None:
             return
         steps.callback(_delete_images, S3ObjectStore(connection.client("s3"), outputs.data_bucket), lease, images)
@@ -41,6 +46,7 @@ def delete_leftovers(
 
 
 def _delete_device(rows: TableRows, lease: Lease) -> None:
+    """Delete the device's rows: its record, its name, its request for work, its enrolment codes and its polls."""
     name = lease.name
     device = lease.device
     rows.delete(row_keys.DYNAMO_DEVICES, device)
@@ -57,6 +63,7 @@ def _delete_device(rows: TableRows, lease: Lease) -> None:
 
 
 def _delete_images(data: S3ObjectStore, lease: Lease, images: Sequence[str] | None) -> None:
+    """Delete all S3 versions of the check's images. With None, they are found by their size and name."""
     if images is None:
         images = [
             image.key

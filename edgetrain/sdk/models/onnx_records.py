@@ -1,4 +1,13 @@
-"""Measure a version's `model.onnx` on a stored test set, and keep the finding with the version."""
+"""Measure a version's `model.onnx` on a stored test set, and keep the finding with the version.
+
+A task with a *trainer*, its own training code, is served as the `model.onnx` (the *graph*) that the trainer exports.
+That file may answer differently from the trainer, so both are scored on the same examples. The *finding* is an
+`OnnxCheck`: the export's hash, whether the two differ, and their scores. An `Exporter` loads the trainer, and calls its
+`export`.
+
+`attaching.py` calls `measure_once` when a version goes live, and a simulation calls `measure_on_test_set` at its end. A
+trainer *with `read`* reads the clients' folders itself, and gets no arrays.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 
@@ -58,7 +67,10 @@ def measure_once(
 
 
 def store_onnx_check(models: ObjectStore, manifest: Manifest, check: OnnxCheck) -> None:
-    """Keep a finding with its version. A difference stays even if the same export agrees on other examples."""
+    """Store a finding with its version, in place of an earlier one.
+
+    An earlier finding that the same export differs is kept, even if the export agrees on other examples.
+    """
     earlier = read_onnx_check(manifest, models.get)
     if earlier and earlier.differs and not check.differs and earlier.export_sha256 == check.export_sha256:
         return
@@ -69,9 +81,10 @@ def store_onnx_check(models: ObjectStore, manifest: Manifest, check: OnnxCheck) 
 
 
 def _read_test_sets(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> Iterator[Examples]:
-    """Yield the task's test set; for a simulated trainer with `read`, those of its clients.
+    """Yield the task's test set, or each client's test set for a trainer with `read` that has no public one.
 
-    Raises `DataInvalid` if none may be used.
+    Raises `DataInvalid` if none may be used. This is a generator, so that happens inside `measure_onnx`, which turns
+    the error into a note.
     """
     index = find_index(data, manifest.task)
     if index is None or not index.test_examples:

@@ -2,6 +2,11 @@
 
 This is the only exporter. A `ModelSource` first *stages* its files: it writes them into a temporary folder. Each format
 is then made from that `StagedModel`, whatever its source was, and the result replaces the model in the user's folder.
+
+`Result.save`, `Models.download` and the other ways to save a model call `save_model`. The formats are `files`, which
+has only the model's own files, and `keras`, `onnx` and `int8`. A *trainer* is a task's own training code, whose
+function `export` writes its model; an `Exporter` calls it. A *personal* model is one client's own, and is saved below
+`clients/`.
 """
 
 from collections.abc import Mapping
@@ -28,7 +33,8 @@ if TYPE_CHECKING:
 
 FormatName = Literal["files", "keras", "onnx", "int8"]
 FORMATS: Final[tuple[str, ...]] = get_args(FormatName)
-#: The ending of a model's file -> the format that a folder needs for it, and the file there.
+#: For the advice of `check_folder_name`: a file's extension -> the format that writes such a file (None: any does), and
+#: the file's name in the folder.
 FILE_ENDINGS: Final[Mapping[str, tuple[str | None, str]]] = {
     ".keras": ("keras", keys.KERAS_FILE),
     ".h5": ("keras", keys.KERAS_FILE),
@@ -40,10 +46,10 @@ FILE_ENDINGS: Final[Mapping[str, tuple[str | None, str]]] = {
 
 @dataclass(frozen=True)
 class Format:
-    """What a folder gets besides the model's own files.
+    """The format in which a model is saved: its `name`, which is one of `FORMATS`, and its options.
 
-    `columns`: whether `model.onnx` has one input for each column of a table; None: if the model allows that.
-    `images` is a folder of images on which int8 is calibrated.
+    `columns` says whether `model.onnx` has one input for each column of a table. With None it has, if the model allows
+    that. `images` is a folder of images on which int8 is calibrated.
     """
 
     name: str = "files"
@@ -64,9 +70,10 @@ class Format:
 
 @dataclass(frozen=True)
 class Saved:
-    """What the exporter has made: the model's own `files`, and how good it is as `int8`.
+    """What the exporter has made: the model's own `files`, and for the format int8, how good the converted model is.
 
-    `failure` is the error of a trainer's `export`, which is raised only when the weights are in the folder.
+    `failure` is the error of a trainer's `export`. `save_model` raises it only after the weights are in the folder, so
+    that they are not lost.
     """
 
     files: tuple[FileEntry, ...]
@@ -108,9 +115,9 @@ def check_folder_name(folder: Path) -> None:
 
 
 def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format) -> Saved:
-    """Write a model in a format into `staged`, which will become `folder`.
+    """Write a model in the `wanted` format into the temporary folder `staged`, which will become `folder`.
 
-    Its clients' models get only their own files.
+    The personal models of the source's clients are written too, in the format `files`. The format int8 leaves them out.
     """
     source.stage(staged)
     model = StagedModel(staged, source.task, source.note)
@@ -121,6 +128,7 @@ def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format)
 
         files, int8 = convert_to_int8(model, source, wanted.images)
         return Saved(files, int8)
+    # A trainer's model is known by its `Exporter`, or by the trainer's file among the staged ones.
     if source.trainer is not None or (staged / keys.TRAINER_FILE).is_file():
         failure = _export_with_trainer(model, source.trainer, folder, wanted)
     elif wanted.name == "keras":
@@ -167,7 +175,10 @@ def _write_keras(model: StagedModel) -> None:
 def _export_with_trainer(
     model: StagedModel, trainer: "Exporter | None", folder: Path, wanted: Format
 ) -> TaskInvalid | None:
-    """Let a trainer export its weights, if its code is at hand. Return the error of its `export`, if that fails."""
+    """Let a trainer export its weights, and return the error of its `export` if that fails.
+
+    `trainer` is None if its code is not at hand. The folder then has a `model.onnx` only if the source has staged one.
+    """
     name = model.spec.task
     if wanted.name == "keras":
         raise UsageError(without_keras(name))

@@ -1,4 +1,9 @@
-"""Poll the progress of a run until it ends, for `Run.wait` and `Run.follow`."""
+"""Poll the progress of a run until it ends, for `Run.wait` and `Run.follow`.
+
+An *execution* is one execution of the state machine in Step Functions. A run that is resumed gets a new one. The run's
+*record* is its object in S3, which StartRun writes once. Its *row* in the state table changes, and names the current
+execution. `RunHistory` reads the rounds from both stores.
+"""
 
 import time
 from collections.abc import Callable, Iterator
@@ -18,7 +23,7 @@ from edgetrain.server.state.starting import StartedRun
 Clock = Callable[[], float]
 #: Following fails when the cloud has been unreachable for this many seconds.
 PATIENCE_SECONDS = 60.0
-#: A round that has lasted so many seconds names the devices that it waits for.
+#: After a round has lasted this many seconds, the progress names the devices that it waits for.
 LONG_WAIT_SECONDS = 60
 
 
@@ -47,7 +52,7 @@ class RunProgress:
 
 
 class RunWatcher:
-    """Reads the progress of a run from an execution and its successors. Caches finished rounds, which never change."""
+    """Reads the progress of a run under one execution. It caches finished rounds, which never change."""
 
     def __init__(self, federation: Federation, run: StartedRun, *, clock: Clock = time.time) -> None:
         self._federation = federation
@@ -91,21 +96,23 @@ class RunWatcher:
         )
 
     def _name_awaited(self, record: RunRecord, live: RoundInProgress) -> tuple[str, ...]:
-        """Return the devices that have not come. They are read again only when the round has news."""
+        """Return the devices that have not come. They are read again only after a new round, ticket or receipt."""
         state = live.number, len(live.tickets), len(live.receipts)
         if state not in self._awaited:
             self._awaited = {state: name_awaited_devices(self._federation, record, self._clock())}
         return self._awaited[state]
 
     def _read_record(self) -> RunRecord | None:
+        """Return the run's record, or None until StartRun has accepted this execution."""
         if self._record is None and self._has_taken_over():
             self._record = read_run_record(self._federation.runs, self._run.run_id)
         return self._record
 
     def _has_taken_over(self) -> bool:
-        """Return True if this execution runs the run.
+        """Return whether the run's row names this execution.
 
-        If StartRun rejected it, another execution may have the same run id.
+        If StartRun has rejected it, the run with this id may belong to another execution, whose rounds must not be
+        shown.
         """
         row = find_row(self._federation.state_table, self._run.run_id)
         return row is not None and row.execution_arn == self._run.execution_arn
@@ -113,8 +120,8 @@ class RunWatcher:
     def _read_done(self, record: RunRecord, *, has_ended: bool) -> None:
         """Read the rounds that were evaluated since the last call."""
         while (finished := self._history.evaluated(record.run_id, len(self._done) + 1)) is not None:
-            # Sites or devices have yet to report this round's metrics. It would stay in the cache without them, so it
-            # waits.
+            # Sites or devices have yet to report this round's metrics. A cached round is never read again, so this one
+            # is left for a later call.
             if finished.awaits_metrics and not has_ended:
                 return
             cohort = self._history.cohort(record.run_id, finished.closed.round)

@@ -1,4 +1,13 @@
-"""The fourth step of a simulation: read what the run has published, and make the `Result` that outlives its stores."""
+"""The fourth step of a simulation: read what the run has published, and make the `Result` that outlives its stores.
+
+`simulate` calls `read_outcome` after the rounds. `finishing.py` then calls `keep_client_states` and `make_result`. The
+run's *workspace* has folders in place of a deployment's buckets. They are temporary, unless the user has named a folder
+that keeps all records (`keeps_records`).
+
+A *trainer* is a task's own training code, which may export a `model.onnx`. A *caveat* is a sentence on why the figures
+may not hold. A *personal model* is one client's own: it comes from the state that a strategy keeps for the client, or
+from the *local step*, which chooses and trains a model for it after the last round.
+"""
 
 from dataclasses import dataclass, replace
 from functools import partial
@@ -70,6 +79,7 @@ def read_outcome(run: PreparedRun, published: PublishedModel, reporter: Reporter
     facts = read_facts(stores, run.run_id)
     manifest = read_record(stores.models, published.manifest_key, Manifest)
 
+    # If the exported model differs from the trainer, both the report's facts and the run's verdict get that caveat.
     exporter, caveats = _measure_export(run, spec, manifest, weights, reporter)
     if caveats and facts.quality is not None:
         quality = facts.quality.model_copy(update={"quality": add_caveats(facts.quality.quality, caveats)})
@@ -82,7 +92,9 @@ def read_outcome(run: PreparedRun, published: PublishedModel, reporter: Reporter
     if run.has_local_step:
         load_program = partial(PROGRAMS.get, stores, run.task.name, run.imported.program_id)
         local_step = LocalStep(stores, facts.record, load_program, workspace.temporary)
-        workspace.deletion.pop_all()  # the step reads a client's examples when its model is asked for
+        # This cancels the deletion of the temporary folder, because the step reads a client's examples only when its
+        # model is asked for.
+        workspace.deletion.pop_all()
     personal_models = own_models(workspace.federation, run.run_id, len(document.rounds), local_step)
     return Outcome(
         document=document,
@@ -97,7 +109,7 @@ def read_outcome(run: PreparedRun, published: PublishedModel, reporter: Reporter
 
 
 def keep_client_states(run: PreparedRun, outcome: Outcome) -> Outcome:
-    """Return the outcome with a copy of the clients' own weights, if their bucket is about to be deleted."""
+    """Move the clients' own weights out of a temporary workspace, and return the outcome that refers to them."""
     if run.workspace.keeps_records or not outcome.personal_models.settings.is_personal:
         return outcome
     kept = replace(outcome.personal_models, data=KeptStates(run.workspace.path / "data"))
@@ -153,6 +165,7 @@ def _measure_export(
         files.update(exporter.export_onnx(weights))
         return files
 
+    # The trainer's code may seed or use the global random generators, and the user's program must not notice that.
     with random_state_kept():
         check = measure_on_test_set(run.workspace.federation, manifest, exporter, export, weights)
     return replace(exporter, attached=lambda: files), describe_difference(check)

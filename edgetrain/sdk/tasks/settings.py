@@ -1,6 +1,10 @@
 """List a task's training settings for `edgetrain tasks show`, each with its origin.
 
 The origin says whether the task has stated the value, a Keras model's `compile` has given it, or it is a default.
+
+`Task.origins` has the origins that are already known. Any other setting is `OF_THE_TASK` if the task states it, and
+otherwise `DEFAULT`. `task.client` has the clients' training settings, of which `OptimizerSettings` are those that only
+some optimisers have. A *trainer* is a task's own training code.
 """
 
 from typing import Any
@@ -41,6 +45,7 @@ def list_settings(task: Task) -> tuple[TaskSetting, ...]:
         # The chosen optimiser's own settings, with their defaults, are listed directly after the learning rate.
         if name == "learning_rate":
             values |= client.of_optimizer
+    # A trainer gets only the settings that the parameters of its `train` ask for (`takes`), and its own `tunable` ones.
     if isinstance(task, TrainerTask):
         shown = {"metrics", "class_thresholds", *settings_read(task.takes), *(["kind"] if task.labels else [])}
         values = {name: value for name, value in values.items() if name in shown} | dict(client.tunable or {})
@@ -60,6 +65,7 @@ def list_settings(task: Task) -> tuple[TaskSetting, ...]:
 
 
 def _format_value(value: Any) -> str:
+    """Return a setting's value as the command prints it."""
     if isinstance(value, tuple):
         return ", ".join(map(_format_value, value)) or "none"
     if hasattr(value, "model_dump_json"):

@@ -2,6 +2,12 @@
 
 WatchFleet calls this each minute. A pass over a large fleet takes several calls, so its position and its findings so
 far are stored between them (`HealthSweep`).
+
+One call of WatchFleet is a *tick*. A *report* is a device's latest status for one task, and a `Rollout` says which
+version it should run. An *entry* (`Attention`) is a row in the state table that asks the operator to look at something.
+This module writes those of the kind `devices` without a version; those with a version come from the judgement of the
+fleet's drift. A `SourceRow` has the judgement of one device's input. The *causes* of each device's trouble are stored
+too, so that a metric can count the new ones.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -19,8 +25,10 @@ from edgetrain.federated.fleet.health import list_causes
 from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.state.fleet.devices import DeviceStore
 
+#: The processor time and the elapsed time that the sweep may take in one tick.
 ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
-#: A fleet with fewer devices than a page has is checked in each tick, and a larger one after this pause.
+#: A *page* is the devices that are checked together. A fleet that does not fill one is checked in each tick. For a
+#: larger one, `PAUSE_SECONDS` pass between two passes.
 PAGE_DEVICES: Final = 100
 PAUSE_SECONDS: Final = 3_600
 LOST: Final = f"it has not reported for {limits.DEVICE_LOST_SECONDS // 86_400} days: revoke it if it is gone"
@@ -30,7 +38,11 @@ Page = Mapping[str, Sequence[ReportRow]]
 
 @dataclass(frozen=True)
 class _Finding:
-    """What is wrong with one device and task. `words` is None if another entry already asks for attention to it."""
+    """What is wrong with one device and task.
+
+    `causes` are stored with the device. `words` is the text for the task's entry, or None if another entry already asks
+    for attention to the problem.
+    """
 
     device: str
     task: str
@@ -47,9 +59,8 @@ def sweep_health(
 ) -> bool:
     """Continue the pass over all devices, as far as the time allows.
 
-    Each task with unhealthy devices gets one entry of attention.
-
-    Return whether the entries may differ from `attention` now.
+    Each task with unhealthy devices gets one entry. `attention` has all current entries. Returns whether these may have
+    changed, so that the caller has to read them again.
     """
     monitoring = devices.monitoring
     stored = monitoring.findings.read_sweep()
@@ -59,6 +70,7 @@ def sweep_health(
     entries = [one for one in attention if one.kind == "devices"]
     # `after` is the id of the last device that this pass has checked, or None between two passes.
     after = stored.after
+    # `found` has this pass's unhealthy devices so far, by task. `news` counts the causes that this call finds anew.
     found = dict(stored.found)
     next_at = 0.0
     news = 0
@@ -133,9 +145,10 @@ def _check_page(
 def _check_report(
     row: ReportRow, rollout: Rollout, source: SourceRow | None, entries: Sequence[Attention]
 ) -> Iterator[_Finding]:
-    """Yield the finding of an unhealthy report.
+    """Yield the finding of a report, if the device is unhealthy.
 
-    Faults of the input count, too, because the fleet's judgement takes only a sample.
+    Faults of the device's input, which `source` has, count too, because the judgement of the fleet looks only at a
+    sample of the devices. They get no `words` if the task's version already has an entry.
     """
     causes = list_causes(row, rollout)
     words = "; ".join(causes) or None
@@ -173,4 +186,5 @@ def _update_entries(
 
 
 def _measure_age(row: ReportRow, now: datetime) -> float:
+    """Return the seconds since a report arrived."""
     return (now - datetime.fromisoformat(row.reported_at)).total_seconds()

@@ -1,10 +1,16 @@
-"""The style sheet of reports: light and dark, from 320 pixels on. The page's policy allows it by its hash."""
+"""The style sheet of a run's HTML report, and the content security policy that allows it.
+
+`page.py` puts both into the page. The policy names the sheet's SHA-256, so the page has to contain `STYLE` unchanged,
+and `style` attributes have no effect. The sheet has a light and a dark scheme, and works from a width of 320 pixels.
+The other modules of this package set its classes: search for a class's name there before changing its rule.
+"""
 
 import base64
 import hashlib
 from typing import Final
 
-#: The lines contrast with white and black, and have different lightness for readers who cannot distinguish hues.
+#: The colours are variables. `--l0` to `--l7` are those of a chart's lines. They contrast with white and black, and
+#: differ in lightness for readers who cannot distinguish hues. A backslash at a line's end only wraps this file.
 STYLE: Final = """
 :root{color-scheme:light dark;--page:#f6f7f9;--card:#fff;--ink:#1b2330;--soft:#4d5868;--edge:#d5dae1;--accent:#0b5cad;\
 --bad:#a3182a;
@@ -92,7 +98,7 @@ p code{display:inline-block}code{font-family:ui-monospace,SFMono-Regular,Menlo,C
 
 
 def policy(*, has_images: bool = False) -> str:
-    """Return the page's content security policy: it allows only this style sheet and embedded images."""
+    """Return the page's content security policy. It allows only `STYLE`, and embedded images if it `has_images`."""
     digest = base64.b64encode(hashlib.sha256(STYLE.encode()).digest()).decode()
     images = "img-src data:; " if has_images else ""
     return f"default-src 'none'; {images}style-src 'sha256-{digest}'; base-uri 'none'; form-action 'none'"

@@ -3,6 +3,11 @@
 It adds noise to the sum, divides by a fixed number, and records the privacy loss. The server's noise is derived from
 the run's secret, so a retry adds the same noise, and does not release a second noisy sum of the same updates.
 `edgetrain.server.rounds.verification` repeats these steps with the same functions.
+
+Here a `Cohort` is the record that SelectClients writes for a round, and `cohort.privacy` has the round's parameters.
+The *secret* is random bytes that are made for the run, and from which its noise is derived. A round *commits* to it by
+recording its SHA-256. A *partial sum* is the sum of one tile's updates. With *adaptive clipping*, the norm to which
+updates are clipped follows their median norm, which is estimated from a noisy count of the updates within the norm.
 """
 
 import hashlib
@@ -62,6 +67,7 @@ def build_noise_sources(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: 
         # and the count for an adaptive clip norm.
         noise = compute_sum_noise(run.input.privacy, cohort.privacy, earlier=run.origins is None)
         sigma = compute_noise_deviation(cohort.privacy.clip_norm, noise, cohort.number_format, spec.parameters)
+    # With a `sigma` of 0, this is all zeros. The tensors in `spec.statistics` stay with the clients, and get no noise.
     return [Noise(derive_seed(secret, "sum", cohort.round), sigma, spec.weights, spec.statistics)]
 
 
@@ -91,6 +97,7 @@ def compute_spent_privacy(
     privacy = cohort.privacy
     if settings is None or privacy is None:
         return None
+    # The next clip norm follows from the share of updates that were within this round's. That count gets its own noise.
     counts = [(tile.unclipped or 0, len(tile.accepted)) for tile in tiles]
     unclipped = sum(count for count, _ in counts)
     clients = sum(count for _, count in counts)

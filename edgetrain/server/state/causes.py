@@ -1,11 +1,15 @@
-"""Read the causes that Step Functions gives for a failure."""
+"""Read the causes that Step Functions gives for a failure.
+
+A failure has an `Error`, which is a name, and a `Cause`, which is a text whose form depends on what has failed. The
+steps that end a failed run or central training, such as FailRun, call `failure_of` to get a message for the user.
+"""
 
 import json
 from typing import Any
 
 from edgetrain.contracts import RunFailure
 
-#: Step Functions' limit for a Fail state's cause is 32,768 characters. A message needs fewer.
+#: A message is cut to this length. That is well below the 32,768 characters which a Fail state's cause may have.
 CAUSE_CHARACTERS = 2000
 
 
@@ -32,6 +36,7 @@ def failure_of(error: str, cause: str) -> RunFailure:
 
 
 def _object(text: str) -> dict[str, Any]:
+    """Return the JSON object in a text, or an empty one if the text is anything else."""
     try:
         document = json.loads(text)
     except ValueError:

@@ -5,6 +5,19 @@ A *feature* (`features.py`) is a named test of a run, such as "has privacy" or "
 with the first row whose two features it has, so the order of the rows decides which message a user sees.
 
 `make generate` writes the table into the manual, so the two cannot disagree.
+
+Each `run` here is a `Draft`: the run's `input`, and once they are known, its task's `spec` and its `client` settings. A
+feature is absent until its part is known. `field_feature` tests a field of the input, `client_feature` an override in
+`input.client`, and `task_feature` the spec. Further terms:
+
+- `PRIVACY` is differential privacy for whole clients, and `EXAMPLE_PRIVACY` for single examples (DP-SGD).
+- A *trainer* is a task's own training code. A *learner* computes the model from sums: trees, or `Linear`.
+- A *client side* is what a strategy, or `local_layers`, adds to the work of clients.
+- `input.functions` is the number of a round's clients that are Lambda functions. `input.devices` includes sites.
+- `SCALING` is the first rounds of a run with DP-SGD, which measure how to centre and scale inputs and labels.
+- *Auxiliary* tensors are what an update has besides the weights, such as the optimiser's `SHARED_MOMENTS`.
+
+An expression such as `str(run.spec and ...)` only narrows a type: a message is built when its features are present.
 """
 
 from collections.abc import Callable
@@ -56,7 +69,10 @@ from edgetrain.server.validation.run_options import FLAGS
 
 @dataclass(frozen=True)
 class Conflict:
-    """Two features that no run may have together. `why` is for the manual, and `message` for the refusal."""
+    """Two features that no run may have together.
+
+    `why` is the reason in the manual. The refusal is an `error` with the `message`, which may be a function of the run.
+    """
 
     first: Feature
     second: Feature
@@ -71,6 +87,7 @@ def name_of(client_side: ClientHalf | None) -> str:
 
 
 def _trainer(run: Draft) -> str:
+    """Return the clause with which a message says that the run's task has a trainer."""
     return f"task {run.input.task!r} has its own trainer"
 
 
@@ -80,10 +97,12 @@ def _uncovered(run: Draft) -> str:
 
 
 def _find_shared_data(run: Draft) -> str | None:
+    """Return the refusal if the task's examples share data, as windows that overlap do, and otherwise None."""
     return None if run.spec is None else find_shared_data(run.spec, by_owners=not run.input.functions)
 
 
 def _without_model_to_promote(run: Draft) -> str:
+    """Return the message for `promote` in a run whose versions have no `model.tflite`."""
     if run.spec is None or run.spec.trainer is None:
         return f"promote: expected none, because the versions of task {run.input.task!r} have no model.tflite to serve"
     return (
@@ -139,7 +158,8 @@ def _ending(start: Callable[[Draft], str], end: Callable[[Draft], str]) -> Calla
 _SOLVED_ANEW: Final = "it solves the layer from this run's examples alone"
 _NO_NOISE: Final = "no noise is calculated for its sums"
 _LEAVE_OUT: Final = "leave it out, or train a network"
-#: Fields that only gradient descent uses, the reason, and the remedy.
+#: Each entry has fields of the input that only gradient descent uses, the reason why a learner does not, and the
+#: remedy.
 _NOT_WITH_LEARNERS: Final = (
     (
         ("strategy",),
@@ -172,11 +192,13 @@ def _refuse_for_learner(field: str, why: str, remedy: str, run: Draft) -> str:
     """Return the message for a field that a learner (trees, or a solved linear layer) has no use for."""
     name = _find_changed(field, run) or field
     learner = run.spec and run.spec.learner and run.spec.learner.name
+    # `FLAGS` has the command's option for a field, if there is one.
     option = f" ({FLAGS[name]})" if name in FLAGS else ""
     return f"{name}{option} does not apply to the learner {learner} of task {run.input.task!r}, because {why}: {remedy}"
 
 
 def _refuse_noise_for_learner(field: str, run: Draft) -> str:
+    """Return the message for a learner with a privacy `field`. Its remedy says how to train a network instead."""
     return _refuse_for_learner(field, _NO_NOISE, str(run.spec and advise_network(run.spec)), run)
 
 

@@ -1,4 +1,8 @@
-"""`POST /detections`: store the image, send it to the endpoint, and return the detections."""
+"""`POST /detections`: store the image, send it to the endpoint, and return the detections.
+
+The *endpoint* is the SageMaker endpoint that runs the task's live detector. `endpoints.tasks` have an endpoint of their
+own, and all other tasks share one. `measures` collects metrics for CloudWatch.
+"""
 
 import uuid
 from typing import Final
@@ -14,6 +18,7 @@ from edgetrain.server.api.queries import DetectionQuery
 
 #: Media type -> file extension of the image's key.
 EXTENSIONS: Final = {JPEG: "jpg", PNG: "png"}
+#: The response's header with the id of the stored image, by which feedback refers to it.
 IMAGE_ID: Final = "X-Picture-Id"
 
 
@@ -35,6 +40,7 @@ def detect_objects(images: ImageStore | None, endpoints: Endpoints, measures: Me
     query = read_query(request, DetectionQuery)
     task = checked_task(query.task)
     sent = sent_image(request)
+    # This decodes the image, and so refuses an invalid one before anything is stored.
     small = shrink(sent.body)
     headers = {"Cache-Control": NO_STORE}
     if images is not None and task in endpoints.tasks:
@@ -59,7 +65,7 @@ def detect_objects(images: ImageStore | None, endpoints: Endpoints, measures: Me
 
 
 def _keep(images: ImageStore, body: bytes, name: str) -> str:
-    """Store the image under a new id and return the id."""
+    """Store the image under a new id, with the caller's `name` for it as metadata, and return the id."""
     kind = media_type(body) or JPEG
     image_id = str(uuid.uuid4())
     images.keep(keys.incoming_image(image_id, EXTENSIONS[kind]), body, content_type=kind, name=metadata_name(name))

@@ -1,4 +1,8 @@
-"""`GET /models/{task}/latest`: return the newest version's manifest, or 304 if the caller has it."""
+"""`GET /models/{task}/latest`: return the newest version's manifest, or 304 if the caller has it.
+
+A *manifest* describes a published version of a task's model, and `Catalogue` reads it from ModelsBucket. Other routes
+reuse `unless_unchanged` and `names` for their own ETags.
+"""
 
 import hashlib
 
@@ -16,8 +20,10 @@ def get_latest_model(catalogue: Catalogue, request: Request) -> Response:
     Raises:
         RequestRefused: no version of the task was published.
     """
+    # The route has no query parameters, so this only refuses any that were sent.
     parameters(request)
     task = request.path["task"]
+    # `versions` lists the newest first.
     stored = catalogue.manifest_bytes(task, catalogue.versions(task)[0])
     return unless_unchanged(request, stored if sees_sites(request) else anonymize_manifest(stored))
 
@@ -25,6 +31,7 @@ def get_latest_model(catalogue: Catalogue, request: Request) -> Response:
 def unless_unchanged(request: Request, body: bytes) -> Response:
     """Return JSON with its SHA-256 as a strong ETag, or 304 if the request names that ETag."""
     etag = f'"{hashlib.sha256(body).hexdigest()}"'
+    # `REVALIDATE` lets a client cache the body, but makes it ask again with the ETag before each use.
     headers = {"ETag": etag, "Cache-Control": REVALIDATE}
     if names(request.headers.get("if-none-match", ""), etag):
         return Response(304, None, headers)

@@ -1,4 +1,9 @@
-"""`GET /runs/{run}/details`: return a run's settings, its cost, and a link to its report."""
+"""`GET /runs/{run}/details`: return a run's settings, its cost, and a link to its report.
+
+A run's *record* is its object in S3, which never changes. Its *row* in the state table has its progress. The *verdict*
+says in words how good the run's model is. The *lineage* in a version's manifest says how the version was made, for
+example from which round. Only administrators get what concerns single clients or examples.
+"""
 
 import time
 from collections.abc import Callable
@@ -48,7 +53,11 @@ class RunCosts:
         self._counted: Callable[[str, str], list[CountedRound]] = lru_cache(REMEMBERED)(lambda *_: [])
 
     def of(self, run: RunRecord, done: int, model_bytes: int) -> RunCost:
-        """Return the cost of a run's first `done` rounds as in its report, or of as many as there was time to read."""
+        """Return the cost of a run's first `done` rounds as in its report, or of as many as there was time to read.
+
+        `model_bytes` is the size of the model that is exchanged with a client. Rounds are read `AT_ONCE` at a time, for
+        about `READING_SECONDS`. The result states how many rounds it covers.
+        """
         counted = self._counted(run.run_id, run.created_at)
         began = self._clock()
         with ThreadPoolExecutor(AT_ONCE) as pool:
@@ -77,6 +86,7 @@ def get_run_details(
     Raises:
         RequestRefused: there is no such run, or it has no record yet.
     """
+    # The route has no query parameters, so this only refuses any that were sent.
     parameters(request)
     run_id = request.path["run"]
     admin = is_admin(request)
@@ -95,6 +105,7 @@ def get_run_details(
             run_id=run_id,
             task=run.task,
             title=spec.title,
+            # `cohorts` lists the clients of each round, and `sites` has the sites' names.
             input=run_input.model_dump(mode="json", exclude={"cohorts"} if admin else {"cohorts", "sites"}),
             client=run.client,
             trainer_settings=spec.select_trainer_settings(run.client),
@@ -118,6 +129,7 @@ def _verdict(stores: RunRecordStores, row: RunRow, *, is_admin: bool) -> Verdict
         read_quality(stores.runs, row.run_id, manifest.lineage.get("round", row.rounds_done)) if is_admin else None
     )
     verdict = verdict_on(manifest, None if stored_quality is None else stored_quality.quality)
+    # There is a choice if the run has published its best round, and not simply its last. A remark then says so.
     choice = RoundChoice.from_lineage(manifest.lineage, row.rounds_done)
     if verdict is None or choice is None:
         return verdict
@@ -132,7 +144,7 @@ def _hide_sites(evaluation: Evaluation, *, is_admin: bool) -> Verdict:
 
 
 def _link(reports: Uploads, row: RunRow, now: float) -> ReportLink | None:
-    """Return the report that the run's latest execution wrote at its end, if it has."""
+    """Return a link to the report of the run's latest execution, or None if that has not written one yet."""
     # Each execution of a run writes its own report. The execution's name is the last part of its ARN.
     key = keys.run_report(row.run_id, run_id_from(row.execution_arn.rsplit(":", 1)[-1]))
     return None if reports.find(key) is None else link_to(reports, key, now)

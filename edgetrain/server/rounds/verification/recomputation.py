@@ -3,6 +3,15 @@
 `verify_run.py` calls this for each round. It uses the same functions as AggregateTile and CloseRound, but writes into
 temporary files. The sums are exact, so any difference is a *finding*: an object or a record is not what the run should
 have made.
+
+A round has three records: its `Cohort`, with the clients and parameters; its seal (`SealedRound`), with the receipts
+and their division into tiles; and `closed.json` (`ClosedRound`), with the result. "The record" means the last. A
+*pointer* in it is an object's key with its SHA-256. The *state* is the arrays that a strategy keeps between rounds,
+such as momentum. A *learner*, such as boosted trees, computes the model from the total in place of a strategy.
+
+A finding's code is `missing` if an object does not exist, `altered` if its bytes are not the recorded ones, and
+`differs` if it does not follow from what it was made of. A method knows that it has added none if `Findings.found` has
+kept its length.
 """
 
 from collections.abc import Mapping, Sequence
@@ -48,6 +57,7 @@ from edgetrain.server.rounds.verification.temporary_output import (
 from edgetrain.storage.base import ObjectStore, sha256_of
 
 Pointer = ModelPointer | StatePointer
+#: The name of the error with which a round refuses an update whose object it does not find.
 MISSING_UPDATE = "UpdateMissing"
 
 
@@ -87,7 +97,11 @@ class RecomputedTile:
 
 
 class Recomputation:
-    """Recomputes the rounds of one run."""
+    """Recomputes the rounds of one run, and adds each difference to `findings`.
+
+    `store` is the bucket of runs, `spec` the task's `task.json`, and `strategy_code` the source of a user's own
+    strategy, if the run has one.
+    """
 
     def __init__(
         self, store: ObjectStore, run: RunRecord, spec: TaskSpec, strategy_code: bytes, findings: Findings
@@ -108,11 +122,14 @@ class Recomputation:
     def check_updates(
         self, sealed: SealedRound, closed: ClosedRound, deletions: Sequence[Deletion]
     ) -> tuple[bool, str | None]:
-        """Check that each update's sealed version exists with the recorded bytes.
+        """Check that each sealed update exists in the S3 version that its receipt names, with the recorded bytes.
 
-        One that was refused as missing may be missing.
+        An update that the round itself has refused as missing may be missing. So may one of the `deletions`, which were
+        made on purpose. Neither is a finding.
 
-        Returns whether all are intact, and why any were deleted on purpose. Such deletions are not findings.
+        Returns:
+            Whether the round can be recomputed, which needs no finding and no deleted update; and the causes of the
+            deletions, or None.
         """
         before = len(self._findings.found)
         deleted_for = {deletion.client: deletion.cause for deletion in deletions}
@@ -179,6 +196,7 @@ class Recomputation:
             recomputed = RecomputedRound(state={name: TemporaryOutput() for name in state_names(strategy)})
             undo.callback(recomputed.close)
             sources: list[TemporaryOutput] = []
+            # The total weight of the accepted updates, by which their sum is divided.
             weight = 0
             for tile in sealed.tiles:
                 sources.append(TemporaryOutput())
@@ -261,8 +279,9 @@ class Recomputation:
     ) -> tuple[bool, bool]:
         """Compare the record and the stored objects with the recomputed ones. Each difference is a finding.
 
-        Returns whether there is no difference, and whether the next round started from the recomputed objects.
-        The latter holds if each of them equals the stored object, or at least its recorded checksum.
+        Returns:
+            Whether there is no difference; and whether the run's next round has started from the recomputed model and
+            state. The latter holds if each of these equals the stored object, or at least has its recorded checksum.
         """
         before = len(self._findings.found)
         self._compare_record(recomputed, closed, cohort, sealed)
@@ -290,7 +309,7 @@ class Recomputation:
     def _compare_counts(
         self, tiles: Sequence[RecomputedTile], closed: ClosedRound, cohort: Cohort, sealed: SealedRound
     ) -> None:
-        """Add a finding for each of the record's updates, refusals, examples and loss that differs when recomputed."""
+        """Add a finding for each of the record's fields on updates, refusals, examples and loss that is not right."""
         key = keys.closed_round(self._run.run_id, closed.round)
         accepted, refused = list_accepted_and_refused(sealed, tiles)
         for name, value in build_provenance_fields(cohort, accepted, refused).items():
@@ -307,6 +326,7 @@ class Recomputation:
                     getattr(item, "client", item[0] if isinstance(item, tuple) else "")
                     for item in {*claimed} ^ {*value}
                 }
+                # `^` has left the items that only one of the two lists has. There are none if only their order differs.
                 client = min(differing, default=None)
                 message = f"{key}: {name} differs from the recomputed list, first at client {client}"
             else:
@@ -347,6 +367,7 @@ class Recomputation:
 
 
 def _build_recomputed_tile(run: RunRecord, cohort: Cohort, summed: TileSum) -> RecomputedTile:
+    """Return what AggregateTile would have reported for this sum."""
     refused = tuple(Refusal.of(cohort.run_id, cohort.round, error) for error in summed.refused)
     return RecomputedTile(summed.accepted, refused, count_unclipped(run.input, cohort, summed.norms))
 
