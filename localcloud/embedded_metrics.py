@@ -2,6 +2,13 @@
 
 An event counts if it is a JSON object whose `_aws.CloudWatchMetrics` declares some of its members as metrics.
 Any other event remains a plain log event.
+
+`function_services.py` passes the log events of functions to `metric_data`, and stores the result as metrics. Each entry
+of `CloudWatchMetrics` is a *directive*: a namespace, metrics, and sets of dimensions. It has only their names, and the
+values are the event's members with these names:
+
+- `{"_aws": {"Timestamp": 0, "CloudWatchMetrics": [DIRECTIVE]}, "task": "digits", "Seconds": 3}`
+- DIRECTIVE: `{"Namespace": "App", "Dimensions": [["task"]], "Metrics": [{"Name": "Seconds"}]}`
 """
 
 import json
@@ -22,7 +29,8 @@ MARK: Final = '"CloudWatchMetrics"'
 def metric_data(events: Iterable[tuple[int, str]]) -> dict[str, list[dict[str, Any]]]:
     """Convert log events (milliseconds since the epoch, text) to the data of PutMetricData by namespace.
 
-    Times are in UTC without a time zone, as moto expects them.
+    A metric has the `Timestamp` in its event's text, and not the time of the log event. It is in UTC without a time
+    zone, as moto, which imitates CloudWatch, expects it.
     """
     data: dict[str, list[dict[str, Any]]] = defaultdict(list)
     for _, text in events:
@@ -33,6 +41,7 @@ def metric_data(events: Iterable[tuple[int, str]]) -> dict[str, list[dict[str, A
 
 
 def _of_event(text: str) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield the namespace and the datum of each metric in an event. A malformed event gives a warning, and none."""
     try:
         event = json.loads(text)
         metadata = event["_aws"]
@@ -51,6 +60,7 @@ def _of_event(text: str) -> Iterator[tuple[str, dict[str, Any]]]:
 def _of_directive(
     event: Mapping[str, Any], directive: Mapping[str, Any], timestamp: datetime
 ) -> Iterator[dict[str, Any]]:
+    """Yield a datum for each set of dimensions and each metric that has a number in the event."""
     # Each set of dimensions gives its own metric. A directive without any gives one metric without dimensions.
     for names in directive.get("Dimensions") or [[]]:
         dimensions = [{"Name": name, "Value": str(event[name])} for name in names[:MAX_DIMENSIONS]]

@@ -3,6 +3,11 @@
 This file has both sides. `start` runs this very module as a detached child process, and waits for one line of JSON on a
 pipe: the cloud's URLs, or its error. In the child, `main` calls `serve`, which locks the data directory and runs the
 cloud until a signal arrives. Other processes find the cloud by its pid file (`running.py`).
+
+`python -m localcloud` and Edgetrain's commands call `start`, `stop` and `status`. Every cloud has a *first* account,
+which gets the chosen port. An *additional* account imitates another AWS account, such as a data owner's. It has its own
+process on a free port, and the data directory `accounts/<id>` inside the first one's. A `Place` is an account's id and
+region, and `HERE` is that of this process. Each process has two servers: one for AWS's APIs, and one for web sites.
 """
 
 import gc
@@ -42,6 +47,7 @@ if TYPE_CHECKING:
     from localcloud.server import CloudServer
 
 DEFAULT_PORT: Final = 4566
+#: Locked for as long as an account's process uses its data directory.
 LOCK_FILE: Final = "cloud.lock"
 #: Held while an additional account is being started, so that a second caller waits for it.
 START_LOCK_FILE: Final = "start.lock"
@@ -60,7 +66,8 @@ LOCK_SECONDS: Final = 10.0
 #: Environment variable with the descriptor to which the child writes one line of JSON:
 #: its URLs, or the reason for its failure.
 REPORT_FD: Final = "LOCALCLOUD_REPORT"
-#: glibc otherwise keeps freed memory in separate arenas for the server's many threads: 15 MB.
+#: The child's environment. Without this limit, glibc keeps 15 MB of freed memory in separate arenas for the server's
+#: many threads.
 FEW_ARENAS: Final = {"MALLOC_ARENA_MAX": "2"}
 #: Packages that the cloud needs in addition to the core installation.
 NEEDED: Final = ("awslambdaric", "cheroot", "moto", "psutil")
@@ -83,7 +90,7 @@ def start(data_dir: Path, *, port: int = DEFAULT_PORT, settings: Settings = DEFA
     _refuse_second(data_dir)
     stopped = [folder for folder in folders.additional_folders(data_dir) if status(folder) is None]
     try:
-        # They start first, because the first account resumes executions that may call them.
+        # The additional accounts start first, because the first account resumes executions that may call them.
         with ThreadPoolExecutor() as threads:
             failures = [
                 failure for failure in threads.map(lambda folder: _restart(folder, settings), stopped) if failure
@@ -121,6 +128,7 @@ def start_account(
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / START_LOCK_FILE).open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
+        # The account is new if its place is not recorded yet.
         if not folders.is_further(folder):
             folders.record_place(folder, Place(account, region or FIRST.region))
         if region not in {None, (existing := folders.place_in(folder).region)}:
@@ -178,6 +186,7 @@ def _start_process(data_dir: Path, port: int, settings: Settings) -> RunningClou
 
 
 def _await_report(child: "subprocess.Popen[bytes]", report: Any, log: Path, data_dir: Path) -> RunningCloud:
+    """Wait for the child's line on the pipe `report`, and return its cloud, or raise the error that it reports."""
     # Killing the child closes the pipe, which ends the blocking read with an empty line.
     timer = threading.Timer(START_SECONDS, child.kill)
     timer.start()
@@ -199,6 +208,7 @@ def _await_report(child: "subprocess.Popen[bytes]", report: Any, log: Path, data
 
 
 def _refuse_second(data_dir: Path) -> None:
+    """Raise `CloudAlreadyRunning` if a cloud runs on this data directory."""
     running = status(data_dir)
     if running is not None:
         raise CloudAlreadyRunning(
@@ -210,9 +220,8 @@ def _refuse_second(data_dir: Path) -> None:
 def stop(data_dir: Path) -> RunningCloud | None:
     """Stop the cloud of a data directory with its additional accounts, and wait until they have ended.
 
-    Return that cloud, or None.
-
-    The data directory of an additional account stops only that account.
+    Returns the cloud that was stopped, or None if none was running. Given the data directory of an additional account,
+    this stops only that account.
     """
     # The first account ends first, so that its executions are interrupted and do not fail for lack of the others.
     running = _stop_process(data_dir)
@@ -226,6 +235,7 @@ def _stop_processes(data_dirs: Sequence[Path]) -> None:
 
 
 def _stop_process(data_dir: Path) -> RunningCloud | None:
+    """End one account's process with SIGTERM, or after `STOP_SECONDS` with SIGKILL. Return None if none runs."""
     running = status(data_dir)
     if running is None:
         return None
@@ -290,6 +300,7 @@ def _serve(
     signals: "_Signals",
     settings: Settings,
 ) -> None:
+    """Restore the cloud's state, answer requests until a signal arrives, and then close the cloud."""
     from localcloud.cloud import EmbeddedCloud
     from localcloud.iam.composed import ObservationFile
 
@@ -304,7 +315,8 @@ def _serve(
         data = cloud.restore_data()
         server.start(cloud.application)
         web.start(cloud.web)
-        # Restored stacks load the models that they need, and an additional account uses few of them.
+        # `warm_up` loads the descriptions of AWS's services in advance, for a first deployment. Restored stacks load
+        # those that they need themselves, and an additional account uses few of them.
         if not data.objects and HERE == FIRST:
             cloud.warm_up()
         restored = cloud.restore_stacks(data)
@@ -330,7 +342,10 @@ def _serve(
 
 
 class _Interrupted(BaseException):
-    """A signal arrived while the main thread was not waiting for one."""
+    """SIGINT or SIGTERM has arrived. The signal's handler raises this in the main thread, wherever that is.
+
+    It is not an `Exception`, so that `except Exception` does not swallow it.
+    """
 
 
 class _Signals:
@@ -356,6 +371,7 @@ class _Signals:
 
 @contextmanager
 def _signals() -> Iterator[_Signals]:
+    """Handle SIGINT and SIGTERM with a `_Signals` within the block, and restore the earlier handlers afterwards."""
     signals = _Signals()
     before = {number: signal.signal(number, signals.handle) for number in (signal.SIGINT, signal.SIGTERM)}
     try:
@@ -389,7 +405,10 @@ def _only_one(data_dir: Path) -> Iterator[None]:
 
 
 def main(arguments: list[str]) -> int:
-    """Run a cloud that reports to the process that started it."""
+    """Run a cloud that reports to the process that started it, and return the exit code.
+
+    `arguments` are those of `_start_process`: the data directory, the port, and the settings as JSON.
+    """
     import logging
 
     gc.set_threshold(*COLLECTIONS)

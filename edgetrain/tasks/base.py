@@ -3,6 +3,12 @@
 Users subclass `Task`, or write a short file from which `edgetrain.tasks.files` derives a subclass. Settings are class
 attributes, and a task with other settings is made by `Task.changed`, which adds a further subclass. This module imports
 no TensorFlow, so that commands and sites can read a task quickly.
+
+The compiler (`compiler/`) reads a task to build its training program, and an import to encode its data. A *host* is
+whatever runs that program, such as a function or a device. A *head* is one of a model's several outputs.
+`kinds.following` makes an attribute that is computed from the class's other attributes on each access, unless a
+subclass states it. The `with_...` methods fit a task to data. Here they return it unchanged, and tasks that depend on
+their data override them.
 """
 
 from abc import ABC, abstractmethod

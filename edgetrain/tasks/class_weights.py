@@ -1,4 +1,9 @@
-"""Read a task's `class_weight`."""
+"""Check a task's `class_weight`, and convert it to the form that `task.json` has.
+
+A user states the weights of the classes in the loss as for Keras's `fit`, by a class's name or number. The compiler
+(`compiler/specs.py`) needs one weight for each class, in the order of the labels. `balanced` is passed on as it is,
+because those weights depend on the data.
+"""
 
 import math
 from numbers import Real
@@ -10,6 +15,7 @@ from edgetrain.contracts import ClassWeight
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.base import Task
 
+#: What a refusal names as the valid forms.
 EXPECTED = '"balanced", or weights by class such as {0: 1, 1: 50}'
 
 
@@ -33,8 +39,10 @@ def class_weight_of(task: Task) -> ClassWeight | None:
         raise TaskInvalid(
             f"class_weight is set, and the task's kind is {task.kind}: expected classes, or a sample_weight in the data"
         )
+    # The type is tested first, because comparing an array with a string may give an array.
     if isinstance(stated, str) and stated == "balanced":
         return "balanced"
+    # The result is keyed by the classes' numbers.
     weights = number_classes("class_weight", stated, task.labels, EXPECTED)
     for weight in weights.values():
         if not isinstance(weight, Real | np.floating) or not 0 <= float(weight) < math.inf:

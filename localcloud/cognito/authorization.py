@@ -1,4 +1,11 @@
-"""Validate authorization requests (RFC 6749, section 4.1; RFC 7636 for PKCE)."""
+"""Validate authorization requests (RFC 6749, section 4.1; RFC 7636 for PKCE).
+
+An app sends the user's browser to the imitated Cognito with such a request, to get a code after the sign-in. `login.py`
+calls `read_authorization` with the request's parameters. A *client* is the app's registration in a user pool, with its
+allowed redirect URIs (`callbacks`), `grants` and `scopes`. `state` goes back to the app with the redirect, and `nonce`
+in the ID token. With PKCE, the app sends a *challenge*, and later has to show the secret *verifier* from which it was
+made.
+"""
 
 import re
 from collections.abc import Mapping
@@ -66,6 +73,7 @@ def read_authorization(parameters: Mapping[str, str]) -> Authorization:
     return Authorization(
         client=client,
         redirect_uri=redirect_uri,
+        # A request without `scope` gets all of the client's scopes.
         scopes=tuple(parameters.get("scope", "").split()) or client.scopes,
         state=state,
         nonce=parameters.get("nonce"),
@@ -101,6 +109,7 @@ def _error_of(client: Client, parameters: Mapping[str, str]) -> str | None:
         return "invalid_request"
     challenge = parameters.get("code_challenge")
     method = parameters.get("code_challenge_method")
+    # PKCE is optional, but the challenge and its method come together, and S256 is the only method.
     if (challenge is None) != (method is None) or method not in {None, "S256"}:
         return "invalid_request"
     if challenge is not None and not CHALLENGE.fullmatch(challenge):

@@ -1,5 +1,7 @@
 """Schedules such as `rate(5 minutes)` and `cron(0 12 ? * MON-FRI *)`, in UTC, with a resolution of one minute.
 
+These are the schedules of EventBridge's rules. `read_schedule` parses one, and the event bus (`bus.py`) calls its
+`latest` again and again, to start the rule's targets once for each due time. The syntax is that of AWS:
 https://docs.aws.amazon.com/eventbridge/latest/userguide/eb-create-rule-schedule.html
 """
 
@@ -18,6 +20,7 @@ RANGE: Final = re.compile(r"(?P<first>\*|\w+)(?:-(?P<last>\w+))?(?:/(?P<step>[1-
 MONTHS: Final = ("JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC")
 DAYS: Final = ("SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT")
 DAY_OF_WEEK: Final = rf"[1-7]|{'|'.join(DAYS)}"
+#: Stands in the field for the day of the month or of the week, to leave the choice of days to the other one.
 ANY: Final = "?"
 
 
@@ -29,7 +32,10 @@ class Schedule(Protocol):
     """The schedule of a rule."""
 
     def latest(self, now: datetime, since: datetime) -> datetime | None:
-        """Return the last due time up to `now` if it is in the current minute. `since` is when the rule was created."""
+        """Return the last due time up to `now`, or None if that is a minute or more ago.
+
+        `since` is when the rule was created. No time before that is due.
+        """
         ...
 
 
@@ -40,6 +46,7 @@ class Rate:
     period: timedelta
 
     def latest(self, now: datetime, since: datetime) -> datetime | None:
+        # The whole periods since the rule's creation. It is first due after one period, and not at once.
         count = (now - since) // self.period
         due = since + count * self.period
         return due if count > 0 and now - due < timedelta(minutes=1) else None
@@ -76,6 +83,7 @@ def read_schedule(text: str) -> Schedule:
     """
     if match := RATE.fullmatch(text):
         count = int(match["count"])
+        # `rate(1 minute)` and `rate(5 minutes)` are valid, but `rate(1 minutes)` and `rate(5 minute)` are not.
         if (count == 1) == bool(match["plural"]):
             raise ScheduleInvalid("of 1 the unit is singular, and of more it is plural")
         try:
@@ -88,6 +96,7 @@ def read_schedule(text: str) -> Schedule:
 
 
 def _cron(fields: list[str]) -> Cron:
+    """Parse the six fields of a cron expression, or raise `ScheduleInvalid`."""
     if len(fields) != 6:
         raise ScheduleInvalid(
             f"cron has {len(fields)} fields: expected minutes, hours, day of month, month, day of week, year"
@@ -105,7 +114,10 @@ def _cron(fields: list[str]) -> Cron:
 
 
 def _numbers(text: str, least: int, most: int, field: str, names: tuple[str, ...] = ()) -> frozenset[int]:
-    """Return the numbers of a field such as `1,3-5,*/10`. A range whose end is before its start wraps around."""
+    """Return the numbers of a field such as `1,3-5,*/10`. A range whose end is before its start wraps around.
+
+    `least` and `most` are the field's bounds, `field` is its name for messages, and `names` may stand for its numbers.
+    """
     numbers: set[int] = set()
     for part in text.split(","):
         written = RANGE.fullmatch(part)
@@ -180,7 +192,7 @@ def _length(day: date) -> int:
 
 
 def _nearest_weekday(day: date) -> date:
-    """Return the nearest weekday in the same month."""
+    """Return the nearest day from Monday to Friday in the same month."""
     # A Saturday moves to Friday, and a Sunday to Monday. If that is in another month, it moves the other way.
     if day.isoweekday() == 6:
         return day + timedelta(days=2 if day.day == 1 else -1)

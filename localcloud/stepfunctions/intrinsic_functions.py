@@ -1,7 +1,11 @@
-"""The intrinsic functions of the States Language, on plain JSON values.
+"""The intrinsic functions of the States Language, such as `States.ArrayPartition`, on plain JSON values.
 
-A function raises `ArgumentsWrong` with a reason (or `ValueError` for invalid JSON),
-which becomes `States.IntrinsicFailure`.
+`intrinsics.py` parses a call in a state machine's definition, evaluates its arguments, and calls the entry of
+`FUNCTIONS`. A function raises `ArgumentsWrong` with a reason (or `ValueError` for invalid JSON), which becomes
+`States.IntrinsicFailure`.
+
+`_array`, `_string`, `_short` and `_integer` check one argument, and return it. `to_text` and `from_text` convert
+between a value and its JSON text.
 """
 
 import base64
@@ -27,7 +31,7 @@ class ArgumentsWrong(Exception):
 
 @dataclass(frozen=True)
 class Function:
-    """A function and its number of arguments (`most` None: unlimited)."""
+    """An intrinsic function, with the `least` and the `most` arguments that it takes. None is no limit."""
 
     call: Callable[..., Any]
     least: int
@@ -47,6 +51,7 @@ def _string(value: Any) -> str:
 
 
 def _short(value: str) -> str:
+    """Refuse a text that is longer than Step Functions allows for Base64 and hashes."""
     if len(value) > limits.INTRINSIC_CHARACTERS:
         raise ArgumentsWrong(f"longer than {limits.INTRINSIC_CHARACTERS} characters")
     return value
@@ -96,8 +101,10 @@ def _array_get_item(array: Any, index: Any) -> Any:
 
 
 def _array_unique(array: Any) -> list[Any]:
+    """Return the first of each group of equal elements, in order."""
     first: dict[str, Any] = {}
     for element in _array(array):
+        # Objects and arrays cannot be keys of a dict, so elements are compared by their canonical text.
         first.setdefault(canonical(element), element)
     return list(first.values())
 
@@ -163,7 +170,7 @@ def _string_to_json(text: Any) -> Any:
 
 
 def format_template(pieces: tuple[str, ...], values: tuple[Any, ...]) -> str:
-    """Join `pieces` with `values` between them."""
+    """Compute `States.Format`. `pieces` are the template's texts around its `{}`, and `values` go between them."""
     if len(values) != len(pieces) - 1:
         raise ArgumentsWrong(f"the template has {len(pieces) - 1} placeholders for {len(values)} arguments")
     return pieces[0] + "".join(shown(value) + piece for value, piece in zip(values, pieces[1:], strict=True))
@@ -180,7 +187,7 @@ def shown(value: Any) -> str:
     return to_text(value)
 
 
-#: All functions except States.Format, whose first argument is a template.
+#: All functions by their names without `States.`, except for `Format`, whose first argument is a template.
 FUNCTIONS: Final = {
     "Array": Function(lambda *values: list(values), 0, None),
     "ArrayContains": Function(_array_contains, 2, 2),

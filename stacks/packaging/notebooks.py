@@ -1,6 +1,8 @@
-"""The project's files for a notebook instance.
+"""Collect the project's files for the optional SageMaker notebook instance.
 
-They are part of the deployment, because no package index has this project.
+They are part of the deployment, because no package index has this project. `constructs/notebook_instance.py` makes the
+folder an asset, which the instance downloads when it starts. The setting `notebook_instance_type` creates the instance.
+A *checkout* is a clone of the repository. An installed copy of the CDK application is not one.
 """
 
 from pathlib import Path
@@ -22,6 +24,8 @@ def build_notebook_project(cache: Path = CACHE, project: Path = PROJECT) -> Path
         UsageError: `project` is not a checkout, and therefore has no notebooks.
     """
     check_notebooks(project)
+    # No image is built: the function only copies the matching files. They are those of the CDK application, and the
+    # further ones with which `make` can install the project on the instance.
     return build_image_context(cache, project, [*read_application_patterns(project), *NOTEBOOK_INSTANCE])
 
 

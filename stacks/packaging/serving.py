@@ -1,7 +1,11 @@
-"""The endpoints' artifacts: the images' build contexts and the tasks' first models, in a cache by their content.
+"""Prepare the Docker images' build contexts and the tasks' first models, in folders that are cached by their content.
 
 A context only has the packages that its target in the Dockerfile needs, so that the image's tag does not change with
 tests, documents or the rest of `edgetrain`.
+
+`stacks/application.py` calls `build_serving` during synthesis. The *serving* image runs SageMaker's endpoints, and the
+*training* image its training jobs. Nothing is built with Docker here: a *build context* is only the folder from which
+an image is built. A *first model* is what a task's own endpoint serves before any version is promoted.
 """
 
 import tarfile

@@ -3,6 +3,11 @@
 This is the first stage of `building`. It is much quicker than the conversion, and is all that runs if a caller only
 wants the task's `task.json`.
 
+A *builder* is the task's function that makes a Keras model. The *adapted* model shares that model's layers, but has a
+single input and returns logits. If it begins with frozen layers, it is cut into a *front*, which computes each
+example's features, and a *head*, which is trained. `task.learner` is the setting `Linear`, which solves the head
+without gradient descent. It has nothing to do with `Prepared.learner`, which is the trained part of the model.
+
 Importing this module imports TensorFlow.
 """
 
@@ -48,7 +53,7 @@ class Prepared:
 
     @property
     def learner(self) -> Any:
-        """Return the part of the model that a step computes."""
+        """Return the part of the model that a training step computes: the head, or else the whole model."""
         return self.model if self.halves is None else self.halves.head
 
 
@@ -65,17 +70,22 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
     built = exporting.seeded(lambda: built_model(task, name), INITIAL_SEED)
     with ExitStack() as stack:
         stack.callback(restore_activations, built.adapted)
+        # Recurrent layers run as traced loops within the block, because eager calls of them are slow.
         stack.enter_context(KerasLoops(built.adapted).traced())
         spec, halves = program_spec(built.task, name, built.adapted)
         exporting.check_answer(built.adapted, spec)
+        # The loss of the user's own `model.compile`, if there is one. The reference trains with it.
         compiled = getattr(built.task, "compiled_loss", None)
         head = built.adapted if halves is None else halves.head
+        # `add_linear` puts the learner into the spec. `check_scaling` removes DP-SGD's default scaling rounds from it
+        # if the model cannot use them.
         if task.learner is not None:
             spec, remarks = add_linear(task, spec, head)
         else:
             spec, remarks = check_scaling(spec, head)
-        # Keras would read these logits as probabilities. Without `compiled`, the reference learns with the task's loss,
-        # which takes logits, as the program does.
+        # The compiled loss expects probabilities, but the model has no final softmax or sigmoid (`ending`), and ends in
+        # a linear operator. Keras would read its logits as probabilities. Without `compiled`, the reference learns with
+        # the task's loss, which takes logits, as the program does.
         if (
             compiled
             and compiled.wants_probabilities
@@ -87,6 +97,7 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
                 "the model returns logits, and its compiled loss expects probabilities: "
                 "it is trained with from_logits=True"
             )
+        # `original` is the model object that the user has passed, if that was not a function.
         reference = Reference(built.adapted, spec, built.from_builder, getattr(task, "original", None), compiled)
         remarks += [
             f"the model's own {method} is not used: the task's metrics are measured instead"

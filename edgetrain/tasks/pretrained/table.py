@@ -1,6 +1,10 @@
 """The table of pretrained backbones.
 
 Choices of `--model`, help texts, downloads, notices and the archives of jobs all come from it.
+
+A *backbone* is a pretrained network on whose features a generated task trains a linear layer. The *hub* is Hugging
+Face's, from which `HubWeights` downloads one pinned file. A *notice* credits the authors and says what was changed, as
+the licence requires. A *job* is a central training in SageMaker, whose archive includes the weights.
 """
 
 import hashlib
@@ -14,7 +18,7 @@ from edgetrain.tasks.pretrained.hub import HubWeights
 
 #: The choice of `--model` without a backbone.
 SMALL: Final = "small"
-#: The attribute of a Keras layer that names the backbone from which it is.
+#: The attribute of a Keras layer that names the backbone to which the layer belongs.
 MARK: Final = "edgetrain_backbone"
 
 
@@ -23,15 +27,16 @@ class Backbone:
     """A pretrained network, which `edgetrain.backbones.<name>` builds."""
 
     name: str
-    #: The name of the kind of input that it takes.
+    #: The kind of input that it takes, as the option for such data is called: `images` or `audio`.
     kind: str
-    #: Completes "a linear layer on".
+    #: The words that follow "a linear layer on" in `describe_network`.
     description: str
-    #: None for those of the detector `objects`, which come with Edgetrain and have their checksum there.
+    #: Its file on the hub. None: it uses the weights of the detector `objects`, which come with Edgetrain.
     weights: HubWeights | None
-    #: What precedes the licence in a model's `LICENSE`, with `{weights.…}` filled in. It is part of a program's id.
+    #: What precedes the licence in a model's `LICENSE`, with `{weights.…}` filled in. It is part of a program's id, so
+    #: rewording it changes that id.
     notice: str
-    #: What a generated task passes to the function after the size of the input.
+    #: Source text: the arguments that a generated task's file passes to the backbone's function after the input's size.
     arguments: tuple[str, ...] = ()
 
     def read_files(self, say: Callable[[str], None] = lambda _: None) -> dict[str, bytes]:
@@ -181,9 +186,10 @@ def describe_choices() -> str:
 
 
 def has_backbone_after_0_5(model: Any) -> bool:
-    """Return whether a Keras model has a backbone that release 0.5 lacked.
+    """Return whether a Keras model has a backbone that Edgetrain 0.5 lacked.
 
-    The programs of other models must keep their bytes.
+    Callers apply newer conversions only to such models. The programs of all others must keep their bytes, and so their
+    ids.
     """
     return not {*find_backbones(model)} <= {EFFICIENTNET.name, MOBILENET.name}
 

@@ -1,4 +1,14 @@
-"""CloudFormation's resource types for API Gateway's HTTP APIs and their parts, as rows of `ResourceType`."""
+"""CloudFormation's resource types for API Gateway's HTTP APIs and their parts, as rows of `ResourceType`.
+
+`providers/__init__.py` registers `TYPES`. A *part* is an authorizer, an integration or a route of an API. A `Call` is a
+boto3 operation, followed by the template's properties that it takes. The fields of a row are explained in
+`resource_type.py`. In short:
+
+- `names` are the parameters that identify an existing resource, and `changes` are the calls that update it in place.
+- `ref` and `attributes` are format strings for `Ref` and `Fn::GetAtt`.
+- `identify` replaces the random id that moto, the library which imitates the service, gives a new resource.
+- `only` has the supported values of a property, and `fixed` the properties whose change fails an update.
+"""
 
 from typing import Any, Final
 
@@ -11,6 +21,7 @@ from localcloud.place import PARTITION, REGION
 # The lengths of ids. They are cut from the end of a resource's generated name, which is a hash of 12 characters.
 ID_CHARACTERS: Final = 10
 PART_CHARACTERS: Final = 8
+#: The properties that `create_api` and the plain `update_api` both take.
 API: Final = ("Name", "Description", "DisableExecuteApiEndpoint", "Version")
 
 
@@ -32,13 +43,18 @@ def _name_part(declared: Declared, part_id: str) -> str:
 
 
 def _part(name: str, *properties: str, cleared: dict[str, Any], **more: Any) -> ResourceType:
-    """Describe a part of an API. `cleared` has the values that reset properties which a template no longer sets."""
+    """Return the row for a part of an API, such as `Route`, whose `properties` can all be updated in place.
+
+    `cleared` has the values that reset properties which a template no longer sets. In `more`, `defaults` has values for
+    properties that a template leaves out at creation, and everything else goes to `ResourceType`.
+    """
     operations = name.lower()
     identifier = f"{name}Id"
     return ResourceType(
         f"AWS::ApiGatewayV2::{name}",
         Call(f"create_{operations}", ("ApiId", *properties), defaults=more.pop("defaults", {})),
         names=("ApiId", identifier),
+        # This gives a format string such as `{RouteId}`.
         ref=f"{{{identifier}}}",
         attributes={identifier: "{ref}"},
         identify=_name_part,
@@ -47,6 +63,7 @@ def _part(name: str, *properties: str, cleared: dict[str, Any], **more: Any) -> 
     )
 
 
+#: The properties that `create_stage` and `update_stage` both take.
 STAGE: Final = (
     *("AccessLogSettings", "AutoDeploy", "DefaultRouteSettings", "DeploymentId", "Description", "RouteSettings"),
     "StageVariables",

@@ -1,4 +1,9 @@
-"""Gradients of resized images. Resizing an axis is a product with a matrix, and its gradient one with the transpose."""
+"""Replace the gradients of TensorFlow's image resizing by matrix products, which LiteRT can run.
+
+The compiler copies a traced training step into the program's graph (`copying.py`), and calls the functions in
+`REPLACEMENTS` in place of the operators with these names. Resizing is linear: along each axis it is a product with a
+constant matrix. So its gradient is the product with the transposes of the two matrices.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
@@ -9,7 +14,10 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 
 
 def _gradient(resize: Callable[..., Tensor]) -> Replacement:
+    """Return the replacement for the gradient of `resize`, which is one of TensorFlow's resizing operators."""
+
     def gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+        # `d` is the gradient of the resized images [batch, h, w, channels]. The output has the original images' shape.
         d = inputs[0]
         _, height, width, _ = operation.outputs[0].shape
         settings = {name: operation.get_attr(name) for name in ("align_corners", "half_pixel_centers")}
@@ -23,7 +31,8 @@ def _gradient(resize: Callable[..., Tensor]) -> Replacement:
 
 
 def _matrix(resize: Callable[..., Tensor], before: int, after: int, settings: Mapping[str, Any]) -> Any:
-    """Return the matrix [after, before] that resizes an axis."""
+    """Return the matrix [after, before] that resizes an axis from the length `before` to `after`."""
+    # This leaves the graph that is being traced, so that the matrix is computed now, and becomes a constant.
     with tf.init_scope():
         # This is an image of one column whose channel i is 1 only in row i. Resizing it shows the weight of each old
         # row in each new one, by TensorFlow's own rule.

@@ -1,6 +1,11 @@
 """A lowered model: the chains of blocks for its rows of layers, its loss, and the backward pass through all of them.
 
 `walk.lower` makes one from a Keras model, and `exporting` traces its methods into a program's signatures.
+
+To *lower* a model is to rewrite it in operators that LiteRT runs fast, with a backward pass that is written by hand. A
+*row* is a sequence of layers without branches (`rows.py`). A *block* is the lowered form of one layer or a few, and a
+`Chain` has the blocks of one row. Rows are joined only by addition, as in a residual network. `weights` is always a
+flat list in the order of `weight_names`, and `d` is the gradient with respect to an output.
 """
 
 from collections.abc import Sequence
@@ -30,14 +35,15 @@ class Part:
 
 @dataclass
 class LoweredNetwork:
-    """Parts for a fixed batch size, each after its sources; the input is [batch, ...], in its original layout.
+    """A model's parts for a fixed batch size, each after its sources. The last part gives the output.
 
-    The parts store intermediate results of a pass: create a new network for each traced function.
+    The input is [batch, ...], as for Keras. The blocks keep the results of a forward pass for the backward pass, so
+    create a new network for each traced function.
     """
 
     parts: list[Part]
     loss: Loss
-    #: The shape of the output, unless it is a vector.
+    #: The shape of the output if it is an image, as a detector's is. None if it is a vector for each example.
     image: ImageShape | None = None
 
     @property
@@ -51,11 +57,12 @@ class LoweredNetwork:
         image = self.image
         if image is None:
             return answer
+        # Blocks store images as [height, width * batch, channels]. Keras has [batch, height, width, channels].
         by_place = tf.reshape(answer, [image.height, image.width, image.batch, image.channels])
         return tf.transpose(by_place, [2, 0, 1, 3])
 
     def _forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
-        """Return the last block's activation."""
+        """Return the last block's output, in the layout in which blocks store it."""
         activations: list[Tensor] = []
         for part, part_weights in zip(self.parts, self._split_weights(weights), strict=True):
             inputs = [x if source == INPUT else activations[source] for source in part.sources]
@@ -63,8 +70,12 @@ class LoweredNetwork:
         return activations[-1]
 
     def backward(self, d: Tensor, weights: Sequence[Tensor]) -> list[Tensor]:
-        """Return the gradients of all weights, given that of the last block's output."""
-        learns: list[bool] = []  # whether there is a weight in a part or before it
+        """Return the gradients of all weights, given the gradient `d` of the last block's output.
+
+        A forward pass has to precede it.
+        """
+        # For each part: whether it, or a part that feeds it, has a weight. The others need no backward pass.
+        learns: list[bool] = []
         for part in self.parts:
             learns.append(bool(part.chain.weight_names) or any(s != INPUT and learns[s] for s in part.sources))
         output_gradients: dict[int, Tensor] = {len(self.parts) - 1: d}
@@ -89,7 +100,10 @@ class LoweredNetwork:
     def loss_and_gradients(
         self, x: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor, weights: Sequence[Tensor]
     ) -> tuple[Tensor, list[Tensor]]:
-        """Return the masked mean of the loss, and learning_rate * its gradient for each weight."""
+        """Return the mean loss, and for each weight its gradient times `learning_rate`.
+
+        `mask` has a number for each example, which is 0 for those that only pad the batch.
+        """
         loss, d = self.loss(self._forward(x, weights), y, mask, learning_rate)
         return loss, self.backward(d, weights)
 
