@@ -1,4 +1,11 @@
-"""Options that several commands share."""
+"""Declare the arguments and options that several commands share.
+
+Each is an `Annotated` type, which a command uses as the type of a parameter. Typer reads the option's name and help
+from it, and takes the default from the command's signature. An option without a name here is named after the parameter.
+
+The two functions are for `predict`, `evaluate` and `models download`, whose `ModelArgument` is either a task in a
+deployment or a local folder with a model.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -48,7 +55,8 @@ VersionOption = Annotated[
     int | None, typer.Option("--version", min=1, help="Model version (default: the newest).", show_default=False)
 ]
 
-#: Commands get these four by the names of their parameters (`edgetrain.cli.groups`).
+#: A command gets the next four options by naming a parameter `as_json`, `data_dir`, `cloud` or `stack`
+#: (`edgetrain.cli.groups`).
 Json = Annotated[bool, typer.Option("--json", help="Print the result as one JSON document.")]
 DataDir = Annotated[
     Path | None,
@@ -135,9 +143,10 @@ def is_model_folder(model: str) -> bool:
     folder contains a model.
 
     Raises:
-        UsageError: it is a path, but neither a folder nor a task's file.
+        UsageError: it has a slash, names no Python file, and does not exist.
     """
     folder = from_home(model)
+    # A value with `.py` is a task's file, which is checked when the task is loaded.
     if "/" in model and ".py" not in model and not folder.exists():
         raise UsageError(f"{model} does not exist: expected the folder of `simulate --save` or `models download`")
     has_model = any((folder / name).exists() for name in ("model.tflite", "task.json")) or (folder / "models").is_dir()
@@ -146,7 +155,7 @@ def is_model_folder(model: str) -> bool:
 
 @contextmanager
 def naming_missing_folder(model: str) -> Iterator[None]:
-    """Add to the errors of the block that `model` is not a model's folder either.
+    """Extend the block's errors about a missing cloud or task by "there is no folder `model` with a model".
 
     The block treats a `ModelArgument` as a task. A user who has mistyped a folder would otherwise read only that no
     cloud is running, or that there is no such task.
@@ -154,6 +163,8 @@ def naming_missing_folder(model: str) -> Iterator[None]:
     try:
         yield
     except (CloudNotRunning, NotDeployed, ModelNotFound, TaskNotFound) as error:
+        # The error stays as it is if the user clearly means a task: `model` is a Python file, or a cloud has answered
+        # and no folder has that name.
         has_cloud = isinstance(error, ModelNotFound | TaskNotFound)
         if ".py" in model or (has_cloud and not from_home(model).is_dir()):
             raise

@@ -2,6 +2,10 @@
 
 A *strategy* combines the updates of a round into the next global model. `edgetrain.federated.strategies` has the
 mathematics.
+
+`StrategySettings` is the field `strategy` of `RunInput` (`run_input.py`). docs/reference/run-input.md explains each
+setting. The *adaptive* strategies are `fedadagrad`, `fedadam` and `fedyogi`. The name `own` stands for a user's
+strategy in a Python file.
 """
 
 from typing import Any, Final, Literal, Self
@@ -33,7 +37,8 @@ STRATEGY_DEFAULTS: Final[dict[str, dict[str, float]]] = {
 }
 #: The default schedule of `fedmuon`, whose steps do not become smaller by themselves.
 MUON_SCHEDULE: Final = Schedule(name="cosine", final=0.02, warm_up=15)
-#: The server's side of a task's `fedsgd` (ADR 71).
+#: The strategy of a task that has `fedsgd` among its defaults (ADR 71). In FedSGD, each client takes one step on all
+#: its examples. The task supplies `server_learning_rate`.
 FEDSGD_STRATEGY: Final = {
     "name": "fedmuon",
     "beta_1": 0.85,
@@ -43,9 +48,9 @@ FEDSGD_STRATEGY: Final = {
 }
 #: Strategies with a rule that replaces the mean, so that a few false updates cannot move the result far.
 ROBUST_RULES: Final = frozenset({"median", "trimmed_mean", "krum", "multi_krum", "bulyan", "geometric_median"})
-#: Built-in strategies that add to the work of clients.
+#: Built-in strategies that also run code on the clients. `fedprox` needs none: its term is a client setting.
 WITH_CLIENT_SIDE: Final = frozenset({"scaffold", "fednova", "ditto"})
-#: The name for users' own strategies, which define their own settings.
+#: The `name` of any strategy from a user's file, which defines its own settings.
 CUSTOM_STRATEGY: Final = "own"
 
 
@@ -71,9 +76,13 @@ class StrategySettings(Contract):
         "geometric_median",
         "own",
     ] = "fedavg"
+    # The server scales its step by this rate, and `schedule` changes the rate from round to round. `weighting` gives
+    # each update the weight of its number of examples, or 1.
     server_learning_rate: float = Field(default=1.0, gt=0, le=10)
     schedule: Schedule | None = None
     weighting: Literal["examples", "uniform"] = "examples"
+    # The following settings are None unless the named strategy has them. `beta_1` and `beta_2` are the decays of the
+    # first and second moments, and `tau` is added to the root of the second, like Adam's epsilon.
     momentum: float | None = Field(default=None, ge=0, lt=1)
     beta_1: float | None = Field(default=None, ge=0, lt=1)
     beta_2: float | None = Field(default=None, ge=0, lt=1)
@@ -110,6 +119,7 @@ class StrategySettings(Contract):
         defaults: dict[str, Any] = STRATEGY_DEFAULTS.get(name, {}) if isinstance(name, str) else {}
         if name == "fedmuon":
             defaults = defaults | {"schedule": MUON_SCHEDULE}
+        # `given` is not validated yet, so `name` may have any type. A `rule` makes a user's strategy a robust one.
         is_robust = (isinstance(name, str) and name in ROBUST_RULES) or given.get("rule")
         if is_robust:  # a malicious client could claim many examples
             defaults = defaults | {"weighting": "uniform"}
@@ -119,6 +129,10 @@ class StrategySettings(Contract):
 
     @model_validator(mode="after")
     def _fits_its_name(self, info: ValidationInfo) -> Self:
+        """Refuse settings that the named strategy does not have, and a missing `code` for `own`.
+
+        Only a new run's input is checked, so that stored runs stay readable.
+        """
         if info.context != NEW_INPUT:
             return self
         if self.name == CUSTOM_STRATEGY:
@@ -144,7 +158,10 @@ class StrategySettings(Contract):
         return self
 
     def list_fedsgd_conflicts(self) -> list[str]:
-        """Return the given fields that conflict with a task's `fedsgd`. The name `fedmuon` and the weighting do not."""
+        """Return the fields that the user has set, and that keep `FEDSGD_STRATEGY` from being applied.
+
+        The name `fedmuon` and the weighting are no conflicts.
+        """
         if self.name != "fedmuon":
             return [*self.model_dump(exclude_unset=True, exclude={"weighting"})]
         # Validation has filled in the defaults of `fedmuon`, so they count as set. Only other values are conflicts.

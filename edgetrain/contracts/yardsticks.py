@@ -2,6 +2,10 @@
 
 Comparing each version only with the live one would let a series of small losses add up. So a schedule also keeps a
 *yardstick*: the results that earlier versions have reached, and the data from which they have learned.
+
+A *schedule* retrains a task without an operator, and promotes the result if it is good enough. This file has only the
+records. `models/evaluation/yardsticks.py` makes and raises yardsticks, and `server/comparison/trust.py` compares a new
+version with them.
 """
 
 from pydantic import Field
@@ -12,6 +16,8 @@ from edgetrain.contracts.base import Contract, optional
 class FoundExamples(Contract):
     """A class's test examples or objects, and how many of them a version has found."""
 
+    # For a classifier, these count the class's test examples and those that it classified correctly. For a detector,
+    # they count the class's objects and those that it detected.
     examples: int = Field(ge=1)
     right: int = Field(ge=0)
 
@@ -25,6 +31,7 @@ class TrainingData(Contract):
     """What a version has learned from: an import, or a round with devices or sites. What is unknown or private is 0."""
 
     clients: int = 0
+    # The least and the most training examples of a round. For an import, both are its total.
     min_examples: int = Field(default=0, description="Rounds differ if their clients are sampled.")
     max_examples: int = 0
     classes: tuple[str, ...] = Field(default=(), description="Those with training examples. Only imports count them.")
@@ -33,9 +40,12 @@ class TrainingData(Contract):
 class Yardstick(Contract):
     """The results and the training data of a version, or the best that a series of versions has reliably had."""
 
+    # The metrics by name. `test_examples` and `deviation`, a standard deviation, give how far they may be off by
+    # chance.
     metrics: dict[str, float] = Field(default={})
     test_examples: int = Field(default=0, description="0 if it is unknown.")
     deviation: float = Field(default=0, description="Of the noise that sites have added to `metrics`.")
+    # By the name of the class.
     classes: dict[str, FoundExamples] = Field(default={})
     training: TrainingData = Field(default_factory=TrainingData)
 
@@ -43,6 +53,7 @@ class Yardstick(Contract):
 class ReleaseTerms(Contract):
     """What a schedule's version is judged by, apart from the live version's results on the same examples."""
 
+    # None if the task has no live version yet.
     live_version: int | None = None
     live: Yardstick | None = optional("What the live version was published with.")
     earlier: Yardstick | None = optional("Of all versions since a person last chose the live one.")

@@ -3,6 +3,14 @@
 A *site* trains on data that stay in its owner's AWS account or on their server, within the policy in `site.toml`. Each
 command opens that policy as a `Site` of the Python API, and calls one method. The operator's commands for sites are
 `edgetrain sites`, in `sites.py`.
+
+The site's *owner* runs these commands, and the *operator* runs the federation. An *invitation* is the operator's file
+from which `new` writes the policy. A *program* is a task's compiled model or its own training code, and is approved by
+its hash. *Peers* are other sites whose public keys the owner has *pinned*, that is, written into the policy, for secure
+aggregation.
+
+The commands' docstrings are their help texts. `cli/groups.py` turns the parameters `data_dir` and `as_json` into the
+options `--data-dir` and `--json`. Imports are inside the functions, so that other commands start faster.
 """
 
 from contextlib import suppress
@@ -26,6 +34,7 @@ group = new_group(
     "Run your own site: take part in a federation with data that stay in your AWS account, or on your server."
 )
 
+#: The default of `--policy`, in the current folder.
 POLICY = Path("site.toml")
 Policy = Annotated[Path, typer.Option("--policy", metavar="FILE", help="The site's policy.")]
 SiteStackOption = Annotated[
@@ -72,7 +81,8 @@ def new(
     from edgetrain.ids import is_id
     from edgetrain.sdk.sites.owner import new_site
 
-    # A single `--data` may be a bare place, even one that has `=` in its path.
+    # Several values of `--data` are always TASK=PLACE. A single one is read in that way only if a valid task name
+    # precedes its first `=` and a place follows it, because a plain path may contain `=` too.
     named = {task: place for task, _, place in (value.partition("=") for value in data)}
     is_named = len(data) > 1 or all(place and is_id(task) for task, place in named.items())
     rules = new_site(
@@ -83,7 +93,8 @@ def new(
         data_dir=data_dir,
         progress=console,
     ).policy
-    # A policy without an account is for a server. An API on this machine is that of the embedded cloud.
+    # The next steps depend on where the site runs. A policy without an AWS account is for a server. Otherwise an API on
+    # this machine means the embedded cloud, and any other means AWS.
     if not rules.account:
         steps = "`edgetrain site join`, and `edgetrain site serve`"
     elif is_on_this_machine(rules.api or ""):
@@ -146,6 +157,8 @@ def serve(
     """Run a site on this server: ask for work, and do what the policy allows."""
     from edgetrain.cli.display.site_log import show_entry
 
+    # Ctrl-C, `kill` and a closed terminal all end the command without an error. `tell` gets the audit log's new
+    # entries.
     with signals_interrupt(), suppress(KeyboardInterrupt):  # the next start continues with the stored results
         _site(policy, None, None).serve(once=once, tell=show_entry, cores=cores)
 
@@ -213,6 +226,7 @@ def approve(
     """Allow a program that the policy does not name.
     A program can put data into its update, so approve only one that you trust.
     """
+    # A task's `shares` list what may leave the site. `confirm_share` asks the owner before a missing one is added.
     approved = _site(policy, data_dir, site_stack).approve(program, task=task, share=share or (), confirm=confirm_share)
     console.result(f"Program {approved} is approved.")
 
@@ -246,10 +260,11 @@ def peer(
     """Pin a partner's key in the policy. The site then uses secure aggregation with its peers,
     and works only with all of them.
     """
-    # Exactly one of the two has to be given.
+    # Exactly one of KEY and `--remove` has to be given.
     if remove == (key is not None):
         raise UsageError(f"expected either the KEY of {name}, or --remove")
     site = _site(policy, data_dir, site_stack)
+    # The peer's key before and after the change decides the message.
     earlier = site.policy.peers.get(name)
     if key is None:
         site.unpin(name)
@@ -332,7 +347,8 @@ def model(
 ) -> None:
     """Save this site's own model: its weights, or with --save all of it. It has never left the site."""
     file = _site(policy, data_dir, site_stack).model(run, out, save=save, shared=shared)
-    if not is_stream(file):  # which may be standard output
+    # A pipe or a device may be standard output, where the message would end up among the model's bytes.
+    if not is_stream(file):
         console.result(f"Wrote {file}.")
 
 
@@ -345,6 +361,10 @@ def leave(*, policy: Policy = POLICY, site_stack: SiteStackOption = None, data_d
 
 
 def _site(policy: Path, data_dir: Path | None, stack: str | None) -> "Site":
+    """Return the Python API of the site that the policy's file describes.
+
+    `data_dir` is the value of `--data-dir`, and `stack` that of `--stack`. None selects their defaults.
+    """
     from edgetrain.sdk.sites.owner import open_site
 
     return open_site(policy, data_dir=data_dir, stack=stack, progress=console)

@@ -2,6 +2,10 @@
 
 The cloud is a separate process, which keeps its state in the data directory. The command stops it again on any error or
 Ctrl-C, unless `--detach` has succeeded.
+
+`cli/app.py` registers `up`, whose docstring is its help text. `cli/groups.py` turns the parameters `data_dir` and
+`as_json` into `--data-dir` and `--json`. *Additional accounts* are further emulated AWS accounts, such as those of
+sites or of the mask keeper.
 """
 
 import time
@@ -97,8 +101,11 @@ def up(
     if keeper_account is not None and not deploy:
         raise UsageError("--keeper-account deploys the mask keeper: leave out --no-deploy")
     try:
+        # `kill` and a closed terminal raise `KeyboardInterrupt` too, so that `stopping` stops the cloud for them as
+        # well.
         with signals_interrupt(), ExitStack() as stopping:
             if deploy:
+                # A thread imports the modules for deploying while the cloud starts.
                 load_ahead()
             running = start_cloud(folder, port, lambda_concurrency)
             stopping.callback(stop_cloud, folder)
@@ -109,13 +116,15 @@ def up(
             if warning is not None:
                 console.note(warning)
             _start_accounts(folder, accounts or ())
+            # If the mask keeper has its own account, it is deployed there first. `context` has the CDK settings by
+            # which the application finds it.
             context = keeper_context(folder, keeper_account, console.note) if deploy else {}
             stacks = _deploy(running, context) if deploy else {}
             setup_result = None
             if deploy and web:
                 console.note("Setting up the detector, the sample data and the web app.")
-                # The download of `coco` is left to `start_coco` below. "skipped" there means that it can still be
-                # added.
+                # The setup leaves out the large download of the detector `coco`. If it reports that detector as
+                # "skipped", `start_coco` below adds it in the background.
                 setup_result = set_up(Connection.embedded(running.endpoint), _note_briefly, coco=False)
             _show_cloud(running, stacks, None if setup_result is None else setup_result.web_url, as_json=as_json)
             if coco and setup_result is not None and setup_result.coco == "skipped":
@@ -128,6 +137,7 @@ def up(
             _wait(folder)
     except KeyboardInterrupt:
         console.note("The embedded cloud is stopped.")
+        # In the foreground, Ctrl-C is the normal way to end. With `--detach`, it has interrupted the start.
         if detach:
             raise
 
@@ -140,7 +150,8 @@ def _note_briefly(text: str) -> None:
 def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, str]:
     """Deploy the application, and return each stack's status.
 
-    A note names the settings of the last deployment that no longer apply.
+    `context` has settings, as `cdk deploy -c` takes them. A deployment records its settings in its stacks' outputs.
+    If the restored cloud had settings that the new deployment lacks, a note names them.
     """
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.cloud.outputs import parse_recorded_settings, read_outputs
@@ -158,6 +169,7 @@ def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, st
 
 
 def _start_accounts(folder: Path, accounts: Sequence[str]) -> None:
+    """Start the additional accounts that `--account` names, each as `ID` or `ID:REGION`."""
     from edgetrain.sdk.cloud.accounts import start_account
 
     for named in accounts:
@@ -166,7 +178,7 @@ def _start_accounts(folder: Path, accounts: Sequence[str]) -> None:
 
 
 def say_restored(running: "RunningCloud") -> None:
-    """Print the state that was restored from the data directory, if any."""
+    """Print what the cloud has restored from the data directory, and each stack or account that it could not."""
     if running.restored:
         console.note(
             f"Restored: {running.restored}. (To start with an empty cloud: "
@@ -207,7 +219,7 @@ def _show_cloud(running: "RunningCloud", stacks: dict[str, str], page: str | Non
 
 
 def _wait(folder: Path) -> None:
-    """Wait until another process stops the cloud."""
+    """Wait until the cloud's process ends, as after `edgetrain down`."""
     from edgetrain.deployment import process
 
     while process.status(folder) is not None:

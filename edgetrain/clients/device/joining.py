@@ -1,6 +1,13 @@
 """The training loop of a device: ask the API for work, do it, and ask again after the pause that the API requests.
 
 `Participant` decides when to ask and when to stop. `Trainer` (in `training.py`) does the work of each ticket.
+
+`starting.py` builds the `Participant`, and `edgetrain device train` calls its `run` or `once`.
+
+A *ticket* is the API's offer of one piece of work: to train in a round, or, in an *evaluation*, only to measure a run's
+final model. The *owner* runs the device. The owner's *terms* (`terms.py`) say what the device may do and send, and come
+from a policy's file or from the command's options. `max_epsilon` in them is the owner's privacy limit for the whole
+device.
 """
 
 import math
@@ -19,9 +26,9 @@ from edgetrain.contracts.declines import MAX_DECLINED_TICKETS, OfferedTicket
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 from edgetrain.federated.protocol.assignment import HIDDEN_EXAMPLES
 
-#: Seconds after the deadline of a run's last round in which its evaluation begins.
+#: How many seconds after the deadline of a run's last round the device still waits for an evaluation's ticket.
 EVALUATION_SECONDS: Final = 60
-#: Meanings of the API's header `X-Waits-For`.
+#: The message for each value of the header `X-Waits-For`, in which the API explains why it gives no ticket.
 WAITS_FOR: Final = {
     "power": "waiting for work: the battery of this machine is low",
     "network": "waiting for work: this machine has a metered network connection",
@@ -83,10 +90,14 @@ class Participant:
         self._pauses = pauses
         self._sleep = sleep
         self._every = every
+        #: The last message of `_say_once`.
         self._said = ""
-        #: The last tickets whose work was refused or has failed, and would again, with their causes.
+        #: The latest tickets whose work was refused or has failed, oldest first, each with a key of `DECLINE_CAUSES`.
+        #: Each request names them, so that their round need not wait for this device.
         self._declined: dict[OfferedTicket, str] = {}
+        #: Whether the owner's privacy limit is reached.
         self._is_spent = False
+        #: The number of training tickets that were worked on, including those that ended late or refused.
         self._rounds = 0
         #: The time until which the ticket for the last run's evaluation may come.
         self._awaited_until = -math.inf
@@ -105,6 +116,7 @@ class Participant:
         If the last of them was a run's last round, the device stays to measure that run's final model. While the API
         does not answer or refuses this device, the pauses grow.
         """
+        # `last` is the value of `_rounds` at which training ends. After that, the loop only waits for an evaluation.
         last = math.inf if rounds is None else self._rounds + rounds
         while not self._is_spent and (self._rounds < last or self._clock() < self._awaited_until):
             try:
@@ -125,14 +137,15 @@ class Participant:
         terms = self._terms
         # A policy may declare an approximate number of examples, which is sent in place of the exact one.
         examples = min(terms.rules.declared_examples or len(self._data), limits.DEFAULT_MAX_EXAMPLES)
-        if terms.policy.max_epsilon:  # the limit would not cover the true number
+        # The true number would be sent without noise, and so outside the privacy limit. A constant replaces it.
+        if terms.policy.max_epsilon:
             examples = HIDDEN_EXAMPLES
         availability = self._machine.availability(examples)
         lacking = self._machine.lacks(self._only_when, availability)
         if lacking is not None:
             self._say_once(f"training is paused: this machine is not {lacking}")
             return self._pauses.follow_request(limits.DEVICE_POLL_SECONDS)
-        # Neither a policy nor a limit on epsilon allows for telling when the examples have changed.
+        # The time at which the examples last changed is not sent if there is a policy's file or a privacy limit.
         # `terms.home` is None if the owner has no policy file.
         shares_change_time = terms.home is None and terms.policy.max_epsilon is None
         answer = self._api.next_task(
@@ -157,11 +170,14 @@ class Participant:
             return self._pauses.follow_request(answer.ticket.heartbeat_seconds)
         began = self._clock()
         self._awaited_until = -math.inf
+        # The device was only waiting for an evaluation, so it frees its place in this round for another device.
         if not trains and not answer.ticket.is_evaluation:
             self._trainer.hand_back(answer.ticket)
             return None
         done = self._trainer.take_part(answer.ticket)
         self._rounds += not done.is_evaluation
+        # This was the run's last round, and an evaluation follows. `ticket.seconds` is the time that was left until the
+        # round's deadline.
         if done.awaits_evaluation and done.state == "counted":
             self._awaited_until = began + answer.ticket.seconds + EVALUATION_SECONDS
         if done.state == "refused":

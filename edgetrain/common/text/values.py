@@ -1,4 +1,9 @@
-"""Parse single values in any common spelling: `640`, `640.0` and `"640"` are the same number."""
+"""Parse single values in any common spelling: `640`, `640.0` and `"640"` are the same number.
+
+The readers of annotation files, tables and command-line options use these functions. Each returns None for a value that
+it cannot parse, so that the caller can raise an error that names the place. A boolean never counts as a number. The
+words below are in lower case, so callers fold the case before they look one up.
+"""
 
 import math
 from typing import Final
@@ -7,14 +12,15 @@ from typing import Final
 TRUE: Final = ("true", "wahr", "vrai", "verdadero", "vero", "verdadeiro", "waar", "prawda", "истина")
 FALSE: Final = ("false", "falsch", "faux", "falso", "onwaar", "fałsz", "ложь")
 BOOLEANS: Final = {**dict.fromkeys(TRUE, True), **dict.fromkeys(FALSE, False)}
-#: Programs' spellings of yes and no.
+#: The spellings of yes and no that `flag_of` accepts.
 FLAGS: Final = {**BOOLEANS, "1": True, "yes": True, "0": False, "no": False, "": False}
-#: Answers to a yes-no question that are used as names of classes.
+#: Answers to a yes-no question that are used as names of classes. Some, such as `f` or `n`, may also mean something
+#: else, so `answers.py` decides by a column's other values whether they count.
 YES: Final = ("yes", "y", "t", "positive", "on", "ja", "oui", "sí", "si", "sim", "tak", "да")
 NO: Final = ("no", "n", "f", "negative", "off", "nein", "non", "não", "nee", "nie", "нет")
 ANSWERS: Final = {**BOOLEANS, **dict.fromkeys(YES, True), **dict.fromkeys(NO, False)}
 
-#: Python refuses to parse much longer numbers.
+#: The longest text that `whole_of` passes to `int`, which by default refuses more than 4,300 digits.
 DIGITS: Final = 4_000
 
 
@@ -38,9 +44,10 @@ def share_of(value: object) -> float | None:
 
 
 def whole_of(value: object) -> int | None:
-    """Parse a whole number of any length, or text that is one. None: it is something else."""
+    """Parse a whole number, or text that is one. None: it is something else."""
     if isinstance(value, int) and not isinstance(value, bool):
         return value
+    # Plain digits are parsed exactly, because a float would round a long id. Forms such as `640.0` go through a float.
     if isinstance(value, str) and len(value) <= DIGITS and value.strip().removeprefix("-").isdecimal():
         return int(value)
     number = number_of(value)

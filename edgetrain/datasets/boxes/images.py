@@ -5,6 +5,16 @@ An `ImageCollection` yields the images with their boxes: from annotation files (
 chooses the pretrained model that suits them. The validation images later choose the detector's threshold.
 
 Pixels are decoded only when a part's `x` is read, so that a data set need not fit into memory.
+
+An import calls `ImageSource.fit`, and then iterates over the source (`datasets/sources.py` has the interface). Sites
+and devices read their own folders with it too, as the `owner` of all images. The terms:
+
+- A *part* is one client's training, validation or test examples.
+- An image's *side* is which of these three it belongs to. It keeps its side in later imports (ADR 61).
+- A *hold-out* is the rule that chooses the test images. An image is *drawn* for a side pseudo-randomly, either by its
+  position or by a hash of its file's content.
+- Clients are *made up* if the data name none, and Edgetrain has spread the images over `client-000` and so on.
+- A task has *room* for a fixed number of objects in an image: the number of rows of its label.
 """
 
 import hashlib
@@ -43,18 +53,20 @@ from edgetrain.tasks.example_identity import hash_contents
 
 #: The most images that are decoded concurrently: Pillow releases Python's lock meanwhile.
 THREADS: Final = 4
+#: Two remarks for the notes at the end of an import. `Remarks` appends a count and the images' names.
 BEYOND: Final = "Skipped all objects of an image except the {most} largest"
 BELOW_A_PIXEL: Final = (
     "Objects that are smaller than a pixel at the model's {width} x {height}, so cut such images into tiles"
 )
-#: The kind of generated images, and the field of a description that has the model's name.
+#: The `kind` of a collection of generated images.
 GENERATED: Final = "generated"
+#: The key in `ImageSource.description` for the name of the model that the user has chosen.
 MODEL: Final = "model"
 #: The kind of `ImageClassFolders`. It is here because importing that class loads all of Pillow's formats.
 IMAGE_FOLDERS: Final = "pictures"
 #: Room for objects in an image, if it must not depend on the data.
 PUBLIC_OBJECTS: Final = 64
-#: Training images whose boxes choose the model, and how many of them are decoded for that.
+#: The size of the sample of training images by which the model is chosen, and how many of them are also decoded.
 SURVEYED: Final = 1000
 THUMBNAILS: Final = 100
 
@@ -96,6 +108,7 @@ Images = list[AnnotatedImage]
 class ImageCollection(ABC):
     """The images of one data set, grouped by client."""
 
+    #: The name of this kind of collection, and the names of its classes in the order of `Box.label`.
     kind: ClassVar[str]
     labels: tuple[str, ...]
     #: The largest number of boxes in one image, or 0 if it is unknown.
@@ -124,7 +137,7 @@ class ImageCollection(ABC):
 
     @abstractmethod
     def __iter__(self) -> Iterator[AnnotatedImage]:
-        """Yield the images.
+        """Yield the images, client by client.
 
         Raises:
             DataFileInvalid: something does not match the collection's layout.
@@ -139,7 +152,7 @@ class ImageSource(ClientSource):
     Args:
         task: A detector.
         collection: The images.
-        hold_out: Chooses the test images, and its seed the validation images, unless the collection has its own.
+        hold_out: Chooses the test images, unless the collection has its own. Its seed also draws validation images.
         is_whole: If so, no validation images are drawn, and a client may have any size.
         is_public: Whether the user has named the classes, as private runs need. Nothing of the task, or of one client's
             parts, then depends on other clients' images.
@@ -169,6 +182,7 @@ class ImageSource(ClientSource):
         self._is_public = is_public
         self._owner = owner
         self._decoded = decoded
+        # The entry of the `description` for a model that the user has named. `fit` sets it.
         self._named: dict[str, str] = {}
         # The threads that decode the images of all parts.
         self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="images")
@@ -178,13 +192,14 @@ class ImageSource(ClientSource):
 
         Unless the user names a `model`, a sample of the images chooses among the pretrained ones.
         """
-        # `usual` is None if the task's model does not depend on the data. Otherwise a named model becomes part of the
-        # `description`.
+        # `usual` is the task's default model for such data, or None if its model does not depend on the data. Only in
+        # the first case does a named model become part of the `description`.
         usual = task.model_for(is_generated=self.kind == GENERATED)
         self._named = {} if model is None or usual is None else {MODEL: model}
         most = PUBLIC_OBJECTS if self._is_public else self._collection.most_objects
         self._task = super().fit(task, model or usual).with_objects(most)
         self.model_reason = ""
+        # `PRETRAINED` is the small pretrained detector. The images may call for the large one.
         if model is None and usual == PRETRAINED and (choice := self._choice()) is not None:
             self._task = self._task.with_model(choice.model)
             self.model_reason = choice.reason
@@ -224,12 +239,14 @@ class ImageSource(ClientSource):
             self._check_size(client, len(training))
             for chosen in filter(None, (training, validation, test)):
                 objects = np.stack([encode_objects(image.boxes, image.width, image.height, most) for image in chosen])
-                # `scaled` and `_Files` read an image only on access. `objects` is [images, most, numbers of an object].
+                # `objects` is [images, most, 6], and a row is (class, xmin, ymin, xmax, ymax, crowd). `scaled` and
+                # `_Files` read an image only on access.
                 scaled = _Resized(chosen, self._task.x.shape, self._pool, self._decoded)
                 files = np.array([image.file for image in chosen], object)
                 yield ClientPart(
                     client, chosen is test, scaled, objects, _Files(chosen), chosen is validation, files=files
                 )
+        # The notes are complete only now. Caveats warn of test images that are copies of training images.
         notes: Sequence[str] = []
         if self._groups is None:
             self.caveats = []
@@ -258,6 +275,7 @@ class ImageSource(ClientSource):
         """Choose between the pretrained models; None if no training image has an object."""
         if self._survey is None:
             return None
+        # `keep` returns the given model whatever the images are. The survey then serves only to word the reason.
         if self.earlier_version is not None:
             version, model = self.earlier_version
             return keep(model, f"version {version} has it", self._survey)
@@ -267,10 +285,14 @@ class ImageSource(ClientSource):
 
     @cached_property
     def _survey(self) -> Survey | None:
-        """Measure a sample of the training images with objects. It depends on their names, and not on their order."""
+        """Measure a sample of the training images that have objects; None if the sample has only crowds, or is empty.
+
+        The sample has the images with the lowest hashes of their names, so it does not depend on their order.
+        """
         # `parts[0]` is a client's training images.
         training = (image for _, _, parts in self._by_client(Sides()) for image in parts[0] if len(image.boxes))
         sample = heapq.nsmallest(SURVEYED, training, key=lambda one: hashlib.sha256(ascii(one.name).encode()).digest())
+        # Each object's area as a fraction of its image. A `crowd` is a region that training ignores.
         areas = [
             box.width * box.height / (one.width * one.height) for one in sample for box in one.boxes if not box.crowd
         ]
@@ -281,9 +303,10 @@ class ImageSource(ClientSource):
 
     def _by_client(self, sides: Sides) -> Iterator[tuple[str, Images, tuple[Images, Images, Images]]]:
         """Yield each client with all its images, and with its training, validation and test images."""
+        # Totals over the clients so far: their training and validation images, and all their images.
         trained = seen = 0
-        # If no client may affect another, each looks up only its own earlier sides. Made-up clients share one memory,
-        # because images move between them (ADR 61).
+        # With `is_apart` no client may affect another, so each looks up only its own earlier sides. Made-up clients
+        # look up those of all, because images move between them (ADR 61).
         by_owner = len(sides.known) and self._groups is not None and self._groups.is_apart and not self._is_spread
         for client, group in groupby(self._collection, key=lambda image: self._owner or image.client):
             images = list(group)
@@ -291,7 +314,9 @@ class ImageSource(ClientSource):
                 client, images, trained, sides, seen, client if by_owner else None
             )
             seen += len(images)
-            if client in self.test_clients:  # none of its images may choose the threshold
+            # None of a test client's images may choose the threshold. `read_parts` turns its training part into a test
+            # part.
+            if client in self.test_clients:
                 training = [*training, *validation]
                 validation = []
             trained += len(training) + len(validation)
@@ -329,19 +354,23 @@ class ImageSource(ClientSource):
             owner: If given, only this client's own earlier images are looked up.
         """
         groups = self._groups
+        # `rows` are the positions of the client's images in the whole collection, by which `groups` knows them.
         rows = seen + np.arange(len(images))
         share = self._validation_share
         files = (image.read() for image in images)
         # First the test images are drawn: by groups of copies in an import, otherwise by the hold-out's own rule.
+        # For each image, `earlier` has its earlier side or `UNKNOWN`, and `drawn` whether it is drawn for the test.
         if groups is not None:
             earlier = sides.known.find(groups.keys[rows], groups.fingerprints[seen : seen + len(images)], owner)["side"]
             drawn = groups.choose_test(sides, client, rows, earlier)
         else:
             drawn = self._hold_out.mark_by_content(client, len(images), files)
             earlier = np.full(len(images), UNKNOWN)
+            # With `last`, the last images test, whatever sides they had.
             if len(sides.known) and not self._hold_out.last:
                 earlier = sides.known.find(hash_contents(image.read() for image in images))["side"]
                 drawn = np.where(earlier == UNKNOWN, drawn, earlier == TEST)
+        # The data set's own splits override the draw. `chosen` has each image's side.
         tested = [drew if one.held_out is None else one.held_out for one, drew in zip(images, drawn, strict=True)]
         chosen = np.where([image.validation for image in images], VALIDATION, np.where(tested, TEST, TRAINING))
         # Then validation images are drawn from the rest. If the draws by content would give none or all, an import
@@ -366,7 +395,10 @@ class ImageSource(ClientSource):
         return training, validation, test
 
     def _check_size(self, client: str, images: int) -> None:
-        """Refuse a client whose scaled images do not fit into a function's memory."""
+        """Refuse a client whose scaled training images would not fit into the memory of the Lambda function for it.
+
+        The limit does not apply with `is_whole`, or to the images of an `owner`.
+        """
         # A scaled image takes one byte for each number of the input.
         most = limits.CLIENT_IMAGES_BYTES // self._task.x.size
         if images > most and not self._is_whole and self._owner is None:
@@ -390,7 +422,7 @@ def open_box_source(
 
     Args:
         task: The task.
-        read: Opens the data set for some classes. Without any, its categories are the classes.
+        read: Opens the data set with the given classes. If none are given, the data set's categories are the classes.
         hold_out: The rule for the test set.
         classes: The value of `--classes`. Without it, `read` gets the task's classes, unless the task takes the data's.
         has_share: Whether the user has chosen the share of the test set.
@@ -436,9 +468,11 @@ class _Resized:
         return scaled
 
     def _fill(self, image: AnnotatedImage, row: npt.NDArray[np.uint8]) -> None:
+        """Write a scaled image into `row`, from the cache `decoded` if that has it."""
+
         def place(resized: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:
             row[...] = resized
-            return row  # so that a kept image takes no more memory
+            return row  # the cache keeps this view, and not a second copy of the pixels
 
         if self._decoded is None or image.file is None:
             place(self._read(image))
@@ -446,6 +480,7 @@ class _Resized:
             self._decoded.get(image.file, row.shape, lambda: self._read(image), place)
 
     def _read(self, image: AnnotatedImage) -> npt.NDArray[np.uint8]:
+        """Decode an image, check that it has the size to which its boxes refer, and scale it to the model's input."""
         try:
             read = read_image(image.read())
         except PictureInvalid as error:
@@ -459,7 +494,10 @@ class _Resized:
 
 
 class _Files(Sequence[SourceImage]):
-    """Images in COCO's format, each created on access."""
+    """The original image files with their entries in COCO's format, for an import that stores them too.
+
+    Each `SourceImage` is created on access.
+    """
 
     def __init__(self, images: Sequence[AnnotatedImage]) -> None:
         self._images = images
@@ -476,6 +514,7 @@ class _Files(Sequence[SourceImage]):
 
 
 def _make_source_image(image: AnnotatedImage) -> SourceImage:
+    """Describe an image and its boxes in COCO's format. `camera` is an added field for its client."""
     entry = {
         "id": image.id,
         "file_name": image.name,
@@ -498,5 +537,5 @@ def _make_source_image(image: AnnotatedImage) -> SourceImage:
     return SourceImage(entry, objects, image.read)
 
 
-#: The earlier name, which a notebook has shown.
+#: An alias for users' code that imports `ImageSource` by its earlier name.
 PictureSource = ImageSource

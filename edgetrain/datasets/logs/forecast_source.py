@@ -3,6 +3,15 @@
 A client's files are joined into one series if their dates continue each other. A *long table* has several series, such
 as one for each shop, and each is cut separately. The test set is each client's latest period, because a forecast is
 used on times after those that it has learned from.
+
+`logs/source.py` chooses `ForecastSource` if the task is a forecast. The base class `LogSource` (`window_source.py`)
+makes each client's training and test *part*. This class replaces how it cuts the logs and chooses the test set.
+
+A *log* is a table of readings over time, with one column for each *channel*. Channel 0 is forecast, and may be a
+*running total*, such as a meter's. A *window* is a stretch of readings, and one example. In `self._settings`, `rate` is
+the steps per second, a window is cut every `hop` steps, and its label is `ahead` steps after its end. A *remark* is the
+text of a note about skipped or irregular rows. `options.owner` is set if a site or a device reads its own logs.
+`has_owners` is unrelated: it is false if `--clients` divides the windows among made-up clients.
 """
 
 from collections import Counter, defaultdict
@@ -28,13 +37,23 @@ from edgetrain.inputs.logs.reader import explain_no_window
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.notes import has_code
 
-#: The default share of a client's windows that test.
+#: The fraction of a client's windows that is in the test set by default.
 TEST_SHARE: Final = 0.2
+#: The remark for a client whose logs `_join_logs` cannot join.
 SEPARATE: Final = "Clients whose logs cover the same period, and count as a series each"
 
 
 class _Log(NamedTuple):
-    """A log with what messages call it. `origin` is the file or folder of its client."""
+    """One series of readings, and where it comes from.
+
+    Attributes:
+        series: Its times and values.
+        where: What error messages call it.
+        name: What remarks call it: the name of its table, or of its client.
+        origin: The file or folder of its client.
+        file: The file that it was read from, or None for a DataFrame.
+        is_dated: Whether its times are dates, which can be compared with those of other logs.
+    """
 
     series: Series
     where: str
@@ -49,11 +68,11 @@ class _Log(NamedTuple):
 class ForecastSource(LogSource):
     """Logs without labels. A client's files with dates continue each other, so that there may be one for each day."""
 
-    #: A function that writes the seconds of the logs, if all have dates.
+    #: Formats a time in seconds as a date. It is None unless all logs have dates.
     _write_time: Callable[[float], str] | None = None
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """Yield the parts. Unless they are an owner's, a note then gives the dates of the test set."""
+        """Yield the parts. Unless an owner reads its own logs, add a note with the dates of the test set."""
         #: The first and the last end of each client's test windows, in seconds.
         self._test_ends: list[float] = []
         yield from super().__iter__()
@@ -63,7 +82,7 @@ class ForecastSource(LogSource):
             self.notes = [*self.notes, f"The test set has the windows that end from {first} to {last}"]
 
     def choose_default_test(self, earlier: DataIndex | None) -> None:
-        """Keep the test on each client's latest period."""
+        """Do nothing. The base class may hold out whole clients, but a forecast tests each one's latest period."""
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
         """Yield the windows of all logs, with the times by which the test set is chosen.
@@ -71,13 +90,15 @@ class ForecastSource(LogSource):
         Logs without dates are placed in time one after the other, unless they are the series of a long table.
         """
         settings = self._settings
+        # The windows wait in a spool, so that they need not all be in memory.
         spool = Spool()
         # `cut` counts each client's windows so far. `lack` explains the first log without a window, and becomes the
         # error if no log has one.
         cut = Counter[str]()
         lack = ""
         self.origins = {"train": [], "test": []}
-        # The series of a long table that each remark is about, by the remark and the name of their log.
+        # Both are keyed by a remark and a log's name. `concerned` has the series or rows that the remark is about, and
+        # `totals` its count. They become remarks after the loop, so that a long table is named only once in each.
         concerned = defaultdict[tuple[str, str], list[str]](list)
         totals = Counter[tuple[str, str]]()
         for (client, person, series), logs in self._read_logs(remarks).items():
@@ -91,6 +112,8 @@ class ForecastSource(LogSource):
                 for windows, labels, ends in cut_examples(settings, log.series, counts):
                     x, y = checked_examples(self._task, f"client {client}", windows, labels)
                     times = ends
+                    # Such a log's own times cannot be compared with another's, so its windows are timed one hop apart,
+                    # after the client's earlier windows.
                     if not log.is_dated and series is None:
                         times = (cut[client] + np.arange(len(x))) * settings.hop / settings.rate
                     cut[client] += len(x)
@@ -115,21 +138,28 @@ class ForecastSource(LogSource):
             raise DataFileInvalid(lack)
 
     def _explain_lack(self, log: _Log, counts: Counter[str]) -> str:
+        """Return the error message for a log that gives no window with a label."""
         horizon = self._settings.describe_samples(self._settings.ahead)
         further = f", and a reading {horizon} later; or a task with a shorter window"
         return explain_no_window(log.where, self._settings, log.series.seconds, counts, further)
 
     def _read_logs(self, remarks: Remarks) -> dict[tuple[str, int, str | None], list[_Log]]:
-        """Return the logs of each client, person and series."""
+        """Read all logs into memory, and return them by (client, person, series).
+
+        The person is 0 if the logs name none, and the series is None unless the table is a long one.
+        """
         tables = self._tables
         logs = defaultdict[tuple[str, int, str | None], list[_Log]](list)
         first_files: dict[str, str] = {}
         are_dated = True
+        # `owner` is the client that the file belongs to. A column of clients may give its rows to other ones. `part` is
+        # the name of a series, and `log` has its rows.
         for owner, table in tables.read(self._form.adapt_reading(tables.options.reading), remarks):
             counts = Counter[str]()
             places = Places()
             for client, person, part, log in self._split_series(owner, table):
                 parser = RowParser(self._settings, counts, self._rate, self._time_column)
+                # `rows` are the positions of the usable rows in the order of time, and `seconds` are their times.
                 seconds, rows = parser.order_whole(log)
                 places.add_series(parser.places, part)
                 self._note_unused(log, parser, ())
@@ -166,7 +196,11 @@ class ForecastSource(LogSource):
         persons: Array | None,  # noqa: ARG002
         remarks: Remarks,  # noqa: ARG002
     ) -> tuple[Array, Array]:
-        """Return which windows train, and which are the latest. A running total does not learn from its resets."""
+        """Return two masks over a client's windows: those that train, and the latest ones, which test.
+
+        A window is in neither if its label reaches into the test period. Nor does it train if a running total is reset
+        between its end and its label.
+        """
         # `choose_hold_out` sets `together` only if the user has not chosen a share.
         is_default = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.together
         share = TEST_SHARE if is_default else self._hold_out.share
@@ -182,7 +216,11 @@ class ForecastSource(LogSource):
 
 
 def _join_logs(client: str, logs: list[_Log], remarks: Remarks) -> Iterator[_Log]:
-    """Yield a client's logs: as one if they continue each other, or else as one for each folder in which they do."""
+    """Yield a client's logs, joined into one if all have dates and continue each other.
+
+    Logs that disagree about the same period, as two meters do, cannot be joined. Those of each folder are then joined
+    separately if possible, and otherwise stay as they are.
+    """
     folders = defaultdict[Path | None, list[_Log]](list)
     for log in logs:
         folders[log.file and log.file.parent].append(log)

@@ -2,6 +2,10 @@
 
 `counts` is always the number of rows of each class, in the order of the task's labels. The results are written into the
 source of the generated task.
+
+A task is *generated* if Edgetrain writes its Python file for a user's table. `datasets/proposals.py` does that, and is
+the main caller. A classifier with *thresholds* predicts the class with the largest probability / threshold. Its
+probabilities are *true* if they match the classes' real frequencies, which training with class weights would distort.
 """
 
 import math
@@ -14,8 +18,8 @@ from edgetrain.contracts.tasks import ClassWeight, Thresholds
 DOMINANT_CLASS_SHARE: Final = 0.9
 #: A class with fewer rows, which may be a typo, counts as if it had this many.
 MIN_CLASS_ROWS: Final = 10
-#: Keras's penalties, in standard errors of the largest class's share.
-#: That is about the gradient which an input has by chance.
+#: The factors of Keras's L1 and L2 regularisers if some classes are rare. Their unit is the standard error of the
+#: largest class's share, which is about the gradient that a useless input gets by chance.
 RARE_L1: Final = 0.65
 RARE_L2: Final = 0.2
 #: Without rare classes, a table with at least WIDE_INPUTS inputs gets this L1 penalty besides its weight decay.
@@ -27,7 +31,7 @@ MAX_THRESHOLD: Final = 0.99
 
 
 def has_rare_classes(counts: Sequence[int]) -> bool:
-    """Return whether the rows were counted by class, and nearly all have the same one."""
+    """Return whether nearly all rows have the same class. It is False if `counts` is empty."""
     return bool(counts) and max(counts) >= DOMINANT_CLASS_SHARE * sum(counts)
 
 
@@ -37,9 +41,9 @@ def count_rare_rows(counts: Sequence[int]) -> int:
 
 
 def choose_thresholds(counts: Sequence[int]) -> dict[int, float]:
-    """Return the rare classes' shares by their numbers.
+    """Return a threshold for each class but the most frequent one, by the class's position among the labels.
 
-    As thresholds of true probabilities, they give the best balanced accuracy.
+    Each threshold is its class's share of the rows. With true probabilities, that gives the best balanced accuracy.
     """
     usual = counts.index(max(counts))
     rows = [max(count, MIN_CLASS_ROWS) for count in counts]
@@ -49,13 +53,15 @@ def choose_thresholds(counts: Sequence[int]) -> dict[int, float]:
 def replace_class_weights(
     weights: ClassWeight | None, thresholds: Thresholds | None
 ) -> tuple[ClassWeight | None, Thresholds | None]:
-    """Return the weights and thresholds of a model that decides alike, but has true probabilities.
+    """Replace a task's class weights by thresholds, and return the new (weights, thresholds).
 
-    A weight multiplies its class's odds, as does dividing its threshold by it.
-    `balanced` and a weight of 0 have no such threshold.
+    A weight multiplies its class's odds, as does dividing its threshold by that weight. So the model decides alike, but
+    has true probabilities. `balanced` and a weight of 0 have no equivalent threshold, and both arguments are then
+    returned unchanged.
     """
     if not isinstance(weights, tuple) or not all(weights):
         return weights, thresholds
+    # Only the ratios between thresholds decide, so they are scaled to a sum of 1. Each has to stay below 1.
     earlier = thresholds or (1.0,) * len(weights)
     ratios = [threshold / weight for threshold, weight in zip(earlier, weights, strict=True)]
     replaced = tuple(min(_round(ratio / sum(ratios)), MAX_THRESHOLD) for ratio in ratios)
@@ -64,7 +70,7 @@ def replace_class_weights(
 
 
 def choose_l1(counts: Sequence[int], inputs: int) -> float:
-    """Return the L1 penalty of a network's first kernel, or 0."""
+    """Return the L1 penalty on the weights of a network's first layer, or 0. `inputs` is the number of its inputs."""
     if has_rare_classes(counts):
         factor = RARE_L1
     elif counts and inputs >= WIDE_INPUTS:
@@ -75,7 +81,7 @@ def choose_l1(counts: Sequence[int], inputs: int) -> float:
 
 
 def choose_l2(counts: Sequence[int]) -> float:
-    """Return the L2 penalty of a network's kernels, or 0.
+    """Return the L2 penalty on a network's kernels (its weights without the biases), or 0 if no class is rare.
 
     It replaces the weight decay, which would pull the biases to equal shares.
     """
@@ -99,5 +105,5 @@ def _compute_standard_error(counts: Sequence[int]) -> float:
 
 
 def _round(value: float) -> float:
-    """Round to two digits, so that a task's file shows no exact count."""
+    """Round to two significant digits, so that a task's file shows no exact count."""
     return float(f"{value:.2g}")

@@ -2,6 +2,12 @@
 
 The model would take such a "gap code" for a measurement. `number_notes.py` calls `describe_gap_code` with the summary
 of each column, whose `suspect_values` give the share of each client's rows that have a suspect value.
+
+`numbers` is that summary (`client_numbers.py`). A value is *suspect* at a client if it is the client's only value, or
+if it is its lowest or highest one and among the `GAP_CODES`: 0, -1, -9, and 99, 999 and so on with either sign.
+`shares` maps each such client to the fraction of its values that equal it. The `ranges` and `quartiles` are by client,
+and leave out those codes. `continuous_clients` counts the clients that *measure* the column: their values vary, unlike
+those of a flag, a count or a constant.
 """
 
 from collections.abc import Mapping
@@ -20,7 +26,7 @@ MIN_SHARE_OF_ZEROS: Final = 0.2
 
 
 def describe_gap_code(column: str, numbers: ClientNumbers) -> str | None:
-    """Return a sentence if some clients repeat a value that is unlikely as a measurement."""
+    """Return a note about the first suspect value that is unlikely as a measurement, or None if there is none."""
     for value, shares in numbers.suspect_values.items():
         if _is_stuck(value, shares, numbers) or _is_gap_code(value, shares, numbers):
             return _describe_value(column, value, shares)
@@ -28,7 +34,10 @@ def describe_gap_code(column: str, numbers: ClientNumbers) -> str | None:
 
 
 def _is_stuck(value: float, shares: Mapping[str, float], numbers: ClientNumbers) -> bool:
-    """Return whether at most half of the clients have nothing but this value, while others measure the column."""
+    """Return whether a value is constant at a few clients, while others measure the column.
+
+    At most half of the clients may have it as a suspect value, and each of them must have no other value.
+    """
     if 2 * len(shares) > numbers.clients or min(shares.values()) < 1:
         return False
     # A usual code for gaps needs less evidence than another constant, for which all other clients have to measure the
@@ -39,9 +48,10 @@ def _is_stuck(value: float, shares: Mapping[str, float], numbers: ClientNumbers)
 
 
 def _is_gap_code(value: float, shares: Mapping[str, float], numbers: ClientNumbers) -> bool:
-    """Return whether a value is a usual code for gaps, and an outlier.
+    """Return whether a value is one of the `GAP_CODES`, and an outlier.
 
-    Zeros also have to be frequent at some clients.
+    A zero also has to be some client's only value, or else be suspect at no more than half of the clients, and frequent
+    at one of them.
     """
     if value not in GAP_CODES or not numbers.quartiles:
         return False
@@ -63,6 +73,7 @@ def _is_outlier(value: float, numbers: ClientNumbers) -> bool:
     distance = max(lowest - value, value - highest)
     if not numbers.continuous_clients:  # the quartiles of flags and counts say little
         return value != 0 and distance > OUTLIER_FENCE * max(highest - lowest, 1)
+    # A positive code has to exceed the highest other value by more than a quarter.
     if value > 0 and distance <= highest / 4:  # an age of 99 is no code
         return False
     lower = median(quartiles.lower for quartiles in numbers.quartiles.values())
@@ -73,6 +84,7 @@ def _is_outlier(value: float, numbers: ClientNumbers) -> bool:
 
 
 def _describe_value(column: str, value: float, shares: Mapping[str, float]) -> str:
+    """Return the note, which names the clients that have only this value, and those that have it in some rows."""
     always = [client for client, share in shares.items() if share == 1]
     partly = [f"{client} ({format_percent(share, decimals=None)})" for client, share in shares.items() if share < 1]
     findings = []

@@ -1,8 +1,8 @@
-"""Log groups to which services write by CloudWatch's log delivery: state machines, and the API's access log.
+"""Create the log groups of state machines and of the API's access log, for the CDK constructs that define those.
 
-CloudWatch lists each such group in one resource policy per region, which has room for some thirty groups
-and keeps deleted ones. Frequent deployments would fill it, and then no state machine with a log could be created.
-All groups below `/aws/vendedlogs/` share one entry.
+These services write through CloudWatch's log delivery ("vended logs"). CloudWatch lists each such group in one resource
+policy per region, which has room for some thirty groups and keeps deleted ones. Frequent deployments would fill it, and
+then no state machine with a log could be created. All groups below `/aws/vendedlogs/` share one entry.
 """
 
 from typing import Final
@@ -21,9 +21,10 @@ VENDED_LOGS_PREFIX: Final = "/aws/vendedlogs"
 def create_vended_log_group(
     scope: Construct, construct_id: str, *, service: str, key: kms.IKey | None
 ) -> logs.LogGroup:
-    """Create a log group below `/aws/vendedlogs/<service>/`.
+    """Create the log group `/aws/vendedlogs/<service>/<stack's name>-<start of the stack's id>`.
 
-    It is encrypted with `key`, or with AWS's key if that is None.
+    `service` is any short name. It is all that distinguishes the groups of one stack, so a stack can use it only once.
+    The id gives a recreated stack a new group. The group is encrypted with `key`, or with AWS's key if that is None.
     """
     return logs.LogGroup(
         scope,

@@ -1,4 +1,12 @@
-"""Build contexts of images: folders with the project's layout, in a cache by their content."""
+"""Assemble the Docker build contexts of the container images, while the CDK application is synthesised.
+
+A *build context* is the folder from which an image is built. It gets only the files that the image needs, which
+`common/application/artifacts.py` lists, at the same paths as in the project. The folder is named by a hash of its
+files, so an unchanged context is reused.
+
+`application` is the folder of the CDK application: a checkout, or a user's copy of it. Such a copy may be older than
+the installed `edgetrain`, and still imports from this module.
+"""
 
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -15,18 +23,23 @@ from edgetrain.moved import find_current_name
 #: Earlier copies of the application import these two from here.
 DOCKERFILE: Final = artifacts.DOCKERFILE
 SERVING_CONTEXT: Final = artifacts.SERVING_IMAGE
+#: The file in a site's context from which the Dockerfile installs the owner's further packages. It may be empty.
 OWNERS_REQUIREMENTS: Final = "requirements/owner.txt"
-#: In an application's folder.
+#: The caches of the contexts, relative to the application's folder.
 SITE_CACHE: Final = Path("build", "site-image")
 SERVING_CACHE: Final = Path("build", "serving", "image")
 
 
 def site_context(target: Target, application: Path, requirements: Iterable[str] = ()) -> Path:
-    """Return the build context of a site's jobs.
+    """Return the build context of the image in which a site's SageMaker jobs run.
 
-    It has the code and the engine of the functions, so both give the same updates.
+    It has the same code and the same engine (the C library that trains) as the Lambda functions, so both give the same
+    updates.
 
-    `requirements` are the owner's further packages, as lines for pip.
+    Args:
+        target: The platform of the functions. On AWS, the image is for x86_64, whatever their architecture is.
+        application: The folder of the CDK application.
+        requirements: The further packages of the site's owner, as lines for pip.
     """
     engine = read_engine(aws_target("x86_64") if target.name == "aws" else target, application)
     owners_requirements = {OWNERS_REQUIREMENTS: "".join(f"{line}\n" for line in requirements).encode()}
@@ -47,13 +60,17 @@ def contents(application: Path, patterns: Iterable[str]) -> dict[str, bytes]:
     package in place of these parts.
     """
     patterns = list(patterns)
+    # `find_current_name` takes a module's dotted name, and returns None unless that module has moved.
     if any(find_current_name(pattern.removesuffix(".py").replace("/", ".")) for pattern in patterns):
         patterns = [PACKAGE, *(pattern for pattern in patterns if not pattern.startswith(f"{PACKAGE}/"))]
     return read_files(application, patterns)
 
 
 def cached_folder(cache: Path, entries: Mapping[str, bytes]) -> Path:
-    """Return a folder in `cache` with these files, which every user may read."""
+    """Return a folder in `cache` with the `entries`, path -> content, and create it unless it exists.
+
+    Every user may read it. It appears only when it is complete, so a folder that exists needs no check.
+    """
     folder = cache / digest(entries)[:16]
     if not folder.exists():
         with create_folder(folder) as unfinished:

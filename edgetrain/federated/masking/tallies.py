@@ -1,6 +1,11 @@
 """Mask the tally of a site or a device, so that only the sum over all of them can be read.
 
 A *tally* is a vector of counts from a client's test set, such as its right answers. `sums/tallies.py` adds them.
+
+`clients/shared/turn.py` calls this for a test set, and `clients/site/worker.py` for the statistics of a site's tables.
+
+A *mask* is pseudo-random numbers that the client adds to its counts. It is removed only from the sum: either the *mask
+keeper* reveals the sum of all masks, or the masks of sites that are *peers* cancel each other (`drawing.py`).
 """
 
 import numpy as np
@@ -24,14 +29,17 @@ def encode_tally(
         numbers: the counts.
         terms: what the client was asked to measure, and how to mask it.
         client: the client's name.
-        peers: a site's seeds with its peers. They may cover only one tally, because the difference of two tallies with
-            the same mask could be read.
-        omissions: the counts of examples that the client has left out, which share the mask.
+        peers: the seeds that a site shares with its peers. The caller must not use them for a second tally, because the
+            difference of two tallies with the same mask could be read.
+        omissions: the counts of examples that the client has left out. They are masked too, after the `numbers`.
     """
     if terms.masks is None:
         return pack_tally(numbers, omissions=omissions)
     drawn = draw_mask(terms.masks, MaskTarget("tally", terms.run_id, terms.round, client, BYTES_PER_NUMBER), peers)
     masked = (numbers if omissions is None else np.concatenate([numbers, omissions])).astype(np.uint64)
+    # This adds the mask in place, from its first number on. The sums wrap modulo 2^64.
     drawn.mask.cover(masked, 0, BYTES_PER_NUMBER)
     size = len(numbers)
+    # Only one of the two is set: the `seed`, encrypted for the keeper, or the `context`, by which the server checks
+    # that all peers have masked the same work.
     return pack_tally(masked[:size], drawn.seed, drawn.context, None if omissions is None else masked[size:])

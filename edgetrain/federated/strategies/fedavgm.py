@@ -7,7 +7,11 @@ section 4, with a server learning rate eta as in Reddi et al.: "Adaptive Federat
     m_t = beta m_(t-1) + D_t,   m_0 = 0
     g_(t+1) = g_t + eta m_t
 
-beta = 0.9 and eta = 1 are the defaults.
+g_t is the global model in round t. Client k has trained it to w_k on n_k examples, and w_k - g_t is its *delta*, or
+update. beta is `momentum` and eta is `server_learning_rate`; their defaults are 0.9 and 1 (`contracts/strategies.py`).
+
+The class implements `Strategy` (`base.py`). CloseRound applies it to one piece of a tensor at a time, and stores the
+state between rounds.
 """
 
 from dataclasses import dataclass
@@ -30,7 +34,10 @@ class FedAvgM:
         return {"m": np.zeros(params.shape)}
 
     def apply(self, params: npt.NDArray[np.float32], state: State, sums: Sums) -> tuple[npt.NDArray[np.float32], State]:
-        """Return `float32(g + eta m)`, with m in float64, rounded once."""
+        """Return the next `params`, g + eta m, and the next state. `sums.mean()` is D.
+
+        All arithmetic is in float64, and the result is rounded to float32 only once. The arguments are not changed.
+        """
         m = self.momentum * state["m"]
         m += sums.mean()
         step = self.server_learning_rate * m

@@ -1,4 +1,12 @@
-"""Turn a sound file or a WAV stream into examples: decode, resample and cut."""
+"""Turn a sound file or a WAV stream into examples: decode, resample and cut.
+
+This is the `EncodeModule` of sound (`inputs/examples.py`), which imports, predictions and devices share. `encode_file`
+reads a whole file, and `open_stream` is for WAV that arrives in pieces.
+
+An example is one *window* of mono samples at `RATE`, and windows start a *hop* apart. A short sound is a *clip*, and
+gives exactly one example (`cutting.py`). A *span* is an example's start and end. `where` is what error messages call
+the input.
+"""
 
 from collections.abc import Iterable, Iterator
 from typing import BinaryIO
@@ -14,11 +22,16 @@ from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 
 
 class SoundStream:
-    """The `Cutter` of sound. Spans are in seconds from its first sample. It can be copied with `deepcopy`."""
+    """Cuts a sound that arrives in pieces: the `Cutter` of sound (`inputs/following.py`).
+
+    Spans are in seconds from the first sample. A device copies it with `deepcopy` to keep its state, so it must hold no
+    open file.
+    """
 
     def __init__(self, settings: Sound, where: str) -> None:
         self._wav = WavStream(where)
         self._cutter = SoundCutter(settings.window, settings.hop)
+        # The sample rate of the input. Until the first block gives it, no resampling is assumed.
         self._rate = RATE
         self._resampler = Resampler(RATE, RATE)
 
@@ -32,9 +45,11 @@ class SoundStream:
         return self.cut_blocks(self._wav.feed(piece))
 
     def cut_blocks(self, blocks: Iterable[Block]) -> ExampleBatch:
-        """Return the examples that these further samples complete."""
+        """Return the examples that these further blocks complete. A block is a sample rate and mono samples."""
+        # The empty array lets `concatenate` work without any block.
         parts = [np.zeros(0, np.float32)]
         for rate, samples in blocks:
+            # A resampler is for one rate, so the old one first gives up the samples that it still holds.
             if rate != self._rate:
                 parts.append(self._resampler.finish())
                 self._resampler = Resampler(rate, RATE)
@@ -44,6 +59,7 @@ class SoundStream:
 
     def finish(self) -> ExampleBatch:
         """Return the examples that the end of the sound completes."""
+        # The decoder, the resampler and the cutter each hold back some input. They are flushed in this order.
         last = self.cut_blocks(self._wav.finish()), self._cutter.feed(self._resampler.finish()), self._cutter.finish()
         return ExampleBatch(np.concatenate([one.x for one in last]), tuple(span for one in last for span in one.spans))
 

@@ -6,6 +6,14 @@ linear function of the new inputs, so that the old model can be given the new ex
 
 Stored examples are not standardised: a model does that itself. So a column's mean matters here only as the value that
 fills its gaps.
+
+Comparisons and evaluations use this to measure an old version on the task's current test set. `models/warm_start/` uses
+it to carry an old version's weights into a new model.
+
+An *input* is one number of an example, and a *place* is a position in a list. A column (`columns.py`) gives one or more
+inputs: a number gives one, a category one for each value, a date one or two for each part, and a text one for each
+*bucket* of hashed words. `column.scales` has the (mean, deviation) of each. A *gap* is a missing value. If
+`column.gaps` is true, one further input follows, the *mark*, which is 1 for a gap.
 """
 
 from collections import Counter
@@ -66,7 +74,8 @@ class OldInput:
 class Inexact:
     """Why an old input may be wrong in some examples.
 
-    `where` maps positions of new inputs to the values that these examples have. If it is empty, all examples count.
+    An example may be affected if it has all the values in `where`, which maps the position of a new input to a value.
+    If `where` is empty, all examples may be.
     """
 
     reason: str
@@ -81,9 +90,10 @@ class Inexact:
 
 @dataclass(frozen=True)
 class InputMatch:
-    """How the `inputs` of an old model follow from those of a new one. One that was removed has its mean.
+    """How the inputs of an old model follow from those of a new one.
 
-    `added` and `removed` are phrases such as `column Heat` and `category D of Line`.
+    `inputs` has a formula for each old input, in their order. An input that was removed gets its mean as a constant.
+    `added` and `removed` are phrases for messages, such as `column Heat` and `category D of Line`.
     """
 
     old: Columns
@@ -101,9 +111,10 @@ class InputMatch:
 
     @property
     def keeps_test_rows(self) -> bool:
-        """Return whether owners draw their test rows by the same inputs.
+        """Return whether sites and devices choose the same test rows for both models.
 
-        Those that a task has `added` have no part in that.
+        They choose a row by a hash of its inputs, without the inputs that `Columns.added` names. So the remaining ones
+        must be the same, in the same order.
         """
         # Dropping inputs from a row of their own positions gives the positions that remain.
         old, new = (one.drop_added(np.arange(one.width)[None])[0].tolist() for one in (self.old, self.new))
@@ -128,6 +139,8 @@ def match_names(old: Sequence[str], new: Sequence[str], *, are_values: bool = Tr
 
     If they `are_values`, `1.0` is also `1`, and `yes` is `true`.
     """
+    # Each function turns a list of names into keys to compare. The key None matches nothing. `plain` ignores case,
+    # extra spaces and Unicode forms.
     spellings: list[Callable[[Sequence[str]], Sequence[Hashable]]] = [list, lambda names: [*map(plain, names)]]
     if are_values:
         spellings += [lambda names: [*map(number_of, names)], _read_answers]
@@ -192,12 +205,14 @@ def match_columns(old: Columns, new: Columns) -> InputMatch:
         inexact += _list_inexact(before, after, parts, begins[place])
         added += _describe_parts(after, parts.added, has_mark=after.gaps and not before.gaps)
         removed += _describe_parts(before, parts.removed, has_mark=before.gaps and not after.gaps)
+    # `missing` has further texts that stand for a gap, such as `-999`. The stored examples no longer show them.
     if texts := sorted({*old.missing} ^ {*new.missing}):
         inexact.append(Inexact(f"only one of the versions reads {listed(texts)} as a gap"))
     return InputMatch(old, new, tuple(inputs), tuple(added), tuple(removed), tuple(inexact))
 
 
 def _read_answers(names: Sequence[str]) -> list[bool | None]:
+    """Return True for each name that means yes, False for each that means no, and None for any other."""
     answers = answers_among(names)
     return [answers.get(plain(name)) for name in names]
 
@@ -210,6 +225,7 @@ def _place_unique(keys: Sequence[Hashable], taken: set[int]) -> dict[Hashable, i
 
 
 def _explain_other_meaning(old: Column, new: Column) -> str | None:
+    """Return why a column's inputs mean something else now, as a phrase that follows its name, or None."""
     if type(old) is not type(new):
         return f"was a {type(old).__name__.lower()} and is now a {type(new).__name__.lower()}"
     if isinstance(old, Number) and isinstance(new, Number) and old.unit and new.unit and old.unit != new.unit:
@@ -224,11 +240,16 @@ def _name_inputs(column: Column) -> list[str]:
     if isinstance(column, Text):
         return [f"bucket {at}" for at in range(column.buckets)]
     if isinstance(column, Date):
+        # `TREND`, the year, is one input. A part that repeats, such as the hour, is two.
         return [part + wave for part in column.parts for wave in ([""] if part == TREND else [" sine", " cosine"])]
     return [*map(str, column.values)] if isinstance(column, Category) else ["number"]
 
 
 def _describe_parts(column: Column, names: Sequence[str], *, has_mark: bool = False) -> list[str]:
+    """Return phrases for these inputs of a column, such as `category D of Line` or `the hour of Date`.
+
+    `names` are from `_name_inputs`. A sine and its cosine give one phrase. `has_mark` adds one for the mark of gaps.
+    """
     parts = [f"category {name}" if isinstance(column, Category) else f"the {name.split()[0]}" for name in names]
     if has_mark:
         parts.append("the gaps")
@@ -236,9 +257,10 @@ def _describe_parts(column: Column, names: Sequence[str], *, has_mark: bool = Fa
 
 
 def _derive_inputs(old: Column, new: Column, parts: NameMatch, begin: int) -> Iterator[OldInput]:
-    """Yield the old inputs of a column whose new inputs start at `begin`.
+    """Yield the formula for each old input of a column whose new inputs start at `begin`.
 
-    The mark of a gap turns the new filling into the old one.
+    `parts` matches the column's old inputs to its new ones. If the two versions fill a gap with different means, the
+    new mark corrects the difference.
     """
     scales = new.scales
     mark = begin + len(scales)
@@ -281,6 +303,7 @@ def _list_inexact(old: Column, new: Column, parts: NameMatch, begin: int) -> Ite
         yield Inexact(
             f"the older version refuses gaps in {old.name}", {mark: 1.0} if new.gaps else filled, not new.gaps
         )
+    # The new examples do not show which values were filled in, and the old model expects a mark or another filling.
     elif not new.gaps and (
         old.gaps or any(scales[place][0] != filled[begin + new_place] for place, new_place in parts.pairs.items())
     ):

@@ -1,4 +1,9 @@
-"""Remember what was parsed, so that the steps of an import can each ask for a table, and its file is parsed once."""
+"""Cache what was parsed from tables' files, so that several steps can ask for a table and its file is parsed once.
+
+An import, a simulation or `edgetrain train` runs inside `keep_parsed_files`. The readers (`reading.py`, `sheets.py`)
+parse through `recall`, which caches nothing outside such a block. A `Spool` keeps arrays in memory up to a limit, and
+the rest in a temporary file.
+"""
 
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
@@ -14,10 +19,13 @@ Result = TypeVar("Result")
 
 @dataclass
 class _Parsed:
+    """The cache of one block: its results by their file and question, and the spool that they share."""
+
     spool: Spool = field(default_factory=Spool)
     results: dict[Hashable, Any] = field(default_factory=dict)
 
 
+#: The cache of the current `keep_parsed_files` block, or None outside of one.
 _PARSED: Final = ContextVar[_Parsed | None]("parsed", default=None)
 
 
@@ -34,6 +42,8 @@ def keep_parsed_files() -> Iterator[None]:
 
 def recall(path: Path, question: Hashable, parse: Callable[[Spool], Result]) -> Result:
     """Return the result of `parse`, or the remembered one if the file and the question are the same.
+
+    A remembered result is not copied, so all callers get the same object. Errors are not remembered.
 
     Args:
         path: the file. Its size and its time of change show whether it is still the same.

@@ -2,6 +2,9 @@
 
 BLAS and LAPACK add in an order that depends on the processor, so `edgetrain verify` could not recompute a model that
 they had solved. `spectral.py` has the faster solver for models that are never published.
+
+The server uses this to fit models to the clients' sums. `fitting.py` solves ridge regressions with `RidgeSystem`, and
+`trees/linear_start.py` uses `invert`.
 """
 
 from typing import Final
@@ -10,14 +13,15 @@ import numpy as np
 
 from edgetrain.common.array_types import Float64
 
-#: Rows that are changed at once, so that they stay in the processor's cache.
+#: The number of rows that `_reflect_both_sides` changes at once, so that they stay in the processor's cache.
 BLOCK: Final = 16
-#: The share of a matrix's trace below which its remainder is rounding noise.
+#: Numbers below this fraction of a matrix's scale count as rounding noise. The scale is the largest entry in `invert`,
+#: and the trace in `RidgeSystem`.
 NOISE: Final = 1e-11
 
 
 def multiply(left: Float64, right: Float64) -> Float64:
-    """Return `left.T @ right`."""
+    """Return `left.T @ right`: [n, a] and [n, b] give [a, b]."""
     total = np.zeros((left.shape[1], right.shape[1]))
     # The outer products are added row by row, in a fixed order.
     for one, other in zip(left, right, strict=True):
@@ -47,23 +51,26 @@ class RidgeSystem:
     """The equations (matrix + penalty · I) x = right, for a positive semi-definite matrix.
 
     Householder reflections make the matrix tridiagonal once. After that, each penalty takes only linear time.
+    `matrix` is [n, n]. `right` and x are [n, columns], with one column for each target of the regression.
     """
 
     def __init__(self, matrix: Float64, right: Float64) -> None:
+        # `rest` is the lower right part of the matrix that is not tridiagonal yet. `_right` is reflected along with it.
         rest = matrix.copy()
         self._right = right.copy()
-        #: `_beside[i]` is the entry that joins the rows i - 1 and i.
+        #: The tridiagonal matrix. `_beside[i]` is the entry that joins the rows i - 1 and i, and is 0 at both ends.
         self._diagonal = np.zeros(len(rest))
         self._beside = np.zeros(len(rest) + 1)
+        #: The normal vector of each step's reflection. It applies to the last `len(normal)` rows.
         self._normals: list[Float64] = []
         noise = NOISE * rest.diagonal().sum()
-        # Few examples give a low rank, and so an early end.
+        # Few examples give a matrix of low rank. The loop then ends early, and the remaining entries count as 0.
         while len(rest) and rest.diagonal().sum() > noise:
             index = len(self._normals)
             self._diagonal[index] = rest[0, 0]
-            # Each step reflects the rest of the first row onto its first entry. The sign of that entry is chosen so
-            # that the subtraction below does not cancel, and `normal` is scaled to a squared length of 2 (see
-            # `_reflect`).
+            # Each step reflects the first row's entries right of the diagonal, so that only the first of them remains.
+            # The sign of that entry is chosen so that the subtraction below does not cancel, and `normal` is scaled to
+            # a squared length of 2 (see `_reflect`).
             normal = rest[0, 1:].copy()
             rest = rest[1:, 1:]
             if length := np.sqrt((normal * normal).sum()):
@@ -85,11 +92,15 @@ class RidgeSystem:
         pivot_slope = np.zeros_like(penalty)
         freedom = np.zeros_like(penalty)
         row, row_slope, explained = np.zeros((3, len(penalty), self._right.shape[1]))
-        # One pass eliminates the tridiagonal system for all penalties at once. `_beside` has one more entry than the
-        # others. `freedom` is the trace of matrix / (matrix + penalty), and `explained` is right · x + penalty · |x|².
+        # One pass eliminates the tridiagonal system for all penalties at once. `row` is the current row of `right`
+        # after the elimination. Then right · x is the sum of row² / pivot, and |x|² is minus its derivative.
+        # The trace of the inverse is the derivative of log(determinant), which is the sum of pivot_slope / pivot.
+        # `freedom` is the trace of matrix / (matrix + penalty), and `explained` is right · x + penalty · |x|².
+        # `_beside` has one more entry than the other two arrays.
         for diagonal, beside, right in zip(self._diagonal, self._beside, self._right, strict=False):
             factor = beside / pivot
             row, row_slope = right - factor * row, factor * (row * pivot_slope / pivot - row_slope)
+            # A pivot is never below the penalty, except by rounding, which `maximum` undoes.
             pivot = penalty + np.maximum(diagonal - factor * beside, 0)
             pivot_slope = 1 + factor * factor * pivot_slope
             freedom += 1 - penalty * pivot_slope / pivot
@@ -117,7 +128,11 @@ class RidgeSystem:
 
 
 def _reflect(columns: Float64, normal: Float64) -> None:
-    # With a `normal` of the squared length 2, I - normal · normalᵀ is a Householder reflection. It is applied in place.
+    """Multiply `columns` in place by I - normal · normalᵀ.
+
+    If `normal` has the squared length 2, that is a Householder reflection, which is its own inverse. A `normal` of
+    zeros changes nothing.
+    """
     columns -= normal[:, None] * (normal[:, None] * columns).sum(0)
 
 
@@ -130,6 +145,7 @@ def _reflect_both_sides(upper: Float64, normal: Float64) -> None:
     mask = np.triu(np.ones((BLOCK, BLOCK)))
     for start in starts:
         rows = upper[start : start + BLOCK, start:]
+        # This clears the outdated entries below the diagonal, so that the sums over whole rows can include them.
         rows[:, :BLOCK] *= mask[: len(rows), : len(rows)]
         image[start : start + BLOCK] += (rows * normal[start:]).sum(1)
         image[start:] += (rows * normal[start : start + BLOCK, None]).sum(0)
