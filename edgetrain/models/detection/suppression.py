@@ -1,6 +1,10 @@
 """Reduce the boxes that cover the same object to one.
 
 `suppress` keeps the most likely box (non-maximum suppression), and `average_boxes` refines it by the others.
+
+A detector proposes a box with a score for each *cell* of its output. `detections.py` decodes the best ones, and then
+calls these functions. A box is (xmin, ymin, xmax, ymax), as fractions of the image. The *overlap* of two boxes, or
+`iou`, is the area of their intersection divided by that of their union.
 """
 
 from typing import Any, Final
@@ -10,12 +14,12 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Float64
 
-#: Boxes that are compared with all others at once: many NumPy calls for one box each take longer.
+#: The number of boxes that `suppress` compares with all others in one NumPy call. One call for each box is slower.
 BLOCK: Final = 64
 #: Boxes with a lower score are part of no average. It is fixed, so that a box does not depend on a request's threshold.
 MIN_AVERAGED_SCORE: Final = 0.01
-#: A detector that averages boxes looks only at this many cells, the best ones.
-#: A weak one has thousands above that score.
+#: A detector that averages boxes decodes only this many cells, those with the best scores.
+#: A weak detector has thousands above `MIN_AVERAGED_SCORE`.
 MAX_AVERAGED_CELLS: Final = 1_500
 
 
@@ -24,6 +28,7 @@ def overlaps(some: Float64, boxes: Float64) -> Float64:
 
     A box is (xmin, ymin, xmax, ymax). Two empty boxes have the overlap 0.
     """
+    # The sides of the intersections, [m, n] each. A side is negative if the boxes do not meet along that axis.
     width, height = (
         np.minimum(some[:, None, at + 2], boxes[:, at + 2]) - np.maximum(some[:, None, at], boxes[:, at])
         for at in (0, 1)
@@ -43,10 +48,10 @@ def suppress(
     across_classes: bool,
     limit: int,
 ) -> list[int]:
-    """Return the indices of the boxes to keep, at most `limit`, best score first; of equal scores the earlier first.
+    """Return the indices of the boxes to keep, at most `limit`, best score first. Equal scores keep their order.
 
-    A box is dropped if it overlaps a kept one of the same label, or (`across_classes`) of any label,
-    by more than `iou`.
+    A box is dropped if it overlaps a kept one of the same label by more than `iou`. With `across_classes`, a kept box
+    of any label counts. `boxes` is [n, 4], and `scores` and `labels` are [n].
     """
     waiting = np.argsort(-scores, kind="stable")
     kept: list[int] = []
@@ -69,7 +74,7 @@ def average_boxes(kept: Float64, boxes: Float64, scores: Float64, iou: float) ->
     """Replace each of the `kept` boxes [m, 4] by an average of the `boxes` [n, 4] that overlap it by more than `iou`.
 
     A kept box that none overlaps stays as it is. `scores` [m, n] are those of the boxes for each kept one's class.
-    A box weighs the square of its score times its overlap. This is a form of box voting (Gidaris and Komodakis,
+    A box has the weight (score · overlap)². This is a form of box voting (Gidaris and Komodakis,
     "Object Detection via a Multi-Region and Semantic Segmentation-Aware CNN Model", 2015).
     """
     shared = overlaps(kept, boxes)

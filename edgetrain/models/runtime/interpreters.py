@@ -1,6 +1,10 @@
 """Run a program's signatures for several batches at once, each in an interpreter with one thread.
 
 LiteRT's own threads are not used: the order of some sums depends on their number, and they spin while they wait.
+
+A *program* is a task's compiled `.tflite` file. A *signature* is one of its named functions, such as the one that
+computes a batch's gradients. A LiteRT *interpreter* is one loaded copy of the program, and runs one call at a time.
+`loading.py` creates the `Interpreters`, and `litert_engine.py` and `features.py` use them.
 """
 
 import math
@@ -31,8 +35,9 @@ MEMORY_SHARE: Final = 0.75
 
 @dataclass
 class _Calls:
-    """What a signature's calls have shown."""
+    """The measurements of one signature's calls, by which `at_once` decides."""
 
+    #: The processor time of all timed calls together, and that of the shortest one.
     seconds: float = 0.0
     shortest: float = math.inf
     #: How many interpreters fit into the memory; 0 before the first call.
@@ -55,6 +60,7 @@ class Interpreters:
         self._calls = defaultdict[str, _Calls](_Calls)
 
     def __getitem__(self, number: int) -> Any:
+        """Return the interpreter with this number, and load it if necessary."""
         while len(self._loaded) <= number:
             self._loaded.append(self._load())
         return self._loaded[number]
@@ -67,7 +73,7 @@ class Interpreters:
     def at_once(self, signature: str) -> int:
         """Return how many calls of a signature should run at once now.
 
-        It depends on times, so no result may depend on it.
+        The answer follows from measured times and memory, so callers must get the same results for any answer.
         """
         calls = self._calls[signature]
         is_worth_it = calls.seconds >= TRIAL_SECONDS and calls.shortest >= SHORT_SECONDS
@@ -86,10 +92,11 @@ class Interpreters:
             )
 
     def run(self, signature: str, calls: Sequence[Callable[[], Result]]) -> list[Result]:
-        """Return the results of calls of a signature, which run at once: each has to use another interpreter.
+        """Run calls of one signature at once, and return their results in order.
 
-        Raises as `map` does.
+        The caller has to give each call a different interpreter. Raises as `map` does.
         """
+        # `known_causes` turns LiteRT's errors that the examples have caused into `DataInvalid`.
         with known_causes():
             if len(calls) == 1:
                 return [self._measured(self._calls[signature], calls[0])]
@@ -115,7 +122,7 @@ class Interpreters:
 
 
 def padded(examples: Array, size: int) -> npt.NDArray[np.float32]:
-    """Return a batch of this size: the examples, followed by zeros."""
+    """Return a batch of exactly `size` examples, for a signature of fixed size: the examples, followed by zeros."""
     batch = np.zeros((size, *examples.shape[1:]), np.float32)
     batch[: len(examples)] = examples
     return batch

@@ -2,6 +2,12 @@
 
 A `TrainingProgram` was compiled from a Keras model. A `SelfTrainingProgram` wraps a user's own training code
 (`edgetrain.models.runtime.trainers`). Code that accepts either takes a `Program`.
+
+Lambda functions, sites and devices all load a program through a `Load` (`server/rounds/train_client.py`,
+`clients/shared/turn.py`). `spec` is the program's `task.json`, which describes its inputs, labels and weights. A
+*trainer* is a user's training code. A *learner*, such as boosted trees, is fitted from sums over the examples, and not
+by gradient steps. A round's *terms* are what a client is told about it, such as the fields of its ticket. An *owner*
+runs a site or a device.
 """
 
 import time
@@ -26,7 +32,7 @@ from edgetrain.models.runtime.training_program import Outcome, TrainingProgram
 
 @runtime_checkable
 class SelfTrainingProgram(Protocol):
-    """A program that trains and measures in its own way."""
+    """A program that trains and measures with a user's trainer. `trainers/program.py` implements it."""
 
     spec: TaskSpec
     #: Whether its `read` divides a folder into the splits itself.
@@ -74,12 +80,15 @@ class SelfTrainingProgram(Protocol):
 
 
 Program: TypeAlias = TrainingProgram | SelfTrainingProgram
-#: Returns the program for a program's file, its `task.json`, and the files that a trainer names.
+#: A function that loads a program from the bytes of its file and its `task.json`. The `Delivery` provides any further
+#: files that a trainer names.
 Load: TypeAlias = Callable[[bytes, TaskSpec, Delivery], Program]
 
 
 def apply_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:
-    """Return a program's spec with the thresholds of the version that it measures, if a run names any.
+    """Return a program's spec with a run's decision thresholds, one for each class, if the run names any.
+
+    A run that measures a version names them if that version has other thresholds than the program.
 
     Raises:
         ProgramInvalid: they are not one for each class.
@@ -104,6 +113,7 @@ def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
     # `as_trained` has no learner if these settings train the task's solved layer by gradient steps instead.
     if spec.as_trained(terms.settings).learner != terms.learner:
         raise ProgramInvalid("task.json and the ticket differ in their learner: expected the same one, or none")
+    # A trainer is identified by the hash of its code.
     code = None if spec.trainer is None else spec.trainer.code
     if code != terms.trainer:
         raise ProgramInvalid(
@@ -112,9 +122,9 @@ def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
 
 
 def on_usable_cores(program: Program) -> Program:
-    """Return the program, with a thread for each core that is usable now.
+    """Give a compiled program a thread for each core that is usable now, and return it.
 
-    A trainer's libraries have their own threads.
+    A trainer's program is returned unchanged, because its libraries have their own threads.
     """
     if isinstance(program, TrainingProgram):
         program.use_threads(usable_cores())
@@ -122,7 +132,9 @@ def on_usable_cores(program: Program) -> Program:
 
 
 def load_built(body: bytes, spec: TaskSpec, _delivery: Delivery = NO_FILES) -> TrainingProgram:
-    """Return a program that was built from Keras, or a learner's. Functions load no other kind.
+    """Load a program that was built from Keras, or a learner's. This `Load` never runs a user's code.
+
+    Lambda functions use no other. A *standalone* model, such as a forest, has no network, so `body` is not used.
 
     Raises:
         ProgramInvalid: the task has a trainer, or the program does not match `spec`.

@@ -1,6 +1,11 @@
 """Finish a new deployment from this machine, for `Deployment.setup`.
 
 The steps themselves are in `edgetrain.server.setup`. None of them replaces anything of the user's.
+
+`edgetrain setup` and `edgetrain up` both end in `set_up`. A `Federation` has the clients for the deployment's buckets,
+state table and state machine, and its stacks' outputs. There are two pretrained detectors: the *small* one, and DETR as
+task `coco`. The *sample* is the data of the task `digits`. The *sign-in* is the Cognito user pool, and a *machine user*
+is a script's account in it.
 """
 
 from edgetrain.contracts import RunInput
@@ -52,11 +57,14 @@ def set_up(connection: Connection, say: Say, operator: str | None = None, *, coc
     password = None
     if operator is not None:
         sign_in = connect_sign_in(connection)
+        # Both branches only check the operator. The invitation is sent at the end.
         if "@" in operator:
             invitation = OperatorInvitation(sign_in.idp, sign_in.pool_id, operator)
         else:
             users.check_person(sign_in, operator)
+    # This brings versions that earlier releases have stored up to date, such as by adding signatures for devices.
     upgrade_versions(connection, say)
+    # Registering publishes the small detector as a version. `serve_small_detector` below makes it live.
     registered = outputs.has_endpoint(objects.TASK) and register_first_detector(federation, say)
     imported = import_sample(federation, say)
     if outputs.web_url is not None:
@@ -65,7 +73,8 @@ def set_up(connection: Connection, say: Say, operator: str | None = None, *, coc
     outcome = serve_coco(connection, federation, say, is_wanted=coco)
     if outcome.state == "failed":
         say(outcome.describe())
-    # The first result of `read_stacks` has the names of the deployed stacks.
+    # The first result of `read_stacks` has the names of the deployed stacks. `not_deployed` maps each missing feature
+    # to the command that adds it.
     not_deployed = list_later_commands(read_stacks(connection)[0])
     has_sample = find_index(federation.data, SAMPLE_TASK) is not None
     if invitation is not None:
@@ -94,6 +103,7 @@ def import_sample(federation: Federation, say: Say) -> bool:
     Returns whether it did.
     """
 
+    # `add_sample` calls this only if it needs the sample.
     def load() -> Sample:
         return build_sample(model_in_use(federation, get_task(SAMPLE_TASK)), say)
 

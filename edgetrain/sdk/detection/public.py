@@ -1,4 +1,11 @@
-"""Detect objects in Python: with a downloaded version, on a generated scene, and draw the boxes."""
+"""Detect objects in Python: with a downloaded version, on a generated scene, and draw the boxes.
+
+`LocalDetector`, `draw` and `generate_scene` are public as `edgetrain.NAME`, and `make generate` copies their docstrings
+into docs/reference/python.md. `read_image_bytes` also serves `edgetrain detect` and detection at an endpoint.
+
+`word_for_python` rewords a class's errors, so that they advise Python calls in place of commands. `OwnImage` marks an
+image as the user's own, which may be larger than the API allows, or have another format.
+"""
 
 import io
 import os
@@ -36,6 +43,8 @@ class LocalDetector:
         from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files
 
         check_model_files(from_home(folder), FOR_PREDICTIONS)
+        # Only a folder with one of these two descriptions can be a detector's. The loaded model then shows whether it
+        # is.
         is_described = any((from_home(folder) / name).is_file() for name in (keys.DETECTOR_FILE, keys.ONNX_SPEC_FILE))
         if not is_described or (predictor := Predictor(from_home(folder))).detector is None:
             raise UsageError(
@@ -60,6 +69,7 @@ class LocalDetector:
         )
         for outlier in answers.outliers:
             warnings.warn(outlier.remark, stacklevel=2)
+        # `answers.detections` has the objects of each example, and here there is only one example.
         return label_detections([one for found in answers.detections or () for one in found], self._labels)
 
 
@@ -90,10 +100,12 @@ def generate_scene(seed: int, number: int, *, night: bool = False) -> tuple[byte
     """
     from edgetrain.datasets.synthetic import scenes
 
+    # Each photograph is the background of one camera, and the scenes by day go through the cameras in turn.
     camera = number % len(scenes.PHOTOGRAPHS)
     file, digits = (
         scenes.draw_at_night(seed, number) if night else scenes.draw_scene(seed, camera, number, held_out=True)
     )
+    # A scene is a square of `SIDE` pixels, and the result has the edges as fractions of it.
     return file, tuple(
         ObjectDocument(
             label_index=digit.label,
@@ -117,6 +129,7 @@ def read_image_bytes(image: Any) -> bytes:
             return read_file_or_pipe(from_home(Path(image)))
         except OSError as error:
             raise UsageError(f"{image} cannot be read: {error.strerror or error}") from error
+    # An array may be grey [height, width], RGB or RGBA.
     if (
         isinstance(image, np.ndarray)
         and image.dtype == np.uint8
@@ -130,5 +143,6 @@ def read_image_bytes(image: Any) -> bytes:
             "or an array uint8 [height, width, 3]"
         )
     file = io.BytesIO()
+    # PNG is lossless, and level 1 is fast. The EXIF data keep the image's orientation.
     image.convert("RGB").save(file, "PNG", compress_level=1, exif=image.getexif())
     return file.getvalue()

@@ -1,4 +1,14 @@
-"""`Deployment.devices`: the fleet, and the devices and browsers that train."""
+"""`Deployment.devices`: the fleet, and the devices and browsers that train.
+
+The docstrings of `Devices` are published in docs/reference/python.md. Each method passes its work to a module of this
+package or of `server/state/fleet/`, and imports that only when it is called. These use the state table and the buckets
+directly, with the caller's AWS credentials.
+
+"Fleet" has two meanings. In `_fleet` and in local variables, it is the store of all devices. In the parameter `fleet`,
+it is a named group of devices that have enrolled with one code (`enrol` with `count`). A *client* is a device or a
+browser that has asked for training work. `word_for_python` rewords errors, so that they advise Python calls in place of
+commands.
+"""
 
 from collections.abc import Sequence
 from datetime import UTC, datetime
@@ -126,6 +136,7 @@ class Devices:
         return (whole_fleets.restore_fleet if fleet else participants.restore)(*self._registry(task), client)
 
     def _fleet(self) -> "DeviceStore":
+        """Return the store of all devices."""
         from edgetrain.sdk.fleet.publisher import connect_publisher
 
         return connect_publisher(self._session.connection)[1]

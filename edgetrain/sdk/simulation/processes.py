@@ -1,4 +1,8 @@
-"""The processes of a simulation, which share its cores."""
+"""The pool of worker processes in which a simulation trains and measures its clients (`clients.py`).
+
+A *job* is one call of a function in a worker, such as training a batch of clients. The function, the job and the result
+are pickled. The jobs share the simulation's cores: `limited_to` lowers the number of threads that each one starts.
+"""
 
 import os
 import re
@@ -15,15 +19,15 @@ from edgetrain.errors import WorkerKilled
 
 Job = TypeVar("Job")
 Result = TypeVar("Result")
-#: How often a process looks whether its simulation is still there.
+#: Seconds between a worker's checks that the simulation's process still runs.
 WATCH_SECONDS: Final = 1.0
 
 
 class Processes:
-    """A pool of at most `most` processes with these environment `variables`.
+    """A pool of at most `most` processes, which share `cores` cores and get the environment `variables`.
 
-    It starts only as many as the jobs need, because each process holds its own program, its features and the memory of
-    its threads.
+    It starts processes only when the jobs need them, because each holds its own program, the cached outputs of the
+    frozen layers, and the memory of its threads.
     """
 
     def __init__(self, cores: int, most: int, variables: Mapping[str, str]) -> None:
@@ -31,6 +35,7 @@ class Processes:
         self.most = most
         self._variables = variables
         self._pool: Any = None
+        #: The number of processes in the current pool.
         self._started = 0
 
     def map(self, function: Callable[[Job], Result], jobs: Sequence[Job]) -> Iterator[Result]:
@@ -52,6 +57,7 @@ class Processes:
             self._pool.shutdown()
 
     def _start(self, count: int) -> None:
+        """Replace the pool by one with `count` processes."""
         from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
 
         self.close()
@@ -62,9 +68,10 @@ class Processes:
 
 
 def shares(cores: int, processes: int, jobs: int) -> list[int]:
-    """Return the cores for each job.
+    """Return the number of cores for each job, which is at least 1.
 
-    If all jobs run at once, the first get the remainder, because they are the largest.
+    The cores are divided among the jobs that run at once. If all run at once, the first jobs also get the remainder,
+    because the batches for training come largest first.
     """
     each, more = divmod(cores, max(1, min(processes, jobs)))
     # The condition counts as 1 for a job that gets one of the remaining cores.
@@ -72,6 +79,7 @@ def shares(cores: int, processes: int, jobs: int) -> list[int]:
 
 
 def _within(cores: int, function: Callable[[Job], Result], job: Job) -> Result:
+    """Run a job in a worker, on its share of the cores."""
     with limited_to(cores):
         return function(job)
 
@@ -83,6 +91,7 @@ def _exit_with_parent(parent: int) -> None:
     """
 
     def watch() -> None:
+        # A process gets another parent when its own one dies.
         while os.getppid() == parent:
             time.sleep(WATCH_SECONDS)
         os._exit(1)
@@ -96,6 +105,7 @@ def _report_killed_workers() -> Iterator[None]:
     try:
         yield
     except BrokenProcessPool as error:
+        # loky names the signal in its message, such as SIGKILL.
         how = re.search(r"SIG[A-Z]+", str(error))
         raise WorkerKilled(
             f"a process that trains clients was killed{f' by {how[0]}' if how else ''}. "

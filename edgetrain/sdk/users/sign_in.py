@@ -2,6 +2,11 @@
 
 A machine user is an app client of the pool. The authoriser accepts the tokens of the clients in its *audience*, so
 adding or removing a machine user also changes that list.
+
+The other modules of `sdk/users/` manage accounts through the `SignIn` that `connect_sign_in` returns. A *machine user*
+is a script's account. An *app client* is Cognito's record of an application that may get tokens; the web app has one
+too. A *scope* is a permission in a token. Cognito writes it after the name of the API's *resource server*, as in
+`edgetrain/detect`.
 """
 
 import time
@@ -24,6 +29,7 @@ if TYPE_CHECKING:
 MACHINE_FLOW: Final = "client_credentials"
 #: Attempts to change the audience. Each change is checked, because concurrent ones overwrite each other.
 ATTEMPTS: Final = 5
+#: The pause before a repeated attempt is this times the number of attempts so far.
 PAUSE_SECONDS: Final = 0.2
 
 
@@ -55,7 +61,7 @@ class SignIn:
     pause: Callable[[float], None] = time.sleep
 
     def machines(self) -> Iterator[Machine]:
-        """Return all machine users, sorted by name."""
+        """Yield all machine users, sorted by name."""
         return self._describe_machines(self._list_app_clients())
 
     def find_machine(self, name: str) -> Machine | None:
@@ -107,7 +113,8 @@ class SignIn:
     def _change(self, wanted: Callable[[list[str]], list[str]]) -> None:
         """Replace the audience by `wanted(audience)`, and repeat that until the change persists.
 
-        Keeps the authoriser's other settings.
+        API Gateway can only replace the whole list, so another process may overwrite the change. `wanted` must return
+        an audience unchanged if that has the change already. The authoriser's other settings are kept.
         """
         for attempt in range(ATTEMPTS):
             # Each pass reads the audience anew, and so checks the write of the pass before it.
@@ -127,6 +134,7 @@ class SignIn:
                 AuthorizerId=self.authorizer_id,
                 JwtConfiguration={"Issuer": issuer, "Audience": after},
             )
+        # This checks the last attempt's write.
         _, now = self._jwt()
         if wanted(now) != now:
             raise SignInFailed("another process is changing the API's authoriser: try again")
@@ -145,6 +153,7 @@ def connect_sign_in(connection: Connection) -> SignIn:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the identity or the edge stack is not deployed.
     """
+    # `flat` has the outputs of all stacks in one mapping. The texts are parts of the error if one is missing.
     flat = read_outputs(connection)
     require(
         flat,
@@ -165,6 +174,7 @@ def connect_sign_in(connection: Connection) -> SignIn:
 
 
 def _machine(client: "UserPoolClientTypeTypeDef") -> Machine:
+    """Convert Cognito's description of an app client into a machine user."""
     prefix = f"{RESOURCE_SERVER}/"
     return Machine(
         name=client["ClientName"],

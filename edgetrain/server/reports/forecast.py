@@ -12,9 +12,10 @@ from typing import Final
 
 import numpy as np
 
-#: Seconds to begin, for each function's start, and for each second of training per concurrent function.
+#: The usual coefficients of the training phase, in the order of `_of_training`: fixed seconds, seconds for each
+#: invocation, and seconds for each second that one lane spends on training.
 TRAINING: Final = (0.1, 0.05, 1.5)
-#: Seconds to seal and compute the next model, and for each byte of the updates.
+#: The same for computing the next model, in the order of `_of_closing`: fixed seconds, and seconds for each byte.
 CLOSING: Final = (0.5, 1.5e-7)
 #: Weight of these proportions relative to one recorded round.
 PRIOR: Final = 0.02
@@ -22,7 +23,14 @@ PRIOR: Final = 0.02
 
 @dataclass(frozen=True, kw_only=True)
 class Work:
-    """The work in a round. `lanes` is the number of functions that compute concurrently."""
+    """The work in a round.
+
+    Attributes:
+        batches: The invocations of the training function, each of which trains a batch of clients.
+        lanes: The number of functions that compute concurrently.
+        client_seconds: The training time of all clients together.
+        update_bytes: The size of all updates together.
+    """
 
     batches: int
     lanes: int
@@ -32,7 +40,14 @@ class Work:
 
 @dataclass(frozen=True, kw_only=True)
 class Duration:
-    """Seconds of a round's phases: training, the next model, its evaluation, and the time until the next round."""
+    """The seconds of a round's phases.
+
+    Attributes:
+        training: From the round's start until it is sealed, and so accepts no more updates.
+        closing: From then until the next model is computed.
+        evaluating: From then until the round's end.
+        between: From then until the next round starts.
+    """
 
     training: float
     closing: float
@@ -46,7 +61,10 @@ class Duration:
 
 
 def forecast(recorded: Sequence[tuple[Work, Duration]], planned: Work) -> Duration:
-    """Return the predicted duration of a round with this work; `recorded` must have at least one round."""
+    """Return the predicted duration of a round with the `planned` work; `recorded` must have at least one round.
+
+    Training and closing are fitted to the work. The other two phases get the median of the recorded rounds.
+    """
     works = [work for work, _ in recorded]
     durations = [duration for _, duration in recorded]
     return Duration(
@@ -62,10 +80,12 @@ def forecast(recorded: Sequence[tuple[Work, Duration]], planned: Work) -> Durati
 
 
 def _of_training(work: Work) -> tuple[float, ...]:
+    """Return `x` for the training phase. The 1 is for the fixed seconds."""
     return 1.0, float(work.batches), work.client_seconds / work.lanes
 
 
 def _of_closing(work: Work) -> tuple[float, ...]:
+    """Return `x` for the closing phase."""
     return 1.0, float(work.update_bytes)
 
 

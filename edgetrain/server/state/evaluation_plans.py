@@ -8,6 +8,12 @@ The metrics should be those of the version as it answers. The first of these way
 4. `own_program`: the program that trained the version, at sites or devices.
 
 Otherwise the run is refused. Importing this module imports NumPy.
+
+`run_context.py` calls this while a run's input is validated. Such a run trains nothing, and only measures its *base*
+version. A *program* is a task's compiled model, and a *spec* is the `task.json` that describes one: `version_spec` is
+the version's, and `spec` the current one. Weights are *carried* if they are rearranged for a model with other classes
+or columns. A *caveat* is a sentence on why a result may mislead. *Owners* are the sites and devices, which choose their
+own test examples.
 """
 
 from dataclasses import replace
@@ -33,13 +39,15 @@ def plan_evaluation(
 ) -> EvaluationPlan:
     """Plan the evaluation of a version on the imported test set, or with `is_remote` at sites or devices.
 
+    `models` is ModelsBucket, and `base` is the version's manifest. `program` and `spec` are the task's current ones.
+
     Raises:
         InvalidRunInput: no program there would answer as the version does.
     """
     version_spec = read_record(models, keys.model_file(base.task, base.version, keys.SPEC_FILE), TaskSpec)
     plan = _choose_program(models, base, version_spec, program, spec, is_remote=is_remote)
     classes = len(plan.spec.labels)
-    # The version's thresholds, in the order of the chosen program's classes.
+    # The version's decision thresholds, in the order of the chosen program's classes.
     thresholds = move_thresholds(version_spec.thresholds, match_classes(version_spec, plan.spec).places, classes)
     if thresholds == plan.spec.thresholds or (plan.measured_as is not None and plan.measured_as.model == "export"):
         return plan  # an export is measured with its own task.json
@@ -69,10 +77,14 @@ def _choose_program(
     cuts_otherwise = (
         find_encoding_settings(version_spec).describe_encoding() != find_encoding_settings(spec).describe_encoding()
     )
-    if is_remote and cuts_otherwise:  # owners draw their test sets from the examples, and remember no sides
+    # Owners choose their test sets from the examples as they are cut now, and do not remember earlier choices. So the
+    # version may have trained on some of that test set.
+    if is_remote and cuts_otherwise:
         obstacle = obstacle or f"the task takes {find_encoding_settings(spec).describe()} by now"
+    # The program that trained the version, if its manifest names one.
     program_id = base.lineage.get("program_id")
     decodes_otherwise = version_spec.averages_boxes != spec.averages_boxes
+    # This change rules out the current program only if the version's own one could measure in its place.
     if decodes_otherwise and program_id and not classes.added:
         obstacle = obstacle or "the task has another average_boxes by now"
     try:
@@ -82,10 +94,13 @@ def _choose_program(
         is_carried = False
         obstacle = "its weights do not fit the task's current model"
     doubts = () if inputs is None else inputs.inexact
+    # Way 1: nothing that matters has changed.
     if not (obstacle or is_carried or doubts or decodes_otherwise):
         return EvaluationPlan(program, spec)
+    # Way 2: the version's exported model, if it has one.
     if not is_remote and any(file.name == keys.MODEL_FILE for file in base.files):
         return EvaluationPlan(program, spec, MeasuredAs(model="export"))
+    # Way 3: the weights are carried into the current program.
     if obstacle is None:
         caveats = [*describe_unanswered(base.version, classes.added)]
         if doubts:
@@ -99,10 +114,12 @@ def _choose_program(
                 f"Other columns give owners another test set, so version {base.version} may have trained on some of it."
             )
         return EvaluationPlan(program, spec, MeasuredAs(model="carried", caveats=tuple(caveats)))
+    # Way 4: the version's own program, if it is still stored and knows all of today's classes.
     if is_remote and classes.added:
         obstacle += f", and its own program cannot count examples of {listed(classes.added)}"
     elif is_remote and program_id and models.find(key := keys.program_file(base.task, program_id, keys.SPEC_FILE)):
         version_spec = read_record(models, key, TaskSpec)  # a version's own copy lacks the learner `Linear`
+        # Owners may then test the version on other examples than they use for the current program.
         has_other_rows = (
             classes.removed or cuts_otherwise or (inputs is not None and (doubts or not inputs.keeps_test_rows))
         )
@@ -133,6 +150,9 @@ def _explain_loss(version_spec: TaskSpec, spec: TaskSpec) -> str | None:
 
 
 def _encodes_otherwise(version_spec: TaskSpec, spec: TaskSpec) -> bool:
-    """Return whether two models make other examples of the same recording, even if they have one shape."""
+    """Return whether a recording's encoding has changed so that the version's weights are unusable.
+
+    That may be so even if the examples have the same shape.
+    """
     before, now = map(find_encoding_settings, (version_spec, spec))
     return (before.kind, before.describe_meaning()) != (now.kind, now.describe_meaning())

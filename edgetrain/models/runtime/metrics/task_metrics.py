@@ -2,6 +2,13 @@
 
 `measured` looks up each metric by its Keras name in `class_metrics.py` or `number_metrics.py`, and converts the labels
 and answers into the format that it takes.
+
+Evaluations call this with NumPy arrays (`evaluation.py`), and the compiler asks `can_measure` about a task's metrics.
+
+`labels` are the true values, and `answers` are the model's outputs. The task's `kind` says what they are: for
+`classification`, class numbers and logits; for `multilabel`, a 0 or 1 and a logit for each label; for `regression`,
+true and predicted numbers. *Class metrics*, such as accuracy, take an `Answers`, which has the labels and logits
+together. *Number metrics*, such as the mean squared error, take two arrays [rows, n].
 """
 
 import math
@@ -16,7 +23,7 @@ from edgetrain.contracts import SHORT_METRICS, Kind
 from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS, Answers
 from edgetrain.models.runtime.metrics.number_metrics import NUMBER_METRICS, OF_VARIANCE
 
-#: The usual loss of each kind of task.
+#: The usual loss of each kind of task. `centres` is a detector's loss (`models/detection/centres.py`).
 LOSS_OF_KIND: Final[dict[Kind, str]] = {
     "classification": "softmax_cross_entropy",
     "multilabel": "binary_crossentropy",
@@ -27,6 +34,7 @@ LOSS_OF_KIND: Final[dict[Kind, str]] = {
 
 def can_measure(kind: Kind, metric: str) -> bool:
     """Return whether a Keras metric is defined for this kind of task."""
+    # `SHORT_METRICS` maps short names to full ones, such as `acc` to `accuracy`.
     name = SHORT_METRICS.get(metric, metric)
     return name in NUMBER_METRICS or (kind != "regression" and name in CLASS_METRICS)
 
@@ -42,8 +50,8 @@ def measured(
 ) -> dict[str, float]:
     """Return the value of each metric.
 
-    If each step of an example has an answer, the steps count as examples. For metrics of numbers, a classifier's logits
-    are converted into probabilities.
+    If each step of an example (a position in a sequence, or a pixel) has an answer, the steps count as examples.
+    For number metrics, a classifier's logits are converted into probabilities.
 
     Args:
         kind: the kind of task.
@@ -51,8 +59,8 @@ def measured(
         labels: class numbers [examples, ...], or one value for each label [examples, ..., n].
         answers: logits or predicted numbers, [examples, ..., n].
         thresholds: a classifier's decision threshold for each class.
-        only_defined: whether to leave out a metric that would divide by 0, and such a class in a mean over classes.
-            Otherwise they count as 0, and an AUC as 0.5.
+        only_defined: whether to leave out a metric that would divide by 0. A mean over classes then also leaves out
+            each class for which it would. Otherwise such a value counts as 0, and an AUC as 0.5.
     """
     answered = None
     if kind != "regression":
@@ -73,7 +81,7 @@ def measured(
 def accuracy_by_label(
     kind: Kind, names: Sequence[str], labels: Array, answers: Array, thresholds: Sequence[float] | None = None
 ) -> dict[str, float]:
-    """Return the accuracy for each class or label; an empty mapping if numbers are learned.
+    """Return the accuracy for each class or label by its name; an empty mapping for a regression.
 
     For a class it is the fraction of its examples that are classified correctly,
     for a label the fraction of examples for which it is correct.
@@ -81,6 +89,8 @@ def accuracy_by_label(
     if kind == "regression":
         return {}
     answered = answers_of(kind, labels, answers, thresholds)
+    # Both arrays are flags [examples, labels]. `is_exclusive` means one class for each example, and a class then counts
+    # only its own examples. A class without any is left out.
     right = answered.chosen == answered.truth
     counted = answered.truth if answered.is_exclusive else np.ones_like(answered.truth)
     return {
@@ -91,7 +101,10 @@ def accuracy_by_label(
 
 
 def is_single_logit(kind: Kind, classes: int, answers: int) -> bool:
-    """Return whether a single logit distinguishes two classes, as a sigmoid does."""
+    """Return whether a classifier of two classes has only one output, the logit of a sigmoid.
+
+    `classes` and `answers` are the numbers of its classes and of its outputs.
+    """
     return kind == "classification" and (classes, answers) == (2, 1)
 
 
@@ -114,7 +127,8 @@ def complete_logits(logits: Array) -> Array:
 def numbers_of(labels: Array, answers: Array, answered: Answers | None) -> tuple[Array, Array]:
     """Return the true and the predicted values in the format of the number metrics.
 
-    `answered` is None if numbers are learned.
+    `answered` is the result of `answers_of`, or None for a regression. With it, the true values are flags for each
+    class or label, and the predicted ones are probabilities. Both results are [rows, n].
     """
     truth, predicted = (labels, answers) if answered is None else (answered.truth, np.exp(answered.log_chances))
     width = predicted.shape[-1]

@@ -2,6 +2,11 @@
 
 Numerical libraries start a thread for each core that they see. Those that are loaded already are limited through their
 own functions, and those that load later through environment variables.
+
+A *trainer* is a user's own training code, and the *owner* runs a site or a device. Sites, devices and simulations wrap
+their work in `libraries_limited_to`. `visible_cores` is the number of cores that the libraries see. `usable_cores` is
+that number after a container's quota and any `limited_to` (`common/cores.py`), which the libraries know nothing of. The
+changes to threads and variables apply to the whole process.
 """
 
 import os
@@ -32,7 +37,8 @@ VARIABLES: Final = (
 def libraries_limited_to(cores: int | None) -> Iterator[None]:
     """Limit the usable cores for the block (`limited_to`), and the threads of numerical libraries with them.
 
-    A library that has fewer threads keeps them. One that the block loads keeps the limit afterwards.
+    With None, only the limits that already exist are applied. A library that has fewer threads keeps them. One that is
+    first loaded inside the block keeps the limit after it.
     """
     with limited_to(cores), ExitStack() as stack:
         if (most := usable_cores()) < visible_cores():
@@ -55,12 +61,13 @@ def thread_variables(default: int) -> dict[str, str]:
     It is the user's value of that variable, or else the user's value for OpenMP, or else `default`. No value exceeds a
     limit on cores.
     """
+    # Without a limit, the user's value holds even if it exceeds the number of cores.
     most = usable_cores() if usable_cores() < visible_cores() else sys.maxsize
     return {name: str(min(most, _given(name) or _given(OPENMP) or default)) for name in VARIABLES}
 
 
 def _given(name: str) -> int:
-    """Return a variable's number, or 0. Of OpenMP's list for nested loops it is the first."""
+    """Return a variable's number, or 0 if it has none. OpenMP allows a list such as `4,2`, whose first one counts."""
     value = os.environ.get(name, "").partition(",")[0].strip()
     return int(value) if value.isdecimal() else 0
 
@@ -69,6 +76,7 @@ def _lower_loaded(stack: ExitStack, most: int) -> None:
     """Lower the threads of the loaded libraries to `most`, until `stack` is closed."""
     from threadpoolctl import ThreadpoolController
 
+    # PyTorch is limited only if it is imported already. threadpoolctl then finds the loaded BLAS and OpenMP libraries.
     if (torch := sys.modules.get(TORCH)) is not None and (threads := torch.get_num_threads()) > most:
         stack.callback(torch.set_num_threads, threads)
         torch.set_num_threads(most)

@@ -3,6 +3,9 @@
 The route needs no token: the secret code is the proof. The device sends its public key, against which the tokens of its
 later requests are checked. A site enrols like a device and gets a second row. If it runs in an AWS account, it also
 names the function through which it is *woken* when it has work.
+
+`lambdas/api/enrol_device/` calls `enrol_device`. A code for a site is called an *invitation*, and its row has `site`. A
+*fleet's* code has a `count`, and enrols that many devices. `server/state/fleet/codes.py` stores the codes.
 """
 
 import hashlib
@@ -22,6 +25,7 @@ from edgetrain.server.state.fleet.sites import SiteStore, Wake, region_of
 
 #: Hexadecimal digits of a device's id.
 ID_DIGITS: Final = 32
+#: The explanation for the obstacle `gone`: to the operator's account, the site's function does not seem to exist.
 NOT_ADMITTED: Final = (
     "the operator's account is denied lambda:InvokeFunction on its function SiteWake; check that function's policy, "
     "and the service control policies of the operator's organisation"
@@ -38,6 +42,7 @@ def enrol_device(
     Raises:
         RequestRefused: the code is invalid, expired or cancelled, the key is invalid, or a site cannot be woken.
     """
+    # This route has no query parameters, so this refuses any.
     parameters(request)
     enrolment = read_body(request, EnrolmentRequest)
     try:
@@ -65,19 +70,20 @@ def enrol_device(
         sites.change_site(code.name, partial(_joined, joined))
     if not devices.add_device(row):  # this key has enrolled before
         row = devices.device(device) or row
-    # A code with a `count` is that of a whole fleet of devices.
     elif code.count is not None and devices.codes.is_cancelled(digest, code):
-        # Its fleet may have been suspended or revoked since it used the code, without finding its row.
+        # The fleet's code was cancelled after this device used it. A suspension or revocation of the fleet may then
+        # have missed the device, whose row did not exist yet, so the device is revoked here.
         devices.revoke(device, row.enrolled_at)
         raise _refused(request, CANCELLED)
     if row.revoked_at is not None:
         raise _refused(request, "the device's key was revoked: expected a new key")
+    # The device names `audience` in its tokens, and checks the signatures of versions with `publisher_key`.
     reply = Enrolment(device=device, name=row.name, audience=code.audience, publisher_key=code.publisher_key)
     return Response(200, reply, {"Cache-Control": NO_STORE})
 
 
 def _check_wake(wake: Wake, function: str | None, code: EnrolmentRow) -> None:
-    """Refuse a site whose function is not in the account that was invited, or cannot be invoked from this one.
+    """Refuse a site whose function is not in the invited account, or cannot be invoked from the operator's.
 
     `function` is the function's ARN, or None for a device and for a site on a server.
     """
@@ -104,7 +110,10 @@ def _check_wake(wake: Wake, function: str | None, code: EnrolmentRow) -> None:
 
 
 def _joined(fresh: SiteRow, stored: SiteRow | None) -> SiteRow:
-    """Return the row to store under a site's name, which is free if it is new or if its last site has left."""
+    """Return the row to store under a site's name: `fresh`, or the `stored` one if that site repeats its request.
+
+    Raises `RequestRefused` if another site has the name, and has not left.
+    """
     if stored is not None and stored.device == fresh.device:
         return stored
     if stored is not None and stored.left_at is None:

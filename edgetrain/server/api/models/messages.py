@@ -1,4 +1,13 @@
-"""The API's requests and responses about which versions endpoints and devices run."""
+"""The API's requests and responses about which versions endpoints and devices run.
+
+The handlers in this folder read and return these models, and `routes.py` declares them. Their docstrings and
+descriptions are published in docs/openapi.json.
+
+A *promotion* makes a version the *live* one, which the task's endpoint serves. A *roll-out* brings a version to a share
+of the devices, and a *rollback* undoes one. A *comparison* measures two versions on the same examples, by runs that the
+caller starts one after the other (`compare_versions.py`). A *constant box* is the baseline for detectors: a model that
+gives the same box for every image.
+"""
 
 from typing import Annotated, Any, Literal, Self
 
@@ -11,6 +20,7 @@ from edgetrain.contracts.devices import RolloutDocument, StagePlan
 from edgetrain.contracts.verdicts import Comparison
 from edgetrain.server.api.runs.messages import RunResult
 
+#: `strict` refuses values such as "3" and true, which pydantic would otherwise convert.
 VersionNumber = Annotated[int, Field(ge=1, lt=10**9, strict=True)]
 
 
@@ -38,6 +48,7 @@ class ModelEntry(Contract):
     versions: int = Field(ge=1, description="Their number.")
     newest: int = Field(ge=1)
     is_detector: bool = Field(description="True if the newest version finds objects in images.")
+    # What the task's endpoint serves, and the task's roll-out to devices, which is None if it has had none.
     endpoint: ServedVersion | None
     rollout: RolloutDocument | None
     rolled_back: int | None = optional(
@@ -91,6 +102,7 @@ class PromotionEntry(Contract):
     task: Identifier
     version: int = Field(ge=1)
     status: Literal["RUNNING", "SUCCEEDED", "FAILED"]
+    # Why it has failed. It is None unless the status is FAILED.
     error: str | None
     warning: str | None = optional("Set if the version is poor, worse than the live one, or has another interface.")
 
@@ -107,6 +119,7 @@ class RolloutRequest(Contract):
 
     @model_validator(mode="after")
     def _refuse_both(self) -> Self:
+        # `percent` has a default, so only `model_fields_set` shows whether the caller has sent it.
         if self.stages is not None and "percent" in self.model_fields_set:
             raise ValueError("expected either percent or stages")
         return self

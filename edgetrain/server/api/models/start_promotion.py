@@ -2,6 +2,11 @@
 
 A cold endpoint may need longer than a request lasts, so an execution of the state machine `Promotion` does the work
 (`edgetrain.server.central.serve_version`). The promotion's id is that execution's name, and its state is read from it.
+
+`lambdas/api/start_promotion/` serves both routes. The `catalogue` reads the published versions from ModelsBucket, and a
+*manifest* is a version's record of its files and metrics. `executions` starts and reads those of the state machine.
+`check_operator` also admits a machine user with the scope `release`, `parameters(request)` refuses any query, and
+`fresh` makes a response that must not be cached.
 """
 
 import json
@@ -44,15 +49,15 @@ def start_promotion(
     if (endpoint := endpoints.get(task, shared)) is None:
         raise no_endpoint(task)
     manifest = catalogue.usable(task, wanted.version)
-    # A person's choice is refused only for a detector that does not beat a constant box. The comparison with the live
-    # version below gives no more than a warning.
+    # A person's choice is refused only for a detector that does not beat a constant box, the baseline that gives the
+    # same box for every image. The comparison with the live version below gives no more than a warning.
     scores = Scores.without_comparison(manifest.metrics)
     decision = decide_going_live(scores, is_chosen_by_person=True, force=wanted.force)
     if not decision.is_good_enough:
         raise RequestRefused(
             f"version {wanted.version} is not deployed without force: {decision.why}", code="worse_than_constant"
         )
-    # Without first versions, only a promoted version counts as live.
+    # The mapping would name the versions that endpoints came with. It is empty, so only a promoted one counts as live.
     live = catalogue.live(task, {})
     comparison = None
     if live is not None and live != wanted.version:
@@ -62,9 +67,11 @@ def start_promotion(
         task=task,
         version=wanted.version,
         endpoint=endpoint,
+        # The content of the task's `served.json`, which names the live version, before this promotion.
         before=catalogue.served_pointer(task),
         warning=warn_about(manifest, comparison, catalogue.read_onnx_caveats(manifest)),
     )
+    # A deleted version still has its records, so the checks above do not notice that its files are gone.
     catalogue.refuse_deleted(task, wanted.version)
     if executions.start(promotion.id, promotion.model_dump_json()) is None:
         raise TransientError(f"an execution named {promotion.id!r} was started at the same time")
@@ -82,6 +89,7 @@ def get_promotion(executions: Executions, request: Request) -> Response:
     task = request.path["task"]
     name = request.path["id"]
     execution = executions.named(name) if is_id(name) else None
+    # The promotion is stored only as its execution's input.
     promotion = None if execution is None else VersionPromotion.model_validate_json(execution.input or "")
     if execution is None or promotion is None or promotion.task != task:
         raise RequestRefused(f"task {shown(task)} has no promotion {shown(name)}", code="promotion_not_found")
@@ -92,12 +100,14 @@ def get_promotion(executions: Executions, request: Request) -> Response:
 
 
 def _running(name: str, promotion: VersionPromotion) -> PromotionEntry:
+    """Return a promotion's entry with the status RUNNING, which callers may replace."""
     return PromotionEntry(
         id=name, task=promotion.task, version=promotion.version, status="RUNNING", error=None, warning=promotion.warning
     )
 
 
 def _why(execution: Execution) -> str:
+    """Return the error message for an execution that has failed, timed out or been stopped."""
     # Step Functions gives a function's error as JSON in the execution's `cause`.
     if execution.error == PromotionFailed.__name__:
         return str(json.loads(execution.cause or "")["errorMessage"])

@@ -1,4 +1,22 @@
-"""Routes for browsers that train in rounds."""
+"""Declare the routes with which browsers train in rounds. `devices/routes.py` derives those of devices from them.
+
+This file has no behaviour. The CDK stack deploys each route with its Lambda function and that function's grants, and
+the texts become docs/openapi.json. The handlers are the other modules of this folder, such as `get_next_task.py`.
+
+A client asks for work, and gets a *ticket*: its permission to send one update in one round. It sends *heartbeats* while
+it trains, and then offers its update. Its *seat* is its place in the round.
+
+The positional arguments of `ApiRoute` are the method with the path, the OpenAPI tag, the summary, the successful
+replies, the error codes, the description, and the scopes of which a token needs one. From `routes/base.py` come:
+
+- `STORED`, `OF_TASK` and `UPDATE`: groups of error codes.
+- `MODELS`, `RUNS` and `STATE_TABLE`: the environment variables that name ModelsBucket, RunsBucket and the state table.
+- `PACES` and `SPENDS`: grants on the rows by which clients' pauses are chosen, and on those of devices' used tokens.
+- `CLIENTS_WORK`: keeps a route's calls out of the record of changes.
+
+Routes whose functions have the same `name` share one. With `answers_rounds`, a function may send heartbeats and results
+to the execution that waits for the round's clients. `rate` and `burst` are API Gateway's throttling limits.
+"""
 
 from typing import Final
 
@@ -25,6 +43,7 @@ from edgetrain.server.api.routes.base import (
     receives_updates,
 )
 
+#: The error codes of a route that takes a ticket.
 TICKET: Final = ("ticket_unknown", "ticket_of_another", "update_late", *STORED)
 
 
@@ -69,13 +88,16 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         function=Function(
             name="GetNextTask",
             variables=(MODELS, RUNS, STATE_TABLE, "IDLE_POLL_SECONDS"),
+            # Idle devices poll this function, and their many X-Ray traces would cost money.
             is_traced=False,
             access=Access(
                 models=Objects(reads=(patterns.PROGRAMS, patterns.STRATEGIES)),
+                # The global models. `tells_missing=False` leaves out the right to list the bucket.
                 runs=Objects(reads=(patterns.GLOBALS,), tells_missing=False),
                 state_table=(
                     Rows(actions=("Query", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS,)),
                     Rows(actions=("GetItem", "PutItem", "Query"), partitions=(patterns.CHECK_INS, patterns.TICKETS)),
+                    # The browsers that each person has added recently, for the refusal `too_many_browsers`.
                     Rows(actions=("PutItem", "Query"), partitions=(row_keys.dynamo_person("*"),)),
                     *PACES,
                 ),
@@ -123,6 +145,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         records=CLIENTS_WORK,
         function=Function(
             name="AddUpdate",
+            # This is longer than API Gateway waits. A caller whose request times out asks again.
             seconds=limits.LAMBDA_TIMEOUT_SECONDS,
             variables=(MODELS, RUNS, STATE_TABLE),
             access=Access(

@@ -3,6 +3,11 @@
 Each code has a row under its SHA-256. Each name has one more row (`_Newest`), which says which of its codes is valid:
 only the newest one. So one write cancels all earlier codes. That row is changed by compare-and-swap, so it also decides
 between two devices that want the same name at the same time.
+
+`DeviceStore.codes` is the `Codes` of a deployment, and `server/api/devices/enrol_device.py` calls `use`. A code is a
+secret that an operator creates for a *name*, and its `digest` is its SHA-256. Its row (`EnrolmentRow`) has `site` if it
+is a site's invitation. It has `count` if it is a *fleet's* code, which that many devices may use. Devices and sites
+have separate names. All times are seconds since 1970.
 """
 
 from collections.abc import Callable
@@ -15,15 +20,16 @@ from edgetrain.contracts import Contract, DeviceRow, EnrolmentRow, Identifier, S
 from edgetrain.errors import CodeRefused, NameTaken
 from edgetrain.storage.rows import TableRows
 
+#: The messages of `CodeRefused`.
 UNKNOWN: Final = "the code is unknown, already used, or has expired"
 CANCELLED: Final = "the code was cancelled, by a newer code for its name, a removal, or the suspension of its fleet"
 
 
 class _Newest(Contract):
-    """A name's valid code.
-    Earlier versions do not write this row, so their codes count if they were created after `at`.
-    """
+    """The row of a name: which of its codes is valid, and which device has claimed it."""
 
+    #: The valid code, or None if all are cancelled, and the time of the last change to that. Earlier releases of
+    #: Edgetrain do not write this row, so their codes count if they were created after `at`.
     digest: str | None = None
     at: float = 0
     #: The device that last enrolled under the name or was renamed to it, and when. Sites have this in their own rows.
@@ -70,6 +76,7 @@ class Codes:
                 or another device has its name.
         """
 
+        # `change` writes the result only if the code's row is still the same, and otherwise calls this again.
         def used(row: EnrolmentRow | None) -> EnrolmentRow:
             if row is None or row.expires_at <= now:
                 raise CodeRefused(UNKNOWN)
@@ -80,6 +87,7 @@ class Codes:
             check(row)
             if row.count is not None:
                 return self._add_member(digest, row, device)
+            # The name is claimed before the code's row is written. A repetition by the same device does no harm.
             self._change(row.name, row.site is not None, lambda newest: self._claimed(newest, digest, row, device, now))
             return row.model_copy(update={"device": device})
 
@@ -106,6 +114,7 @@ class Codes:
 
     def release_name(self, name: str, device: str) -> None:
         """Free the name that a device had before it was renamed."""
+        # The first check saves a write. The second repeats it within the compare-and-swap.
         if self._read_newest(name, is_site=False).device == device:
             self._change(
                 name,
@@ -124,6 +133,7 @@ class Codes:
         return row.model_copy(update={"members": (*members, device), "device": device if is_last else None})
 
     def _read_newest(self, name: str, *, is_site: bool) -> _Newest:
+        """Return a name's row, or an empty one if it has none."""
         sort = row_keys.dynamo_newest_code(name, is_site=is_site)
         return self._rows.get(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
 
@@ -140,7 +150,11 @@ class Codes:
         return claimed.model_copy(update={"device": device, "claimed_at": now})
 
     def _describe_holder(self, newest: _Newest, name: str, device: str, now: float) -> str | None:
-        """Return why a device cannot have a name, if another has claimed it."""
+        """Return why `device` cannot have a name, or None if it can.
+
+        Another device's claim holds while that device has the name and is not revoked, or while its request may still
+        be running.
+        """
         if newest.device is None or newest.device == device:
             return None
         other = self._rows.get(row_keys.DYNAMO_DEVICES, newest.device, DeviceRow)
@@ -156,7 +170,7 @@ class Codes:
     def _is_valid(self, newest: _Newest, digest: str, row: EnrolmentRow) -> bool:
         """Return whether a code is the newest of its name.
 
-        A code from an earlier version is not named in `newest`, so its time of creation decides. Those versions also
+        A code from an earlier release is not named in `newest`, so its time of creation decides. Those releases also
         did not cancel a site's invitations when they removed it, so an invitation from before that is invalid.
         """
         if digest == newest.digest:
@@ -166,6 +180,7 @@ class Codes:
         return _created_at(row) > newest.at and _created_at(row) >= left_at
 
     def _change(self, name: str, is_site: bool, change: Callable[[_Newest], _Newest]) -> None:
+        """Change a name's row by compare-and-swap. `change` may be called more than once, and may raise."""
         sort = row_keys.dynamo_newest_code(name, is_site=is_site)
         self._rows.change(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest, lambda stored: change(stored or _Newest()))
 
@@ -176,7 +191,7 @@ def _created_at(row: EnrolmentRow) -> float:
 
 
 def _replaced(newest: _Newest, digest: str | None, at: float) -> _Newest:
-    """Return the row with another valid code, or none.
+    """Return a name's row with `digest` as its only valid code. None cancels all codes.
 
     Its time never decreases, so that a slow clock revives no code.
     """
