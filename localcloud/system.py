@@ -1,6 +1,10 @@
 """Choose between Linux's mechanisms and the portable ones that macOS needs, and query processes with either.
 
 On Linux, processes are read from /proc. The portable mechanism is psutil (docs/adr/0021).
+
+The embedded cloud's other modules read `PORTABLE` to choose how they start, watch and measure processes. `running.py`
+compares `started_at` with a recorded value, to tell the cloud's process from a later one with the same id. `found.py`
+searches the `command_lines` for running clouds.
 """
 
 import os
@@ -14,9 +18,10 @@ from localcloud.psutil_internals import monotonic_start
 
 #: Set to 1, this variable selects the portable mechanisms on Linux, too.
 VARIABLE: Final = "LOCALCLOUD_PORTABLE"
+#: Whether the portable mechanisms are used.
 PORTABLE: Final = sys.platform != "linux" or os.environ.get(VARIABLE, "") not in {"", "0"}
 PROCESSES: Final = Path("/proc")
-#: The number of files that a process may open on macOS at most. The default there is 256.
+#: The most files that a process may open on macOS, where the default limit is only 256.
 OPEN_FILES: Final = 10_240
 
 
@@ -28,7 +33,7 @@ def started_at(pid: int) -> float | None:
     if PORTABLE:
         return _started_at_by_psutil(pid)
     try:
-        # The process's name may contain any character.
+        # The process's name is in parentheses, and may contain any character, so the last `)` ends it.
         _, _, after_name = (PROCESSES / str(pid) / "stat").read_text().rpartition(")")
     except (FileNotFoundError, ProcessLookupError):
         return None
@@ -50,7 +55,7 @@ def _started_at_by_psutil(pid: int) -> float | None:
 
 
 def command_lines() -> Iterator[list[str]]:
-    """Return the command lines of this user's processes."""
+    """Yield the command line of each of this user's processes, as a list of arguments."""
     return _command_lines_by_psutil() if PORTABLE else _command_lines_in(PROCESSES)
 
 

@@ -1,8 +1,12 @@
 """The stack of the mask keeper, the second party that secure aggregation needs (docs/adr/0026).
 
 Clients add random masks to their updates, and encrypt the masks' seeds for the keeper, which reveals only the sum of a
-cohort's masks. So it belongs in another account than the updates. For a small trial it can be deployed with the
-application, where only its role separates it.
+cohort's masks. Anyone with both the keeper's private key and the masked updates could read single updates, so the
+keeper belongs in another account than these. For a small trial it can be deployed with the application, where only its
+role separates it.
+
+`application.py` reads the `KeeperSettings`, and adds the stack if the keeper is deployed here. The keeper's logic is in
+`edgetrain/federated/masking/keeper.py`.
 """
 
 import re
@@ -29,6 +33,7 @@ from stacks.settings import read_integer_setting, read_matching_setting
 
 #: The setting's value that deploys the keeper together with the application.
 DEPLOY: Final = "deploy"
+#: The three forms of the setting `mask_keeper`: `deploy`, an account's number, or a function's ARN.
 SETTING_PATTERN: Final = re.compile(
     rf"{DEPLOY}|\d{{12}}|arn:[a-z-]+:lambda:[a-z0-9-]+:\d{{12}}:function:[A-Za-z0-9_-]+"
 )
@@ -61,7 +66,7 @@ class KeeperSettings:
 
     @classmethod
     def of(cls, node: Node, *, is_local: bool = False) -> Self:
-        """Read the context.
+        """Read the settings from the CDK context of `node`. `is_local` is true for the embedded cloud.
 
         Raises:
             UsageError: a value is invalid, or the smallest cohort is set for a keeper that is not deployed here.
@@ -86,7 +91,9 @@ class KeeperSettings:
 
 class MaskKeeperStack(Stack):
     """The keeper's function, the KMS key that encrypts its private key, and a table of answered rounds.
-    It cannot access buckets.
+
+    The function cannot access the application's buckets or state table. `target` is the platform of the function, and
+    `archives` has the packaged libraries for its layers.
     """
 
     def __init__(
@@ -100,6 +107,7 @@ class MaskKeeperStack(Stack):
         archives: LayerArchives,
     ) -> None:
         super().__init__(scope, construct_id, description="Edgetrain: the mask keeper of secure aggregation")
+        # The optional group of libraries `signatures` has the cryptography.
         layers = Layers(self, "Layers", target=target, archives=archives, extra="signatures")
         keeper = LeastPrivilegeFunction(
             self,
@@ -109,7 +117,8 @@ class MaskKeeperStack(Stack):
             target=target,
             layers=layers.with_extra,
             access=Access(),
-            storage=replace(storage, key=None),  # nothing here belongs to the application
+            # The empty `Access` grants nothing in `storage`. The log must not use the application's key either.
+            storage=replace(storage, key=None),
             environment={} if settings.min_clients is None else {"KEEPER_MIN_CLIENTS": str(settings.min_clients)},
             memory_mb=limits.LAMBDA_VCPU_MB,
             timeout=Duration.seconds(limits.LAMBDA_TIMEOUT_SECONDS),
@@ -134,6 +143,7 @@ class MaskKeeperStack(Stack):
             keeper.function.add_permission("Application", principal=iam.AccountPrincipal(settings.asked_by))
         #: The ARN with which the application calls it.
         self.function_arn = keeper.function.function_arn
+        # An application in another account takes this output as its `-c mask_keeper=ARN`.
         CfnOutput(self, "KeeperArn", value=self.function_arn).override_logical_id("MaskKeeperArn")
 
     def _create_key(self, role: iam.IRole) -> kms.Key:
@@ -158,7 +168,11 @@ class MaskKeeperStack(Stack):
         return key
 
     def _create_rounds_table(self) -> dynamodb.Table:
-        """Create the table in which the keeper records the rounds that it has answered."""
+        """Create the table in which the keeper records the rounds that it has answered.
+
+        The keeper answers for only one set of clients in a round, because the difference of two sums could reveal a
+        single mask.
+        """
         return dynamodb.Table(
             self,
             "AnsweredRounds",

@@ -1,4 +1,7 @@
-"""Settings of what the templates bring into a deployment.
+"""Settings for what `cdk deploy` adds to a deployment besides its resources: the content, and a first operator.
+
+`application.py` reads them from the CDK context. The custom resources `Setup` and `Operator` carry them out
+(`edgetrain/common/setup_parts.py`).
 
 -c operator=ada@example.org    Cognito mails this person a password, and makes them an operator
 -c coco=no                     leave out DETR, and its download; default: EDGETRAIN_COCO
@@ -18,21 +21,24 @@ from edgetrain.deployment.naming import COCO_VARIABLE, SETUP_VARIABLE
 from edgetrain.errors import UsageError
 from stacks.settings import read_matching_setting
 
-#: The spellings that the commands' options accept from a variable.
+#: The spellings of yes and no in an environment variable. They are those that the commands' options accept.
 YES: Final = frozenset({"yes", "y", "true", "t", "on", "1"})
 NO: Final = frozenset({"no", "n", "false", "f", "off", "0"})
 
 
 @dataclass(frozen=True, kw_only=True)
 class SetupSettings:
-    """The parts that the templates bring, and the operator's e-mail address."""
+    """The parts that the deployment gets, and the operator's e-mail address.
+
+    The parts are the web app (`web`), the sample data (`digits`), the small detector (`objects`) and DETR (`coco`).
+    """
 
     parts: tuple[Part, ...] = ()
     operator: str | None = None
 
     @classmethod
     def of(cls, node: Node, *, has_endpoints: bool) -> Self:
-        """Read the context.
+        """Read the settings from the CDK context of `node`. `has_endpoints` is false with `-c endpoints=no`.
 
         Raises:
             UsageError: a value is invalid, or has no effect.

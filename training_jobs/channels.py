@@ -2,6 +2,10 @@
 
 A channel is a folder into which SageMaker downloads one input of a training job. Besides the examples, channels may
 have the task's files and the version to start from. `folders.py` lists their names.
+
+`train.py` calls `read_task`, `read_channel` and `read_base` at the start of a central training. A file of examples has
+the arrays `x` and `y`, and may have a weight for each example. *Feedback* is images whose boxes users have corrected,
+and which a training adds to a detector's data.
 """
 
 import json
@@ -57,7 +61,9 @@ class Channel:
 
 
 def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
-    """Return the examples of the channel `name`, in the order of their files' names.
+    """Return the examples of the channel `name`, such as `train`, in the order of their files' names.
+
+    A detector's channel is read as images if it has a COCO file, `instances*.json`.
 
     Raises:
         TrainingJobInvalid: the channel is missing, or one of its files has no examples of this task.
@@ -90,12 +96,13 @@ def pad_objects(channel: Channel, most: int) -> Channel:
 
 
 def read_task(folders: JobFolders, name: str, folder: Path) -> Task:
-    """Return the task with this name, or in this file.
+    """Return the task that `name` refers to, which is a task's name or the path of its file.
 
-    The archive in channel `task`, if there is one, is unpacked into `folder`.
+    The channel `task` may have an archive with the parts of the task that the image lacks. It is unpacked into
+    `folder`, and a task's file in it takes the place of `name`.
 
     Raises:
-        TrainingJobInvalid: the channel contains something else.
+        TrainingJobInvalid: the archive cannot be unpacked.
         TaskNotFound, TaskInvalid: the task is unknown, or its file is wrong.
     """
     archive = next(folders.channel(TASK).rglob("*.tar.gz"), None)
@@ -129,7 +136,7 @@ def read_base(folders: JobFolders) -> BaseVersion | None:
     """Return the version that the training starts from; None if there is no channel `base`.
 
     Raises:
-        TrainingJobInvalid: it contains something else.
+        TrainingJobInvalid: its file of weights is not in the safetensors format.
     """
     files = sorted(folders.channel(BASE).rglob("*.safetensors"))
     if not files:
@@ -152,7 +159,7 @@ def read_base(folders: JobFolders) -> BaseVersion | None:
 
 
 def _check_mode(config: Path, name: str) -> None:
-    """Check that the job has the channel `name`, and that SageMaker provides it as files."""
+    """Check in `config`, SageMaker's inputdataconfig.json, that the job has the channel `name` as files."""
     try:
         channels = json.loads(config.read_text())
     except (OSError, ValueError) as error:
@@ -181,6 +188,7 @@ def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     except DataFileInvalid as error:
         raise TrainingJobInvalid(str(error)) from error
     y = np.concatenate([part.y for part in parts])
+    # Each part has the images of one client. They are decoded into one array, a few at a time.
     x = np.empty((len(y), *task.x.shape), np.uint8)
     begin = 0
     for part in parts:
@@ -206,6 +214,7 @@ def _read_examples_file(path: Path, task: Task) -> Channel:
         raise TrainingJobInvalid(f"{path.name} is not a safetensors file: {error}") from error
     x = tensors.get("x")
     y = tensors.get("y")
+    # `task.x` and `task.y` describe one example. The task must have exactly one array of labels.
     (label_spec,) = task.y
     is_x_valid = (
         x is not None

@@ -1,4 +1,9 @@
-"""The central trainer's optimiser. Importing this module imports TensorFlow."""
+"""The central trainer's optimiser. Importing this module imports TensorFlow.
+
+`learner.py` compiles the model with it in a central training. *Muon* (Jordan et al. 2024) is an optimiser for weight
+matrices: it *orthogonalises* their momentum, which brings all its singular values near to one, and steps along the
+result. The hyperparameter `optimizer` selects it.
+"""
 
 from collections.abc import Collection, Sequence
 from typing import Any, Final
@@ -21,12 +26,15 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
 
     With `muon`, matrices and convolution kernels take steps along their orthogonalised momentum, as
     `edgetrain.federated.orthogonal` describes. Keras's own Muon would leave the kernels to Adam.
+    `settings` are passed on to Adam, whose `beta_1` is also the decay of Muon's momentum.
     """
 
     def __init__(self, learning_rate: Any, pretrained: Collection[Any], *, muon: bool = False, **settings: Any) -> None:
-        super().__init__(learning_rate, name="tuning_adam", **settings)  # checkpoints have the name
+        # Stored checkpoints contain this name.
+        super().__init__(learning_rate, name="tuning_adam", **settings)
         self._pretrained = {variable_key(self, variable) for variable in pretrained}
         self._muon = muon
+        #: The key of each variable that Muon updates -> its position in `_muon_momenta`. `build` fills both.
         self._muon_indices: dict[Any, int] = {}
 
     def build(self, variables: Sequence[Any]) -> None:
@@ -50,6 +58,7 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
         momentum = self._muon_momenta[self._muon_indices[key]]
         new_momentum = self.beta_1 * tf.convert_to_tensor(momentum) + (1 - self.beta_1) * gradient
         self.assign(momentum, new_momentum)
+        # Nesterov's form looks ahead, by mixing the gradient into the new momentum once more.
         # The shape is [rows, columns]. A kernel has one column for each output channel, and its other axes as rows.
         nesterov = tf.reshape(
             self.beta_1 * new_momentum + (1 - self.beta_1) * gradient, orthogonal.get_matrix_shape(variable.shape)
@@ -68,6 +77,8 @@ def compute_muon_direction(momentum: Any) -> Any:
     # The iteration multiplies by `x x^T`, which is smaller for the wide orientation.
     if rows > columns:
         return tf.transpose(compute_muon_direction(tf.transpose(momentum)))
+    # Dividing by the Frobenius norm makes all singular values at most 1. Each iteration then maps a singular value s to
+    # a·s + b·s³ + c·s⁵, which moves it near to 1.
     x = momentum / (tf.norm(momentum) + MIN_NORM)
     a, b, c = orthogonal.COEFFICIENTS
     for _ in range(orthogonal.ITERATIONS):

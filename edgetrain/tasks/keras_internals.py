@@ -2,6 +2,13 @@
 
 Each function wraps one such use, so that a new version of Keras can break only this file. Importing it imports
 TensorFlow.
+
+The compiler (`tasks/compiler/`) uses these to take a user's model apart, and `tasks/compile_settings/` to read what was
+passed to its `compile`. The imports in the form `name as name` are re-exported for them.
+
+A *functional* model is a graph of layers, which Keras records by calling them on *symbolic* tensors, placeholders
+without values. A layer's *mode* is its argument `training`. A *mask* marks the steps of a sequence that are not
+padding, and Keras attaches it to the tensor.
 """
 
 from collections.abc import Callable, Sequence
@@ -26,9 +33,9 @@ Tensor = Any
 #: Whether `layer(x, training=False)` in a functional model holds when the model trains.
 #: Before Keras 3.16, the model's mode replaced it.
 KEEPS_MODES: Final = not hasattr(functional, "operation_fn")
-#: The function that runs a cell over sequences.
+#: Keras's function that runs a recurrent cell over sequences. It is saved here, because `replaced_rnn` patches it.
 RNN: Final = backend.rnn
-#: Private settings of `MultiHeadAttention` over a series, with their defaults.
+#: Private attributes of `MultiHeadAttention`, with their default values for an input [batch, steps, features].
 USUAL_ATTENTION: Final = {
     "_use_gate": False,
     "_sliding_window": None,
@@ -50,6 +57,7 @@ def is_keras_layer(kind: Any) -> bool:
 def package_of(layer: Any) -> str | None:
     """Return the package of Keras's layers that has a layer's class, such as `pooling`; None for other classes."""
     module = type(layer).__module__
+    # The module is `keras.src.layers.PACKAGE.FILE`.
     return module.split(".")[3] if module.startswith("keras.src.layers.") else None
 
 
@@ -76,13 +84,14 @@ def run_graph(model: Any, inputs: Sequence[Tensor], replacement: Callable[[Any],
 def replaced_rnn(replacement: Callable[..., Any]) -> AbstractContextManager[Any]:
     """Return a context in which recurrent layers call `replacement` in place of Keras's function `rnn`.
 
-    It gets that function first, and then the function's arguments.
+    `replacement` gets Keras's original function as its first argument, followed by the arguments of the call.
     """
     return patch.object(backend, "rnn", partial(replacement, RNN))
 
 
 def source_of(tensor: Tensor) -> tuple[Any, Any]:
     """Return the layer that computes a symbolic tensor, and the record of that call."""
+    # A layer may be called several times, and `number` says which call has made the tensor.
     layer, number, _ = tensor._keras_history
     return layer, calls_of(layer)[number]
 
@@ -94,7 +103,7 @@ def calls_of(layer: Any) -> Sequence[Any]:
 
 
 def has_own_mode(layer: Any) -> bool:
-    """Return whether a functional model calls a layer with a fixed `training`."""
+    """Return whether a functional model calls a layer with a fixed `training`, and this Keras keeps that value."""
     return KEEPS_MODES and any(call.arguments.kwargs.get("training") is not None for call in calls_of(layer))
 
 
@@ -110,6 +119,7 @@ def pass_on_mask(layer: Any, inputs: Any, results: Any, mask: Any) -> None:
 
 def set_only_trainable(layer: Any, trainable: bool) -> None:
     """Set a layer's `trainable`, but not that of its variables and inner layers."""
+    # Here and below, writing into `vars` bypasses Keras's `__setattr__`, which tracks what is assigned.
     vars(layer)["_trainable"] = trainable
 
 
@@ -146,7 +156,7 @@ def compiled_with(model: Any) -> tuple[Any, Any]:
 
 
 def measured_with(model: Any) -> tuple[Any, ...]:
-    """Return the arguments `metrics` and `weighted_metrics` of a model's `compile`, or nothing if it had neither."""
+    """Return the arguments `metrics` and `weighted_metrics` of a model's `compile`, or () if it had neither."""
     compiled = getattr(model, "_compile_metrics", None)
     return () if compiled is None else (compiled._user_metrics, compiled._user_weighted_metrics)
 
@@ -182,5 +192,5 @@ def excludes_from_decay(optimizer: Any) -> bool:
 
 
 def variable_key(optimizer: Any, variable: Any) -> Any:
-    """Return the key by which an optimiser knows a variable of Keras, and TensorFlow's variable in it."""
+    """Return an optimiser's key for a variable. A Keras variable and the TensorFlow variable in it have the same."""
     return optimizer._var_key(variable)

@@ -1,4 +1,8 @@
-"""Keep the e-mails that the cloud would send, as files."""
+"""Keep the e-mails that the cloud would send, as files.
+
+The embedded cloud sends no mail. `invitations.py` writes Cognito's invitations, which contain a temporary password, as
+`.eml` files that a mail program can open.
+"""
 
 import os
 import secrets
@@ -10,17 +14,21 @@ from typing import Final
 
 #: The folder of e-mails in a data directory.
 MAIL: Final = "mail"
-#: The sender of a user pool without its own.
+#: Cognito's default sender, which every mail here has.
 SENDER: Final = "no-reply@verificationemail.com"
 
 
 def write_mail(folder: Path, to: str, subject: str, html: str) -> None:
-    """Write an e-mail that only its owner can read. Names sort by time, and a file appears only when it is complete."""
+    """Write an e-mail into `folder`, readable only by the user who runs the cloud.
+
+    The files' names sort by time, and an `.eml` file appears only when it is complete.
+    """
     now = datetime.now(UTC)
     message = EmailMessage()
     message["From"] = SENDER
     message["To"] = to
     message["Date"] = format_datetime(now)
+    # A header must not contain a line break.
     message["Subject"] = " ".join(subject.split())
     message.set_content(html, subtype="html", cte="8bit")
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)

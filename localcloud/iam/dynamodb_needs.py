@@ -1,4 +1,9 @@
-"""Derive the actions of DynamoDB requests. A transaction needs those of its operations, a batch has its own.
+"""Derive the IAM permissions that a DynamoDB request needs, for `requests.py`.
+
+A `Need` is an action on a resource, with the request's *condition keys*, in lower case, which a policy's conditions may
+test. `dynamodb:leadingkeys` has the partition keys of the items that a request touches, and `dynamodb:attributes` the
+names of the attributes that it uses. A transaction needs the action of each of its operations. A batch needs only its
+own action, such as `BatchGetItem`, on each table.
 
 https://docs.aws.amazon.com/amazondynamodb/latest/developerguide/specifying-conditions.html
 """
@@ -21,21 +26,23 @@ BATCHES: Final = frozenset({"BatchWriteItem", "BatchGetItem"})
 TRANSACTIONS: Final = frozenset({"TransactWriteItems", "TransactGetItems"})
 #: An equality in a key condition: `PK = :pk`, `#pk = :pk`.
 FIXED: Final = re.compile(r"([#A-Za-z0-9_.-]+)\s*=\s*(:[A-Za-z0-9_]+)")
-#: Names and paths in expressions, including keywords of the language.
+#: A name in an expression: an attribute, a `#placeholder` for one, or a keyword. A `:value` does not match.
 NAMES: Final = re.compile(r"(?<![:A-Za-z0-9_#])(#?[A-Za-z_][A-Za-z0-9_]*)")
+#: The keywords and functions of expressions, in capitals, which are not attributes.
 WORDS: Final = frozenset(
     {
         *("AND", "OR", "NOT", "IN", "BETWEEN", "SET", "REMOVE", "ADD", "DELETE", "SIZE", "CONTAINS", "BEGINS_WITH"),
         *("ATTRIBUTE_EXISTS", "ATTRIBUTE_NOT_EXISTS", "ATTRIBUTE_TYPE", "IF_NOT_EXISTS", "LIST_APPEND"),
     }
 )
+#: The parameters of a request that contain expressions.
 EXPRESSIONS: Final = (
     *("ProjectionExpression", "ConditionExpression", "FilterExpression", "UpdateExpression"),
     "KeyConditionExpression",
 )
-#: Parameters that are condition keys.
+#: Parameters whose values become condition keys of the same name.
 TOLD: Final = ("Select", "ReturnValues", "ReturnConsumedCapacity")
-#: Returns the partition key's attribute of a table or of one of its indexes, or None for an unknown table.
+#: Takes a table and an index or None. Returns the name of its partition key, or None for an unknown table.
 HashKey = Callable[[str, str | None], str | None]
 
 
@@ -52,6 +59,7 @@ def dynamodb_needs(operation: str, parameters: Mapping[str, Any], hash_key: Hash
             for item in parameters.get("TransactItems", [])
             for kind, table_request in item.items()
         ]
+    # Operations such as TagResource name an ARN. Those such as ListTables have no resource.
     if "TableName" not in parameters:
         arn = parameters.get("ResourceArn") or parameters.get("TableArn") or "*"
         return [Need(f"dynamodb:{operation}", arn)]
@@ -64,6 +72,7 @@ def table_arn(named: str) -> str:
 
 
 def _need(action: str, request: Mapping[str, Any], hash_key: HashKey, more: Values) -> Need:
+    """Return the permission for one operation on a table or its index. `more` has further condition keys."""
     table = request["TableName"]
     index = request.get("IndexName")
     arn = table_arn(table) + (f"/index/{index}" if index else "")
@@ -80,7 +89,10 @@ def _need(action: str, request: Mapping[str, Any], hash_key: HashKey, more: Valu
 
 
 def _batch(operation: str, table: str, table_request: Any, hash_key: HashKey) -> Need:
-    """Return the permission for all operations on one table."""
+    """Return the permission for a batch's operations on one table.
+
+    `table_request` is a mapping with `Keys` for BatchGetItem, and a list of puts and deletions for BatchWriteItem.
+    """
     name = hash_key(table, None)
     if operation == "BatchGetItem":
         items = table_request.get("Keys", [])
@@ -101,12 +113,13 @@ def _batch(operation: str, table: str, table_request: Any, hash_key: HashKey) ->
 
 
 def _leading(request: Mapping[str, Any], name: str | None) -> tuple[str, ...]:
-    """Return the partition keys that a request names."""
+    """Return the values that a request gives for the partition key, whose attribute is `name`."""
     if name is None:
         return ()
     for member in ("Key", "Item"):
         if name in request.get(member, {}):
             return (_text(request[member][name]),)
+    # `KeyConditions` is the legacy form of a query's condition.
     if name in request.get("KeyConditions", {}):
         return tuple(_text(value) for value in request["KeyConditions"][name].get("AttributeValueList", []))
     # A query has its partition key in an equality such as `#pk = :pk`. Both sides may be placeholders.

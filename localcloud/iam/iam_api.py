@@ -1,4 +1,8 @@
-"""IAM's API: moto's, after a check that rejects policies which this cloud could not evaluate."""
+"""IAM's API: moto's, after a check that rejects policies which this cloud could not evaluate.
+
+moto is the library that imitates AWS's services and stores their state. `cloud.py` routes IAM's requests to `IamApi`.
+This module does not authorise requests: it only keeps a policy that `policies.py` cannot parse from being stored.
+"""
 
 from typing import Any, Final
 
@@ -25,6 +29,7 @@ class IamApi:
         self._moto = moto
 
     def answer(self, request: Request) -> Reply:
+        """Refuse a request that has an invalid policy document, and pass any other on to moto."""
         form = form_of(request)
         try:
             for name in DOCUMENTS:
@@ -38,6 +43,7 @@ class IamApi:
 
 
 def _refused(action: str, error: MalformedPolicyDocument) -> Reply:
+    """Return the error as the XML response of the operation `action`, written by moto's serialiser."""
     model = get_service_model("iam")
     answer: Any = get_serializer_class("iam", "query")(model.operation_model(action)).serialize(error)
     return Reply.of(int(answer["status_code"]), str(answer["body"]).encode(), XML)

@@ -1,4 +1,9 @@
-"""Derive the actions of KMS requests. They apply to the key, which is named by id, ARN, alias or ciphertext."""
+"""Derive the IAM permissions that a KMS request needs, and those that a DynamoDB request needs on a table's key.
+
+`requests.py` calls both. A `Need` is an action on a resource, with the request's *condition keys*, in lower case, which
+a policy's conditions may test. The resource is the key's ARN, although a request may name the key by its id, its ARN,
+an alias or a ciphertext.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -23,6 +28,7 @@ def kms_needs(operation: str, parameters: Mapping[str, Any]) -> list[Need]:
 
 
 def _context(encryption_context: Mapping[str, str] | None) -> Values:
+    """Return a request's condition keys: this account as the caller's, and each entry of its encryption context."""
     condition_keys = {
         f"kms:encryptioncontext:{name.lower()}": value for name, value in (encryption_context or {}).items()
     }
@@ -40,11 +46,15 @@ def _key(parameters: Mapping[str, Any], parameter: str) -> str:
     if not named:
         return "*"
     key = find_key(str(named))
+    # A key that does not exist gets an ARN too, so that the request can still be checked.
     return arn_of("kms", f"key/{named}") if key is None else str(key.arn)
 
 
 def table_key_needs(needs: list[Need]) -> Iterator[Need]:
-    """Yield `kms:Decrypt` for each table with a customer-managed key whose items the DynamoDB actions use."""
+    """Yield `kms:Decrypt` on the customer-managed key of each table whose items a DynamoDB request reads or writes.
+
+    `needs` are that request's permissions. A table that is encrypted with a key of AWS needs nothing more.
+    """
     from localcloud.kms import find_key, use_of
     from localcloud.moto_internals import dynamodb_backends
 
@@ -55,4 +65,6 @@ def table_key_needs(needs: list[Need]) -> Iterator[Need]:
         encryption = (table and table.sse_specification) or {}
         key = find_key(encryption.get("KMSMasterKeyId") or "") if encryption.get("Enabled") else None
         if key is not None and key is not find_key("alias/aws/dynamodb"):
+            # DynamoDB uses the key on the caller's behalf. The keyword arguments are the encryption context of that
+            # use.
             yield use_of(key, "kms:Decrypt", "dynamodb", aws_dynamodb_tablename=name, aws_dynamodb_subscriberid=ACCOUNT)

@@ -1,9 +1,13 @@
-"""The main program of a serving process.
+"""The first program of a process that stands in for a SageMaker container.
 
-It imports no other module of this project, and then runs the image's own program.
+`image_process.py` runs this file as a script. It makes sure that the process ends when the embedded cloud does, and
+then runs the image's own program. It imports no module of this project.
 
-Arguments: a pipe's descriptor (see `die_with_parent` in functions/bootstrap.py),
-then the program in the form of Python's own arguments: `-m MODULE ...` or `FILE ...`.
+The first argument is the descriptor of a pipe whose other end the cloud holds. When that end closes, the kernel kills
+this process (`die_with_parent` in functions/bootstrap.py). The program follows, in the form of Python's own arguments:
+`-m MODULE ...` or `FILE ...`.
+
+The descriptor is negative if a separate guard process does the killing, as on macOS.
 """
 
 import os
@@ -17,6 +21,7 @@ def main() -> None:
     here = os.path.dirname(os.path.abspath(__file__))  # noqa: PTH100, PTH120 (pathlib costs every start)
     functions = os.path.join(os.path.dirname(here), "functions", "bootstrap.py")  # noqa: PTH118, PTH120
     # That file is run by its path, because this project is not imported here.
+    # Under another name than `__main__`, it only defines its functions.
     runpy.run_path(functions, run_name="bootstrap")["die_with_parent"](int(pipe))
     # Python put this file's folder first on the path. The image's program expects its working directory there.
     sys.path[0] = os.getcwd()  # noqa: PTH109

@@ -1,4 +1,8 @@
-"""Parse the parts of a Dockerfile that are needed to run an image's program without the image."""
+"""Parse the parts of a Dockerfile that are needed to run an image's program without the image.
+
+The embedded cloud builds no images. `image.py` picks a *stage*, the instructions from one `FROM` to the next, and runs
+its ENTRYPOINT with its ENV as a local process. Variables such as `$NAME` are not expanded.
+"""
 
 import json
 import shlex
@@ -8,7 +12,7 @@ from typing import Final
 
 from localcloud.errors import DeploymentFailed
 
-#: Instructions that do not affect how the program runs here, or that the caller applies.
+#: The instructions that are accepted. FROM, ENV and ENTRYPOINT are interpreted here, and the others are only listed.
 KNOWN: Final = frozenset(
     {"FROM", "RUN", "COPY", "WORKDIR", "ENV", "ENTRYPOINT", "CMD", "EXPOSE", "LABEL", "USER", "ARG", "STOPSIGNAL"}
 )
@@ -31,7 +35,9 @@ class Instruction:
 
 
 def stages(text: str) -> dict[str, list[Instruction]]:
-    """Return the instructions of each stage by name, beginning with those of its base stages (without `FROM`).
+    """Return the instructions of each stage of a Dockerfile by the stage's name, without `FROM`.
+
+    A stage that is built from an earlier one begins with that one's instructions.
 
     Raises:
         DeploymentFailed: an instruction is not supported.
@@ -79,6 +85,6 @@ def entry_point(stage: list[Instruction]) -> list[str]:
 
 
 def environment(stage: list[Instruction]) -> Mapping[str, str]:
-    """Return the variables that ENV sets."""
+    """Return the variables that ENV sets. Only the form `ENV NAME=VALUE ...` is understood."""
     pairs = (pair for instruction in stage if instruction.word == "ENV" for pair in instruction.arguments)
     return {name: value for name, _, value in (pair.partition("=") for pair in pairs)}

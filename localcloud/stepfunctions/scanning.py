@@ -1,8 +1,13 @@
-"""A scanner for the two small languages in definitions: paths and intrinsic functions."""
+"""A scanner for the two small languages in the definition of a state machine.
+
+These are paths, such as `$.items[0]`, and intrinsic functions, such as `States.Format('{}', $.name)`. Their parsers,
+`path_syntax.py` and `intrinsics.py`, advance through the text with a `Scanner`.
+"""
 
 import re
 from typing import Final
 
+#: A number as JSON writes it.
 _NUMBER: Final = re.compile(r"-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?")
 
 
@@ -11,7 +16,10 @@ class SyntaxProblem(Exception):
 
 
 class Scanner:
-    """Reads `text` from `position`."""
+    """A cursor in `text`. `position` is the index of the next character.
+
+    A method that finds what it looks for moves past it, except for `peek`. White space is skipped only by `spaces`.
+    """
 
     def __init__(self, text: str, position: int = 0) -> None:
         self.text = text
@@ -58,7 +66,7 @@ class Scanner:
         return float(match[0]) if match[1] or match[2] else int(match[0])
 
     def problem(self, what: str) -> SyntaxProblem:
-        """Return an error that says what was expected here."""
+        """Return an error for the caller to raise: `what` is wrong, followed by the position and the text there."""
         rest = self.text[self.position : self.position + 20]
         met = f"'{rest}'" if rest else "the end"
         return SyntaxProblem(f"{what} at character {self.position + 1} of '{self.text}', met {met}")

@@ -1,4 +1,4 @@
-"""The HTTP server, which runs until SIGTERM.
+"""The HTTP server of an endpoint's container, which `__main__.py` runs until SIGTERM.
 
 It serves the WSGI application of `app.py` with a pool of threads. SageMaker stops a container with SIGTERM, after which
 the requests in progress are finished.
@@ -19,9 +19,10 @@ from edgetrain.errors import PortInUse
 SPARE_THREADS: Final = 4
 #: Time for requests in progress when the container is stopped. (SageMaker kills it after 30 seconds.)
 STOP_SECONDS: Final = 25
+#: The most connections that may wait to be accepted.
 BACKLOG: Final = 128
-#: How often the main thread wakes. A signal that another thread receives does not wake it,
-#: and only it runs the handler.
+#: Seconds between the main thread's wake-ups. Python runs signal handlers only in the main thread, and a signal that
+#: another thread receives does not wake it.
 SIGNAL_SECONDS: Final = 0.2
 
 
@@ -30,7 +31,13 @@ def serve_until_stopped(
 ) -> None:
     """Serve requests; on SIGTERM or SIGINT finish those in progress and return.
 
-    Call it in the main thread (or pass `stop`).
+    Args:
+        application: The WSGI application.
+        host: The address on which to listen.
+        port: The port on which to listen.
+        on_ready: Called once the port is open.
+        stop: If given, setting it ends the server, and no signal handlers are installed. Without it, this function has
+            to be called in the main thread.
 
     Raises:
         PortInUse: another program uses the port.
@@ -51,6 +58,7 @@ def serve_until_stopped(
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: stopping.set())
     try:
+        # This binds the port and starts the pool of threads.
         server.prepare()
     except OSError as error:
         raise PortInUse(f"port {port} of {host} cannot be taken: {error}") from error
@@ -64,4 +72,5 @@ def serve_until_stopped(
 
 
 def _log_server_error(msg: str = "", level: int = logging.INFO, traceback: bool = False) -> None:
+    """Pass cheroot's messages to `logging`. The parameters' names are those of cheroot's `error_log`."""
     logging.getLogger("server").log(level, msg, exc_info=traceback)

@@ -3,6 +3,12 @@
 A program has one array of labels and one of outputs, in which several outputs of a model are joined into one row.
 Keras's functions expect each output separately, and classes either as numbers or one-hot. `Outputs` converts to that,
 and `WeightedSum` calls the functions.
+
+`losses.py` and `metrics.py` build a `WeightedSum` from what a user has passed to Keras's `compile`. The compiler traces
+it into the *program*, the task's compiled model, so it runs on tensors whose batch has a fixed size.
+
+A *head* (`contracts/heads.py`) describes one of several outputs, with its own kind and labels. A model with one output
+has no heads. The *steps* of an example are the positions of a sequence, or the pixels of an image.
 """
 
 from collections.abc import Callable, Sequence
@@ -19,17 +25,24 @@ from edgetrain.contracts.heads import Head
 from edgetrain.errors import TaskInvalid
 
 Tensor = Any
+#: A loss or a metric of Keras. It takes the labels, and then the outputs.
 Function = Callable[[Tensor, Tensor], Tensor]
-#: The least probability that has a logarithm in float32.
+#: The lower bound of a probability whose logarithm is taken. It is near the smallest normal float32.
 TINY: Final = 1e-37
 
 
 @dataclass(frozen=True)
 class Outputs:
-    """The outputs of a model: their `names` and `shapes` without the batch, and the `keys` if it returns a dict.
+    """The outputs of a Keras model.
 
-    `is_sparse`: Keras gets classes as numbers, and not as a column for each.
-    Several outputs have `endings`, each one's final softmax or sigmoid, and `heads` once their losses are known.
+    Attributes:
+        names: Their names in Keras.
+        shapes: Their shapes without the batch.
+        kind: The kind of the task.
+        keys: Their keys, if the model returns a dict.
+        is_sparse: Whether Keras gets classes as numbers, and not one-hot.
+        endings: If there are several, each one's final activation: `softmax`, `sigmoid` or None.
+        heads: If there are several, each one's head. It is empty until their losses are known.
     """
 
     names: tuple[str, ...]
@@ -47,7 +60,7 @@ class Outputs:
 
     @property
     def structure(self) -> Any:
-        """Return a dict, a list or a single placeholder, as the model returns its outputs."""
+        """Return the nesting in which the model returns its outputs, with a 0 in place of each."""
         if self.keys:
             return dict.fromkeys(self.keys, 0)
         return [0] * len(self.names) if len(self.names) > 1 else 0
@@ -58,7 +71,7 @@ class Outputs:
         return Outputs((head.name,), (head.shape,), head.kind, is_sparse=head.is_sparse)
 
     def split(self, rows: Tensor) -> list[Tensor]:
-        """Return each output's part of a batch whose rows have the numbers of all."""
+        """Split a batch [batch, numbers of all outputs] into one tensor for each output, in that output's shape."""
         if len(self.shapes) == 1:
             return [rows]
         ends = pairwise(accumulate(map(prod, self.shapes), initial=0))
@@ -70,6 +83,7 @@ class Outputs:
         """Return a batch of labels as Keras expects them for each output."""
         labels = tf.cast(labels, tf.float32)
         classes = self.shapes[0][-1]
+        # A head's classes are stored one-hot. Those of a single output are stored as numbers.
         if self.heads:
             parts = zip(self.heads, self.split(labels), strict=True)
             return [_number_classes(part) if head.is_sparse else part for head, part in parts]
@@ -82,6 +96,8 @@ class Outputs:
 
     def for_each(self, given: Any, what: str) -> list[Any]:
         """Return each output's entry of an argument of `compile`: one for all, a list, or a dict by name.
+
+        An output that a dict lacks gets None. `what` is the argument's name, for the error.
 
         Raises:
             TaskInvalid: it does not match the outputs.
@@ -119,6 +135,7 @@ class WeightedSum:
     """A task's loss or metric that is a weighted sum of Keras's functions, each applied to one output."""
 
     def __init__(self, name: str, outputs: Outputs, terms: Sequence[Term]) -> None:
+        # The compiler reads a loss's name from this attribute, as it does for a plain function.
         self.__name__ = name
         self.outputs = outputs
         self._terms = terms
@@ -134,8 +151,8 @@ class WeightedSum:
         parts = self.outputs.split(answers)
         for at, head in enumerate(self.outputs.heads):
             if head.kind != "regression" and (ending := self.outputs.endings[at]) is not None:
-                # Keras's cross-entropies find the logits behind its own activations.
-                # Otherwise they clip, and lose their gradient.
+                # Keras's cross-entropies use the logits if the probabilities come straight from its softmax or sigmoid.
+                # Otherwise they clip them, and lose their gradient. So the activation is undone and applied again.
                 parts[at] = activations.get(ending)(recover_logits(parts[at], ending))
         values = [
             term.weight * _call_per_example(term.function, truths[term.output], parts[term.output])
@@ -148,7 +165,7 @@ class WeightedSum:
 
 
 def one_hot(labels: Tensor, classes: int) -> Tensor:
-    """Return a column for each class, with operators that XNNPACK has."""
+    """Return class numbers [...] as one-hot rows [..., classes], using only operators that XNNPACK has."""
     # For whole numbers, relu(1 - |label - class|) is 1 if they are equal, and otherwise 0. XNNPACK is LiteRT's fast
     # backend.
     return tf.nn.relu(1.0 - tf.abs(labels[..., tf.newaxis] - tf.constant([float(number) for number in range(classes)])))
@@ -166,7 +183,10 @@ def _number_classes(flags: Tensor) -> Tensor:
 
 
 def _call_per_example(function: Function, truth: Tensor, answers: Tensor) -> Tensor:
-    """Call a function for a batch. One that returns the batch's mean is called for each example."""
+    """Return a function's value for each example of a batch.
+
+    A function that returns one number for the whole batch, such as a mean, is called again for each example.
+    """
     values = tf.cast(function(truth, answers), tf.float32)
     if values.shape.rank:
         return values
