@@ -10,6 +10,8 @@ from edgetrain.common.systems import refuse_other_systems
 from edgetrain.common.usage_reports import disable_usage_reports
 from edgetrain.moved import accept_earlier_names
 
+# A public name is listed three times: in these imports for type checkers, in `__all__`, and in `_MODULES` or
+# `_SUBMODULES`, by which `__getattr__` imports it at run time.
 if TYPE_CHECKING:
     from edgetrain import contracts, datasets, errors, inputs, tables
     from edgetrain.contracts import ClientSettings, TensorSpec
@@ -91,7 +93,8 @@ __all__ = [
     "update_task",
 ]
 
-#: Public name -> its module. Each is imported on first use, so that importing one part of the package stays cheap.
+#: Public name -> its module below `edgetrain`. Each is imported on first use, so that importing one part of the package
+#: stays cheap.
 _MODULES: Final = {
     "simulate": "sdk.simulation.simulate",
     "partition": "sdk.data.partitions",
@@ -133,6 +136,7 @@ _MODULES: Final = {
     "get_task": "tasks.registry",
     "from_flower": "models.runtime.trainers.flower",
 }
+#: The same for the public names that are modules themselves.
 _SUBMODULES: Final = {
     "backbones": "tasks.backbones",
     "contracts": "contracts",
@@ -151,6 +155,7 @@ disable_usage_reports()
 if not TYPE_CHECKING:  # so that type checkers refuse other names
 
     def __getattr__(name: str) -> object:
+        # Python calls this for a name that the module does not have (PEP 562).
         if name in _SUBMODULES:
             return import_module(f"edgetrain.{_SUBMODULES[name]}")
         if name in _MODULES:

@@ -1,4 +1,8 @@
-"""The ids of tasks, runs and clients, and the names of a run's executions."""
+"""The ids of tasks, runs and clients, and the names of a run's executions.
+
+A *key* is that of an object in S3 or of a row in the state table. An *execution* is one of Step Functions. A run has
+several executions if it is resumed, because Step Functions accepts each name only once.
+"""
 
 import hashlib
 import re
@@ -10,10 +14,10 @@ _ID = re.compile(ID_PATTERN)
 
 
 def checked_id(value: str, what: str) -> str:
-    """Return `value` if it may be part of a key.
+    """Return `value` if it may be part of a key. `what` is what the error calls the value.
 
     Raises:
-        ValueError: it is empty, too long, or has characters other than letters, digits, - and _.
+        ValueError: it is empty or too long, begins with - or _, or has other characters than these, letters and digits.
     """
     if not is_id(value):
         raise ValueError(f"{what} {value!r}: expected 1 to 64 of A-Z a-z 0-9 - _, not starting with - or _")
@@ -26,7 +30,10 @@ def is_id(value: str) -> bool:
 
 
 def run_id_from(execution_name: str) -> str:
-    """Return the execution's name if it is valid in a key, otherwise a digest of it."""
+    """Return an id for an execution: its name if that is a valid id, and otherwise `run-` and a hash of the name.
+
+    A run or a central training gets this id if its input names none.
+    """
     if is_id(execution_name):
         return execution_name
     return "run-" + hashlib.sha256(execution_name.encode()).hexdigest()[:32]
@@ -38,7 +45,7 @@ def name_execution(run_id: str, number: int) -> str:
 
 
 def parse_execution_number(run_id: str, arn: str) -> int:
-    """Return the number that `name_execution` put into an execution's name, or 0 if the name has another form."""
+    """Return the number that `name_execution` put into the name at the end of `arn`; 0 if the name has another form."""
     name, dot, number = arn.rsplit(":", 1)[-1].partition(".")
     if name != run_id:
         return 0

@@ -1,4 +1,9 @@
-"""Let one process at a time build a part of the application, or edit the files of a folder."""
+"""Let one process at a time do a job, such as building the application, downloading a data set or editing a folder.
+
+The locks are `flock`'s. They are advisory, so they keep out only code that takes the same lock. The system releases a
+lock when its descriptor is closed, even if the process is killed. They are not re-entrant: a process that locks the
+same path twice waits for itself.
+"""
 
 import fcntl
 import os
@@ -9,9 +14,9 @@ from pathlib import Path
 
 @contextmanager
 def locked(path: Path, on_wait: Callable[[], None] = lambda: None) -> Iterator[None]:
-    """Lock an existing file during the block, after waiting for other processes that have locked it.
+    """Lock an existing file during the block. If another process has locked it, call `on_wait` once, and wait.
 
-    `on_wait` is called before that.
+    The file is neither read nor changed, so any file on which the processes agree can serve as the lock.
     """
     with path.open() as file:
         try:
@@ -24,7 +29,10 @@ def locked(path: Path, on_wait: Callable[[], None] = lambda: None) -> Iterator[N
 
 @contextmanager
 def lock_folder(folder: Path) -> Iterator[None]:
-    """Lock a folder during the block, after waiting for other processes that have locked it."""
+    """Lock a folder during the block, after waiting for other processes that have locked it.
+
+    If the file system cannot lock the folder, the block runs without a lock.
+    """
     handle = os.open(folder, os.O_RDONLY)
     try:
         with suppress(OSError):  # some network file systems lock no folders

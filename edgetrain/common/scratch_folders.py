@@ -14,9 +14,11 @@ from itertools import count
 from pathlib import Path
 from typing import Final
 
-#: The names have nothing of the target's name, which may be as long as a name can be.
+#: A scratch folder's name is this prefix and a number. It does not contain the target's name, which may already have
+#: the greatest length that the file system allows.
 PREFIX: Final = ".edgetrain-unfinished-"
-#: This many numbers are always checked: a folder may be abandoned although those with lower numbers are gone.
+#: `remove_abandoned` always checks this many numbers, because a folder may be abandoned although those with lower
+#: numbers are gone.
 MIN_CHECKED: Final = 4
 
 
@@ -33,6 +35,7 @@ def open_scratch(parent: Path) -> Iterator[Path]:
         OSError: it cannot be created.
     """
     remove_abandoned(parent)
+    # The folder gets the lowest free number, so several writers can work in one `parent` at the same time.
     numbers = count()
     handle = None
     while handle is None:
@@ -46,9 +49,10 @@ def open_scratch(parent: Path) -> Iterator[Path]:
 
 
 def remove_abandoned(parent: Path) -> None:
-    """Remove the scratch folders of killed processes.
+    """Remove the scratch folders that killed processes have left in `parent`.
 
-    They are numbered from 0, so that a large `parent` need not be listed.
+    They are numbered from 0, so that a large `parent` need not be listed. The search ends at the first missing number,
+    once `MIN_CHECKED` numbers are checked.
     """
     for number in count():
         scratch = parent / f"{PREFIX}{number}"
@@ -67,13 +71,17 @@ def remove_abandoned(parent: Path) -> None:
 
 
 def create_locked(folder: Path) -> int | None:
-    """Create a folder that only this user can enter, and return the descriptor that locks it, or None if it exists."""
+    """Create a folder that only this user can enter, and return the descriptor that locks it until it is closed.
+
+    Return None if the folder exists already, or if another process removes or uses it before it is locked.
+    """
     try:
         folder.mkdir(mode=0o700)
     except FileExistsError:
         return None
     handle = wait_for_lock(folder)
-    # Before it was locked, another process may have taken it for abandoned, and have created its own with this name.
+    # Between `mkdir` and the lock, another process may have removed the folder as abandoned, and created its own with
+    # this name. So a folder that has content is not ours.
     if handle is not None and os.listdir(handle):  # noqa: PTH208 (it is a descriptor)
         os.close(handle)
         return None
@@ -99,6 +107,7 @@ def wait_for_lock(folder: Path) -> int | None:
 
 
 def _open_folder(folder: Path) -> int:
+    """Return a folder's descriptor. A file or a symbolic link raises `OSError`."""
     return os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
 
 

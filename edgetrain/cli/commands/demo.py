@@ -1,4 +1,9 @@
-"""`edgetrain demo NAME`: the demonstrations, which are in edgetrain/cli/demos/."""
+"""`edgetrain demo NAME`: the demonstrations, which are in edgetrain/cli/demos/.
+
+`cli/app.py` registers `group` as the command `demo`. Each demonstration is a subcommand of it. Typer calls the function
+`demo` before the subcommand, and also if none is named. Its options are those of the demonstration `federation`, and
+its docstring is the help text.
+"""
 
 from collections.abc import Callable
 from typing import Final
@@ -12,7 +17,7 @@ from edgetrain.cli.options import Json
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
 
-#: The demonstrations that are also hidden commands of their own, such as `demo-see`.
+#: The demonstrations that `cli/app.py` also registers as hidden top-level commands, such as `edgetrain demo-see`.
 WITH_HYPHEN: Final[dict[str, Callable[..., None]]] = {
     "see": see.demo_see,
     "edge": browsers.demo_edge,
@@ -34,8 +39,11 @@ def demo(context: typer.Context, out: federation.Out = federation.OUT, as_json: 
     """
     name = context.invoked_subcommand
     if name is None:
+        # `Commands` expands `~` in the paths of a subcommand, but this direct call bypasses that.
         federation.demo(out=from_home(out), as_json=as_json)
         return
+    # An option that is typed before the name, as in `edgetrain demo --json see`, arrives here and not at the
+    # subcommand. It is refused, because it would be ignored otherwise.
     for option in context.command.params:
         if option.name and advice.is_typed(option.name, context):
             raise UsageError(f"{option.opts[0]} stands before the name: expected options after `edgetrain demo {name}`")

@@ -1,4 +1,12 @@
-"""`edgetrain models promote`: deploy a version to a task's endpoint."""
+"""`edgetrain models promote`: deploy a version to a task's endpoint.
+
+This module only passes the options to the Python API (`Deployment.models.promote`), and prints the result. `models.py`
+registers the command. `cli/groups.py` fills in the parameters `deployment` and `as_json`, from options such as
+`--cloud` and `--json`. The function's docstring is the help text.
+
+A version's *interface* is the form of its input and its answers. The *constant box* is a baseline for detectors: it
+answers every image with the same boxes (docs/central.md#the-constant-box).
+"""
 
 from typing import TYPE_CHECKING, Annotated
 
@@ -34,11 +42,14 @@ def promote(
     A detector that does not beat a constant box is refused. For a task with its own trainer, give its file:
     the model.onnx that its export writes is attached to the version, and served.
     """
+    # `confirm_worse` is called if the version is worse than the live one or has another interface. It asks the user if
+    # there is a terminal, and raises if the answer is no.
     promotion = deployment.models.promote(task, version, force=force, confirm=None if yes else confirm_worse)
     if as_json:
         console.emit(promotion)
         return
     console.result(f"{promotion.task} version {promotion.version} is live on endpoint {promotion.endpoint}")
+    # `curl` is an example request to the API, which takes its token from `$TOKEN`.
     if promotion.curl is not None:
         console.note("To ask it: `edgetrain users add NAME --scopes predict`, TOKEN=$(edgetrain token NAME), and")
         console.note(promotion.curl)

@@ -1,4 +1,9 @@
-"""`edgetrain report`: write an HTML report of a run or a central training, or a comparison of several runs."""
+"""`edgetrain report`: write an HTML report of a run or a central training, or a comparison of several runs.
+
+The Python API (`Deployment.report`) builds the HTML, and this module saves it. `cli/app.py` registers the command.
+`cli/groups.py` fills in the parameters `deployment` and `as_json`, from options such as `--cloud` and `--json`. The
+function's docstring is the help text.
+"""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -39,10 +44,12 @@ def report(
     from edgetrain.common.whole_files import check_writable, is_stream, save_file
     from edgetrain.sdk.runs.documents import ReportDocument
 
+    # A path that cannot be written is refused before the work of building the report.
     check_writable(out)
     body = deployment.report(*runs).encode()
     save_file(out, body)
     if as_json:
         console.emit(ReportDocument(runs=tuple(runs), file=str(out.absolute()), size=len(body)))
-    elif not is_stream(out):  # which may be standard output
+    # A pipe or a device may be standard output, where this line would become part of the report.
+    elif not is_stream(out):
         console.result(f"{out}: {len(body):,} bytes")

@@ -1,4 +1,11 @@
-"""Page object for the web app's sign-in and detection, for the demo and the tests."""
+"""Operate the web app's sign-in and its page for object detection, in a browser that Playwright controls.
+
+The demos `see` and `edge` (`see.py`, `browsers.py`), `tools/screenshots.py` and the tests use it. The names and ids by
+which elements are found are those in `web/`, so a changed text there has to be changed here, too.
+
+The page sends an image to the API for detection. With the switch "On this device", it also runs the model in the
+browser, and compares the two results.
+"""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -10,7 +17,8 @@ from edgetrain.common.whole_files import save_file
 if TYPE_CHECKING:
     from playwright.sync_api import Browser, Locator, Page
 
-#: A tab of the web app -> the entry of the navigation that has it.
+#: The navigation has two levels. This maps a tab of the second level to the top-level entry that has to be opened
+#: first.
 ENTRIES: Final = {
     **dict.fromkeys(("Devices", "Sites"), "Clients"),
     **dict.fromkeys(("Detection", "Handwriting", "Predict", "Feedback"), "Try"),
@@ -31,6 +39,7 @@ class SeePage:
 
     def sign_in(self, name: str, password: str, new_password: str | None = None) -> None:
         """Sign in. At the first sign-in, set `new_password`."""
+        # The first button is the web app's, and leads to the sign-in page. The second one submits that page's form.
         self.page.get_by_role("button", name="Sign in", exact=True).click()
         self.page.get_by_label("Name or e-mail address").fill(name)
         self.page.get_by_label("Password", exact=True).fill(password)
@@ -99,7 +108,11 @@ def open_tab(page: "Page", name: str) -> None:
 def signed_in(
     running: "Browser", url: str, name: str, password: str, patience_ms: int, options: Mapping[str, Any]
 ) -> Iterator[SeePage]:
-    """Open the web app in a new browser context with these options, and sign in."""
+    """Open the web app at `url` in a new browser context, sign in, and yield the page.
+
+    `running` is the launched browser. A context has its own cookies and storage, and `options` are its settings for
+    Playwright, such as `viewport`. `patience_ms` is the time-out of each action on the page.
+    """
     context = running.new_context(**options)
     context.set_default_timeout(patience_ms)
     page = SeePage(context.new_page(), url)

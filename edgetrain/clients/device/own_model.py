@@ -1,7 +1,9 @@
-"""Run a model that differs from the version that is rolled out.
+"""Let a device run another model than the version that the operator has rolled out.
 
-`OwnModel` runs a downloaded version that the owner has chosen with `--model`. `OwnPredictor` runs a rolled-out version
-with personal weights.
+Normally `Models` (`models.py`) installs the rolled-out version, and returns to the previous one if it fails. There are
+two exceptions. `OwnModel` runs a downloaded version that the device's owner has chosen with
+`edgetrain device run --model`. `OwnPredictor` runs a rolled-out version with *personal* weights, which the device has
+trained on its owner's examples (`personalising.py`); `personal_store.py` loads it.
 """
 
 from pathlib import Path
@@ -32,7 +34,10 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 
 
 class OwnModel:
-    """Takes the place of `Models`. It stores nothing, so the rolled-out versions on the disk stay as they are."""
+    """Takes the place of `Models` in a `Device`, with the methods that it calls.
+
+    It stores nothing, so the rolled-out versions on the disk stay as they are.
+    """
 
     def __init__(self, folder: Path, task: str, delegate: str | None = None) -> None:
         """Load and test the folder of `models download`. `delegate` is the library of a LiteRT delegate.
@@ -54,14 +59,21 @@ class OwnModel:
             raise UsageError(f"--model {folder} is a version of task {manifest.task}: expected --task {manifest.task}")
         # This keeps LiteRT's line about XNNPACK, which it prints for the first model, out of the log.
         skip_greeting()
+        # `golden` is the self-test that some manifests have.
         predictor = load_tested(folder, manifest.golden, delegate=delegate)
+        # `Doubts` finds the detections of which the model is unsure, by a threshold in the manifest.
         self.running = Running(manifest.version, str(folder), predictor, Doubts.read(manifest))
+        # Only the state's `etag` is ever set: it identifies the API's last answer about the roll-out.
         self.state = State()
         #: Whether another version is rolled out.
         self.is_overriding = False
 
     def update(self, assigned: Told, download: Download) -> str | None:  # noqa: ARG002 (as in `Models`)
-        """Return a message if another version is rolled out. It is not installed."""
+        """Return a message if another version is rolled out. That version is not installed, so `download` is not used.
+
+        `assigned` is the API's answer to the device's poll. Its `model` is None if nothing has changed, or if nothing
+        is rolled out.
+        """
         if assigned.model is None:
             return None
         self.state = State(etag=assigned.etag)
@@ -73,7 +85,11 @@ class OwnModel:
         )
 
     def predict(self, inputs: Inputs, cut_for: Running | None = None) -> tuple[int, Answers, tuple[Detection, ...]]:
-        """Return the same as `Models.predict`, with the same errors. There is no version to fall back to."""
+        """Return the version's number, its answers, and the doubtful detections in the first image.
+
+        `cut_for` is the version for which windows of a log or a sound were cut, if they were. The errors are those of
+        `Models.predict`, but there is no version to fall back to.
+        """
         return (cut_for or self.running).answer(inputs)
 
     def fall_back_if(self, *_: object) -> str | None:
@@ -81,16 +97,17 @@ class OwnModel:
         return None
 
     def close(self) -> None:
-        """Do nothing: no version is on trial."""
+        """Do nothing: unlike `Models`, this class has no newly installed version whose crashes are counted."""
 
 
 class OwnPredictor(Predictor):
     """A version with other weights. It reads its input and decides its classes as the version does."""
 
     def __init__(self, folder: Path, own: Tensors, program: bytes | None = None) -> None:
-        """Load the version in `folder`.
+        """Load the version in `folder`, with the weights `own` in place of its own.
 
-        Its training `program` answers if one is given, which is slower (`can_take_weights`).
+        `program` is the task's training program, which then computes the answers. That is slower, so it is given only
+        if the version's `model.tflite` cannot take other weights (`can_take_weights`).
 
         Raises:
             ProgramInvalid, DataInvalid: a file is invalid, or the weights are not of this version.
@@ -108,8 +125,10 @@ class OwnPredictor(Predictor):
             self.model = FrozenModel(replace_weights((folder / keys.MODEL_FILE).read_bytes(), spec, own))
 
     def _compute_outputs(self, examples: EncodedInputs) -> Array:
+        """Return the model's outputs, from the training program if there is one, and otherwise from `self.model`."""
         if self._program is None:
             return super()._compute_outputs(examples)
+        # `examples.x` may decode each example only when it is indexed, so the examples are read one by one.
         x = np.array([examples.x[row] for row in range(len(examples.x))], np.float32)
         return self._program.infer(self._weights, x.reshape(len(x), *self._program.spec.x.shape))
 
@@ -120,7 +139,9 @@ def can_take_weights(folder: Path, spec: TaskSpec, shared: Tensors) -> bool:
     As a test, putting in the version's own weights (`shared`) must give the same bytes. The model of a central training
     has no places for weights.
     """
+    # A learner's own model, such as a forest, is exported anew from any weights.
     if spec.is_standalone:
         return True
     model = (folder / keys.MODEL_FILE).read_bytes()
+    # `spec.frozen` has the position of each weight in the file.
     return bool(spec.frozen) and replace_weights(model, spec, shared) == model

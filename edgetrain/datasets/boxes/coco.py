@@ -1,4 +1,11 @@
-"""Read COCO's format: one file of annotations and a folder of images, or a folder with such a pair for each split."""
+"""Read COCO's format: one file of annotations and a folder of images, or a folder with such a pair for each split.
+
+`datasets/opening.py` and the job of a central training open such data with `CocoFolder`. This module only finds and
+reads the files. The base class, `AnnotatedFolder`, assigns the classes and the clients, and yields the images.
+
+A *split* is the training, validation or test part of a data set. A `Subset` has one split's annotations and the folder
+of its images. `Remarks` collects notes for the user, such as on files that were skipped.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -16,16 +23,19 @@ from edgetrain.datasets.boxes.subsets import Subset
 from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split
 
+#: What the annotation tool Label Studio writes as `info.contributor` in its COCO files.
 LABEL_STUDIO: Final = "Label Studio"
 
 
 class CocoFolder(AnnotatedFolder):
-    """A COCO file and the folder of its `images`, or a folder with COCO files.
+    """A data set with boxes in COCO's format.
 
-    The images of a folder's files are searched near those files, or below `images`. See `AnnotatedFolder` for the other
-    arguments.
+    If `annotations` is a file, all its images are the training split. They are in the folder `images`, or by default in
+    the file's own folder. If `annotations` is a folder, it has one COCO file for each split, and the images are
+    searched near those files, or below `images`. See `AnnotatedFolder` for the other arguments.
     """
 
+    # `kind` names the format in the data set's description, and `no_boxes` is the error for a data set without boxes.
     kind: ClassVar[str] = "coco"
     no_boxes: ClassVar[str] = f"the file has no annotations with a box: {EXPECTED}"
 
@@ -57,9 +67,13 @@ class CocoFolder(AnnotatedFolder):
         )
 
     def _check_boxes(self) -> None:
+        """Raise `DataFileInvalid` if the boxes do not look like COCO's (x, y, width, height) in pixels."""
         sizes = np.array([(image.width, image.height) for image in self._images], np.float64)
+        # `_annotations` has a row for each box. Its field `image` is a position in `_images`, so each box gets its
+        # image's size.
         check_boxes(self._annotations["box"], sizes[self._annotations["image"]])
 
     def _is_from_label_studio(self) -> bool:
+        """Return whether Label Studio wrote the file. It records sizes before EXIF's rotation, and boxes after it."""
         info = read_member(self._file, "info")
         return isinstance(info, dict) and info.get("contributor") == LABEL_STUDIO

@@ -1,6 +1,10 @@
 """The execution role of a container that SageMaker runs: an endpoint, a central training, or a site's job.
 
 It has access to the container's image, its log, its metrics, and the storage that its program needs.
+
+`served_endpoint.py`, `sites/job.py` and `stacks/central.py` each create one. An `Access` declares which objects and
+rows a role may use, `Storage` has the deployment's buckets and state table, and `build_statements` turns the two into
+IAM statements.
 """
 
 from collections.abc import Iterable
@@ -17,6 +21,7 @@ from edgetrain.deployment.constructs.storage import Storage
 
 #: The log group of all training jobs, and the namespace of their metrics.
 JOBS_LOG_GROUP: Final = "/aws/sagemaker/TrainingJobs"
+# The reasons that cdk-nag, which checks the templates, is given for the wildcards in the role.
 NO_RESOURCE_REASON: Final = (
     "ecr:GetAuthorizationToken and cloudwatch:PutMetricData: IAM defines no resources for them; "
     "the metrics' namespace is fixed by a condition"
@@ -30,8 +35,9 @@ LOGS_PATTERN_REASON: Final = (
 class SageMakerRole(Construct):
     """Creates `role`, the execution role of a SageMaker container.
 
-    It may pull from the repository `repository_arn`, write to the log groups that match `log_groups`,
-    and publish metrics in `namespace`. It also gets `access` to `storage`, and the statements in `more`.
+    The role may pull images from the ECR repository `repository_arn`, write to the log groups whose names match the
+    pattern `log_groups`, and publish CloudWatch metrics in `namespace`. It also gets the statements in `more`, and
+    `access` to `storage` if both are given.
     """
 
     def __init__(
@@ -84,8 +90,8 @@ class SageMakerRole(Construct):
                 )
             },
         )
-        # The rest gives cdk-nag, which checks the templates, a reason for each wildcard above. It names a resource by
-        # its ARN with placeholders in angle brackets.
+        # The rest gives cdk-nag a reason for each wildcard above. cdk-nag names a resource by its ARN, with
+        # placeholders in angle brackets.
         acknowledge_resources(self.role, ["*"], NO_RESOURCE_REASON)
         logs_nag_arn = f"arn:<AWS::Partition>:logs:<AWS::Region>:<AWS::AccountId>:log-group:{log_groups}"
         acknowledge_resources(self.role, [logs_nag_arn], LOGS_PATTERN_REASON)

@@ -7,6 +7,10 @@ tests can run it in memory. A handler in `lambdas/` connects it to AWS in one li
 
 That line runs when the handler is imported. So warm invocations reuse the boto3 clients, and a missing environment
 variable fails the cold start.
+
+`named` returns environment variables, and raises if one is missing. `client` creates a boto3 client, with long
+time-outs (`PATIENT`) or short ones (`PROMPT`). Elsewhere in this file, a *client* may be one of a federation. Creating
+a store grants nothing: the function's IAM role decides which of the stores a step can really use.
 """
 
 import os
@@ -54,15 +58,19 @@ from edgetrain.storage.s3 import S3ObjectStore
 
 Request = TypeVar("Request", bound=Contract)
 
+#: The environment variables with the names of the three buckets and the state table, in the order that `_stores`
+#: expects.
 STORES = ("DATA_BUCKET", "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE")
-#: The mask keeper may take as long as a function can, after its cold start. Its connection is silent meanwhile.
+#: The options for calling the mask keeper, the function that sums a round's masks in secure aggregation. After its cold
+#: start it may take as long as any function can, and nothing arrives on the connection meanwhile.
 SUMMING: Final = replace(PATIENT, read_timeout=limits.LAMBDA_TIMEOUT_SECONDS + 60, tcp_keepalive=True)
 KEY_REMEDY: Final = (
     "the key has to be enabled, and its policy has to admit this role or the account. "
     "For the construct's data_bucket, name a key of another account with "
     "Bucket.from_bucket_attributes(encryption_key=...) (docs/deploying.md#the-cdk-construct)"
 )
-#: A function's process runs only one state, so `serve_state` publishes all metrics that its step records here.
+#: Steps record their CloudWatch metrics here, and `serve_state` publishes them. One object is enough, because a
+#: function's process runs only one state.
 MEASURES = Measures()
 
 
@@ -73,7 +81,8 @@ def round_stores(environment: Mapping[str, str] = os.environ) -> RoundStores:
         RuntimeError: a variable is missing.
     """
     stores = _stores(named(environment, *STORES), client("s3", PATIENT), client("dynamodb", PATIENT))
-    # Only the functions that need one of the following have its variable.
+    # Only the functions that need one of the following have its variable: the memory of the functions for clients and
+    # for the server, the account's quota of concurrent Lambda executions, and the mask keeper.
     if "CLIENT_MEMORY_MB" in environment:
         sizes = named(environment, "CLIENT_MEMORY_MB", "SERVER_MEMORY_MB")
         stores = replace(stores, memory=FunctionMemory(*map(int, sizes)))
@@ -90,19 +99,23 @@ def runs_and_state_table(environment: Mapping[str, str] = os.environ) -> tuple[S
 
 
 def promotions(environment: Mapping[str, str] = os.environ) -> Promotions:
-    """Return the promotions of versions in `MODELS_BUCKET`."""
+    """Return the object that promotes versions, by writing a task's pointer to its live version in ModelsBucket."""
     (bucket,) = named(environment, "MODELS_BUCKET")
     return Promotions(s3=client("s3", PATIENT), bucket=bucket)
 
 
 def endpoints(environment: Mapping[str, str] = os.environ) -> SageMakerEndpoints:
-    """Return the endpoints at which a promotion tests a version."""
+    """Return the endpoints at which a promotion tests a version.
+
+    `ENDPOINTS` names the endpoints that serve a single task, and `SHARED_ENDPOINT` the one for the other tasks, if
+    there is one.
+    """
     runtime = client("sagemaker-runtime", PATIENT)
     return SageMakerEndpoints(runtime, endpoint_names(environment), environment.get("SHARED_ENDPOINT"))
 
 
 def waiting_tasks() -> StepFunctionsTasks:
-    """Return the state machine tasks that wait for a callback."""
+    """Return the object that sends callbacks to Step Functions states which wait with a task token."""
     return StepFunctionsTasks(client("stepfunctions", PATIENT))
 
 
@@ -120,8 +133,10 @@ class AssumedClients:
     """
 
     def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
-        """Read the settings. The boto3 clients are created with the first session:
-        not every round is evaluated on clients.
+        """Read the settings.
+
+        The boto3 clients are created only on first use, because EvaluateModel also has this object, and not every round
+        is evaluated on clients.
 
         Raises:
             RuntimeError: a variable is missing, so the cold start fails.
@@ -169,6 +184,7 @@ class NoiseSeeds:
 
     @cached_property
     def _shared(self) -> tuple[RoleSessions, Any]:
+        """Return the role's sessions, and the S3 client that they share."""
         shared = boto3.Session(botocore_session=shared_session(new_session()))
         return RoleSessions(client("sts", PATIENT), self._role), create_client(shared, "s3", PATIENT)
 
@@ -190,7 +206,10 @@ def _stores(names: Sequence[str], s3: Any, dynamodb: Any) -> RoundStores:
 
 
 def serve_state(request: type[Request], step: Callable[[Request], Contract | Mapping[str, Any]]) -> Handler:
-    """Wrap a step in a Lambda handler: parse the event as a `request`, call `step`, return its reply as JSON."""
+    """Wrap a step in a Lambda handler: parse the event as a `request`, call `step`, and return its reply as JSON.
+
+    The handler logs the reply, and publishes the step's metrics even after an error.
+    """
     telemetry = Telemetry(MEASURES)
 
     def answer(event: dict[str, Any]) -> dict[str, Any]:

@@ -1,5 +1,9 @@
 """Unpack a target's locked wheels into a folder, without compilers, shells and Docker.
 
+`layers.py` builds the functions' Lambda layers from such folders. A *lock* is a file in `requirements/` with exact
+versions and hashes. A `Target` is the platform on which the layer runs: Lambda on AWS, or this machine for the embedded
+cloud. For this machine, its `platforms` are empty, and the installer chooses the wheels as it usually does.
+
 This uses uv, or pip if this Python has no uv. Both unpack the same files.
 """
 
@@ -27,6 +31,8 @@ def uv_install(lock: Path, target: Target, folder: Path) -> list[str]:
     command = uv.uv_command("pip", "install", "--python", sys.executable, *LOCKED)
     command += ["--target", str(folder), "--requirement", str(lock)]
     if target.platforms:
+        # pip takes a list of platform tags. uv takes only the newest, such as `x86_64-manylinux_2_28`, and also accepts
+        # wheels for older versions of glibc.
         glibc = "_".join(map(str, MAX_MANYLINUX))
         platform = f"{MACHINES[target.architecture]}-manylinux_{glibc}"
         command += ["--python-version", target.python, "--python-platform", platform]
@@ -59,6 +65,7 @@ def install(lock: Path, target: Target, folder: Path) -> None:
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     if done.returncode:
         lines = [line.strip() for line in done.stderr.splitlines()]
+        # If no line is marked as an error, the last two lines serve as the reason.
         reason = " ".join([line for line in lines if line.startswith(REASONS)] or lines[-2:])
         raise LayerBuildFailed(
             f"{lock.name} for target {target.name} ({target.architecture}, Python {target.python}): {reason}"

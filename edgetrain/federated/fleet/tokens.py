@@ -1,4 +1,8 @@
-"""The token that a device signs for each request: a JSON Web Token (RFC 7519) with ES256 (RFC 7518, 3.4).
+"""The token that a device signs for its requests: a JSON Web Token (RFC 7519) with ES256 (RFC 7518, 3.4).
+
+A device or a site creates it with its private key (`new_token`). The API's authoriser
+(`server/api/devices/authorise_device.py`) parses it with `read_token`, looks up the public key of the device that it
+names, and then calls `check_token`. This module keeps no state, so it does not detect a token that is used twice.
 
 Only one algorithm and one format are accepted: any other header is refused before the signature is checked.
 """
@@ -21,7 +25,7 @@ HEADER: Final = {"alg": ALGORITHM, "typ": "JWT"}
 #: Three parts in base64url without padding. The signature has 64 bytes, and only one spelling:
 #: 86 characters, of which the last has four unused bits. These are zero only in A, Q, g and w.
 SHAPE: Final = re.compile(r"[\w-]+\.[\w-]+\.[\w-]{85}[AQgw]", re.ASCII)
-#: Longest accepted token; a valid one has about 400.
+#: The most characters of an accepted token; a valid one has about 400.
 TOKEN_CHARACTERS: Final = 1_500
 
 
@@ -41,7 +45,7 @@ class Claims(Contract):
 
 @dataclass(frozen=True)
 class Token:
-    """A parsed token that was not checked yet."""
+    """A parsed token whose signature and claims are not checked yet. `text` is the token as it was sent."""
 
     claims: Claims
     text: str
@@ -55,7 +59,8 @@ def new_token(key: PrivateKey, device: str, audience: str, now: float, purpose: 
         device: the device's id.
         audience: names the deployment that the token is for.
         now: the time, in seconds since 1970.
-        purpose: what the token may be used for. Without one it is valid for reading and changing.
+        purpose: "read" for requests that only read, or "change" for one that changes something. Without a purpose, the
+            token is valid for both.
     """
     start = int(now)
     # The purpose is a prefix of the token's id, because older deployments would refuse a further claim.
@@ -89,7 +94,8 @@ def check_token(token: Token, key: PublicKey, audience: str, now: float) -> None
             or is valid for too long.
     """
     try:
-        jwt.PyJWS().decode(token.text, key, [ALGORITHM])  # only the signature: the claims are checked by `now`
+        # This checks only the signature. The claims are checked below, against `now` and not the system's clock.
+        jwt.PyJWS().decode(token.text, key, [ALGORITHM])
     except jwt.InvalidTokenError as error:
         raise TokenRefused("the token is not signed with the device's key") from error
     claims = token.claims

@@ -1,11 +1,17 @@
-"""The fixed-point format of a round's sums (docs/adr/0003).
+"""Choose the fixed-point format of a round's sums (docs/adr/0003).
+
+A client with n examples contributes the integer round(n d 2^f) for each element d of its update, which is also called
+its *delta*. Sums of integers have the same bits in any order. The number of *fraction bits* f sets their precision:
 
     f = min(28, 62 - ceil(log2(N W B)), 50 - ceil(log2(W B)))
 
-N: size of the cohort; W: bound on a client's number of examples; B: bound on the magnitude of a delta's elements.
-The second term keeps the sum of N contributions inside int64, the third keeps one contribution |n d 2^f| <= 2^50,
-which float64 holds exactly and which the aggregator's rounding needs.
-W and B are powers of two, so `n d 2^f` is exact before it is rounded: 24 bits of d, at most 27 of n.
+N is the size of the cohort, W the bound on n (`max_examples`), and B the bound on |d| (`max_abs_delta`). The second
+term keeps the sum of N contributions inside int64. The third keeps one contribution at |n d 2^f| <= 2^50, which float64
+holds exactly and which the aggregator's rounding needs. W and B are powers of two, so their logarithms are whole.
+
+`n d 2^f` is exact in float64 before it is rounded: d has 24 significant bits and n at most 27, and 2^f adds none.
+
+f depends only on the run's settings and the cohort's size, so no client's update can reduce the others' precision.
 """
 
 from math import frexp
@@ -21,6 +27,7 @@ def choose_number_format(cohort_size: int, max_abs_delta: float, max_examples: i
     Raises:
         ValueError: `max_abs_delta` or `max_examples` is not a power of two, or together they leave no fraction bits.
     """
+    # `bound`, `weight` and `cohort` are the base-2 logarithms of B, W and N in the formula above.
     bound = compute_exact_log2(max_abs_delta, "max_abs_delta")
     weight = compute_exact_log2(max_examples, "max_examples")
     cohort = (cohort_size - 1).bit_length()  # ceil(log2 N)
