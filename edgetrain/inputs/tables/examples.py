@@ -2,6 +2,10 @@
 
 `Form` is what all of them share: it says how a file is read for a task, and extracts the labels. The inputs are encoded
 by `Form.columns` (`columns.py`).
+
+A `Table` has a file's cells by column, and a `Reading` has the options and hints with which a file is read. A *place*
+is a column's position in a table, from 0. In a file without a header, the columns are named by their numbers, from "1".
+A *gap* is a missing value.
 """
 
 from collections.abc import Sequence
@@ -47,10 +51,13 @@ class Form:
     def create(
         cls, task: str, kind: Kind, labels: tuple[str, ...], label_column: str | None, columns: Columns | None
     ) -> Self:
-        """Return the form. Several labels or numbers have a column each, and a single one may be in `label_column`.
+        """Return the form of the task named `task`.
+
+        The labels are read from `label_column`. Without one, each of `labels` is the name of a column, as for a task
+        that predicts several labels or numbers.
 
         Raises:
-            UsageError: there are several, and a `label_column`.
+            UsageError: the task predicts several columns, and `label_column` is given, too.
         """
         if kind != "classification" and len(labels) > 1 and label_column is not None:
             raise UsageError(
@@ -76,11 +83,14 @@ class Form:
         return replace(cls.create(spec.task, spec.kind, spec.labels, label, columns), heads=spec.heads), columns
 
     def adapt_reading(self, given: Reading) -> Reading:
-        """Return how to read a file for this form.
+        """Return the user's options `given`, with what this form expects in a file.
 
-        Columns that are called by their numbers mean that there is no header.
+        The expected names of columns help to find the header, and the classes and categories (`words`) help to find the
+        file's encoding.
         """
         names = (*self.learned, *(self.columns.names if self.columns else ()))
+        # If all columns are named by numbers from 1, the training data had no header. The file is then read without
+        # one, unless the user says otherwise.
         is_numbered = self.columns is not None and all(name.isdigit() and int(name) for name in names)
         columns = self.columns.columns if self.columns else ()
         categories = [str(value) for column in columns if isinstance(column, Category) for value in column.values]
@@ -94,7 +104,10 @@ class Form:
         )
 
     def request(self, given: Reading) -> Reading:
-        """Return how to read a file for a prediction: as `adapt_reading` does, but each row is read alone."""
+        """Return how to read a file for a prediction.
+
+        This is as in `adapt_reading`, but no row is left out because of the other rows.
+        """
         # Setting `measured` is what tells the reader that the rows want predictions.
         columns = self.columns.columns if self.columns else ()
         return replace(
@@ -106,7 +119,8 @@ class Form:
 
         Returns:
             The remaining table, its labels, its sample weights or None, and the positions of the columns that were
-                read.
+                read. The labels are class numbers [rows] for a classification without heads, and otherwise
+                [rows, labels].
 
         Raises:
             DataFileInvalid: a column is missing, or a label or a weight is invalid.
@@ -114,6 +128,7 @@ class Form:
         if self.heads:
             table, y, places = extract_head_labels(table, self.heads, self.labels)
         else:
+            # `remedy` says in the error for a missing column what was expected.
             remedy = label_remedy() if len(self.learned) == 1 else "one for each label"
             places = [table.place(name, remedy) for name in self.learned]
             if self.kind == "classification":
@@ -142,6 +157,8 @@ class Form:
             or not all(name.isdigit() for name in (*self.learned, *self.columns.names))
         ):
             return table
+        # `numbers` names the training data's columns up to the last one that is used, and `others` is that without the
+        # labels' columns. The table is renamed only if it has exactly that many columns.
         numbers = [str(number + 1) for number in range(max(map(int, (*self.learned, *self.columns.names))))]
         others = tuple(number for number in numbers if number not in self.learned)
         return replace(table, names=others) if len(table.names) == len(others) else table
@@ -153,7 +170,10 @@ def describe_skipped(column: str) -> Note:
 
 
 def note_unused(table: Table, used: Sequence[int | None]) -> None:
-    """Add the table's other columns to its notes, unless they have neither a name nor a value."""
+    """Add a note to the table for each column whose position is not in `used`.
+
+    A column that has neither a name nor a value gets none.
+    """
     for place in sorted(set(range(len(table.names))) - set(used)):
         if table.names[place] or not np.all(table.numbers(place).gaps):
             table.notes.append((describe_skipped(table.name_column(place)), table.name))

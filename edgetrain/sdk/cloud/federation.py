@@ -2,6 +2,9 @@
 
 `connect` makes it from the outputs of the deployed stacks. A simulation makes one from folders
 (`simulation/federation.py`), so that the same code imports data and reads runs in both.
+
+The *outputs* are CloudFormation's, and name the deployed resources. A `Connection` has the endpoint and the
+credentials, and creates boto3 clients.
 """
 
 from collections.abc import Callable, Iterable
@@ -25,7 +28,11 @@ from edgetrain.storage.s3 import S3ObjectStore
 
 @dataclass(frozen=True)
 class Federation:
-    """Buckets, state table, device tickets and state machine of a deployment."""
+    """The buckets, the state table and the state machine of a deployment.
+
+    `data`, `runs` and `models` are DataBucket, RunsBucket and ModelsBucket. `executions` are those of the state machine
+    for federated runs. `state_table`, `tickets`, `sites` and `devices` each access their own rows of the same table.
+    """
 
     outputs: Outputs
     data: ObjectStore
@@ -36,13 +43,14 @@ class Federation:
     executions: Executions
     #: True for an embedded cloud, where requests are free.
     is_local: bool = False
-    #: Reads the account's quota of concurrent executions, if there is an account and the caller may read it.
+    #: Reads the account's quota of concurrent Lambda executions. It returns None without an account, or if the caller
+    #: may not read it.
     concurrency_quota: Callable[[], int | None] = lambda: None
     #: The rows of sites, which a simulation lacks.
     sites: SiteStore | None = None
-    #: The mask keeper, if one is deployed.
+    #: The mask keeper of secure aggregation, if one is deployed.
     keeper: MaskKeeper | None = None
-    #: Reads the rows of enrolled devices and sites, page by page.
+    #: Reads the rows of enrolled devices and sites, page by page. The default, `tuple`, returns no rows.
     enrolled: Callable[[], Iterable[DeviceRow]] = tuple
     #: The devices and their roll-outs, which a simulation lacks.
     devices: DeviceStore | None = None
@@ -50,7 +58,7 @@ class Federation:
 
 @dataclass(frozen=True)
 class Registry:
-    """Storage of published models, and the state table of their version numbers."""
+    """The model registry: ModelsBucket with the published versions, and the state table, which numbers them."""
 
     models: ObjectStore
     state_table: StateTable
@@ -64,6 +72,7 @@ def connect_registry(connection: Connection) -> Registry:
         NotDeployed: the storage stack is not deployed.
     """
     flat = read_outputs(connection)
+    # "the storage is" begins the error's sentence about what is not deployed.
     require(flat, ("ModelsBucket", "LedgerTable"), "the storage is", connection)
     return Registry(
         models=S3ObjectStore(connection.client("s3"), flat["ModelsBucket"]),

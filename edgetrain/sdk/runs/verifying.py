@@ -1,4 +1,9 @@
-"""Recomputes the rounds of a deployed run."""
+"""Verify a run of a deployment, for `Deployment.verify` and `edgetrain verify`.
+
+The server's `verify_run` does the work, on this machine: it recomputes each round from the stored updates, and compares
+the results with the run's records (docs/adr/0003). This module opens the stores for it, and converts its verdict into
+the document for users.
+"""
 
 from dataclasses import asdict
 
@@ -11,13 +16,17 @@ from edgetrain.server.state.run_history import find_row, refuse_deleted_run
 
 
 def verify(session: Session, run_id: str, *, noise: bool) -> VerifiedRunDocument:
-    """Recompute a run's rounds, with `noise` also the noise of a private run, and return what differs.
+    """Recompute a run's rounds, and return the result for each, with a *finding* for everything that differs.
+
+    With `noise`, the noise of a private run is recomputed, too. That needs the permission to assume the role which may
+    read the noise's secret seeds. Without it, only the sums of such a run are checked.
 
     Raises:
         RunNotFound: the run does not exist, or was deleted.
     """
     federation = session.federation
     seeds = None
+    # A deleted run still has its row, so it gets its own message. An invalid id is not looked up in the state table.
     refuse_deleted_run(find_row(federation.state_table, run_id) if is_id(run_id) else None, "recomputed", RunNotFound)
     if noise:
         from edgetrain.sdk.privacy.budgets import open_seeds
@@ -29,6 +38,7 @@ def verify(session: Session, run_id: str, *, noise: bool) -> VerifiedRunDocument
         run_id=verdict.run_id,
         verified=verdict.verified,
         chained=verdict.chained,
+        # This is the hash of the last round's record. If `chained`, it covers all earlier records, too.
         head_sha256=verdict.head_sha256,
         rounds=tuple(VerifiedRound(**asdict(round_)) for round_ in verdict.rounds),
         findings=tuple(FindingDocument(**asdict(finding)) for finding in verdict.findings),

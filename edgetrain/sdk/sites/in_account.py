@@ -1,4 +1,12 @@
-"""The `Home` of a site that is a stack in its owner's account (see `homes.py`)."""
+"""The `Home` of a site that is a stack in its owner's account.
+
+A `Home` (`homes.py`) is how the owner's commands and `Site` (`owner.py`) reach a site, whether it runs on a server or
+in an account. This code runs on the owner's machine, with the owner's credentials.
+
+The site's *policy* says what the owner allows, and has the `rules` and the location of the data for each task. The
+stack has a bucket, a state machine, the *courier*, which talks to the operator, and the *worker*, a function or a
+SageMaker job that reads the data and trains. The stack's outputs name these resources.
+"""
 
 import json
 import secrets
@@ -36,6 +44,7 @@ class InAccount:
     """
 
     def __init__(self, policy: SitePolicy, data_dir: Path, stack: str | None) -> None:
+        """Use the stack named `stack`, or by default the one with the usual name for a site. Nothing is called yet."""
         self._policy = policy
         self._account = policy.account or ""
         self._data_dir = data_dir
@@ -47,6 +56,8 @@ class InAccount:
         """The owner's connection. Raises `SiteInvalid` if the credentials are of another account."""
         from edgetrain.sdk.cloud.accounts import connect_account
 
+        # The embedded cloud gives out the account's credentials itself, unless the environment sets an endpoint.
+        # Otherwise the user's own credentials are used, which may be of the wrong account.
         if self.is_embedded and endpoint_of_environment() is None:
             return connect_account(self._data_dir, self._account)
         connection = find_connection("local" if self.is_embedded else "aws", None, None)
@@ -73,7 +84,7 @@ class InAccount:
         return "`edgetrain site deploy`" if self.is_embedded else f"`cdk deploy {self._stack}`"
 
     def deploy(self, say: Callable[[str], None]) -> None:
-        """Deploy the site's stack to its account of the embedded cloud."""
+        """Deploy the site's stack to its account of the embedded cloud. `say` prints the progress."""
         from edgetrain.sdk.cloud.accounts import deploy_to_account
 
         deploy_to_account(
@@ -81,7 +92,14 @@ class InAccount:
         )
 
     def tell_courier(self, request: SiteStep) -> Asked:
-        """Invoke the site's courier, the function that has its keys and talks to the operator."""
+        """Invoke the site's courier with one step, such as `join` or `leave`, and return its reply.
+
+        The courier is the function that has the site's keys and talks to the operator.
+
+        Raises:
+            SiteInvalid: the courier has refused the step, or is of an earlier version that does not know it.
+            TransientError: it has failed in another way.
+        """
         payload = json.dumps(
             {
                 **request.model_dump(exclude={"policy"}),
@@ -103,9 +121,11 @@ class InAccount:
 
     @contextmanager
     def data(self) -> Iterator[OpenData]:
-        """Yield what copies a task's data from S3 to this machine. The copies are deleted afterwards.
+        """Yield a function that copies a task's data from S3 to this machine. The copies are deleted afterwards.
 
-        The data may be encrypted only with the keys that the policy names.
+        The function takes the task's name and its rules, and returns the folder of the copy and a hash of the data. It
+        raises `DataFileInvalid` if the owner cannot read the data, if they are in another region than the site, or if
+        they are encrypted with a KMS key that the policy does not name.
         """
         s3 = self.connection.client("s3")
         remedies = Remedies(
@@ -135,6 +155,7 @@ class InAccount:
             DataFileInvalid: it cannot read them.
             SiteInvalid: it did not run.
         """
+        # This reading is called a *trial*. Only a stack that supports it has the output `Trial`.
         if f"{SITE_OUTPUT_PREFIX}Trial" not in self._outputs():
             say(
                 "An earlier version has deployed the site, so its own access to the data is not tried: "
@@ -144,6 +165,7 @@ class InAccount:
         if self._policy.instance_type is not None:
             say(f"A job on {self._policy.instance_type} tries to read the data, which takes some minutes ...")
         executions = StepFunctionsExecutions(self.connection.client("stepfunctions"), self._output("StateMachine"))
+        # This random id names both the execution and the objects that it writes to the site's bucket.
         attempt = secrets.token_hex(16)
         executions.start(attempt, json.dumps({"attempt": attempt}))
         while (execution := executions.named(attempt)) is not None and execution.status == "RUNNING":
@@ -163,6 +185,7 @@ class InAccount:
             raise DataFileInvalid(read_record(self.store, layout.notes(attempt), SiteNotes).notes[0])
 
     def _check_region(self, s3: Any, rules: TaskPolicy) -> None:
+        """Raise `DataFileInvalid` if the bucket with a task's data is not in the region of the client `s3`."""
         bucket, _ = rules.in_s3 or ("", "")
         # S3 returns no location for a bucket in us-east-1.
         region = s3.get_bucket_location(Bucket=bucket).get("LocationConstraint") or "us-east-1"
@@ -176,6 +199,7 @@ class InAccount:
         return stack_outputs(self.connection, self._stack)
 
     def _output(self, name: str) -> str:
+        """Return an output of the site's stack by its name without the prefix, or raise `NotDeployed`."""
         found = self._outputs().get(SITE_OUTPUT_PREFIX + name)
         if found is None:
             raise NotDeployed(

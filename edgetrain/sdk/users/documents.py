@@ -1,4 +1,11 @@
-"""JSON documents of the commands for users."""
+"""The results of `edgetrain users` and of the Python API for users, which the commands print with `--json`.
+
+`accounts.py` builds them. The API has two kinds of users, both in Cognito. A *person* signs in with a browser, and has
+the permissions of their groups: reviewer, admin and operator. A *machine user* is an app client with a secret, and its
+permissions are its *scopes*.
+
+The classes' docstrings and the fields' descriptions are published in the JSON Schemas, which `sdk/schemas.py` writes.
+"""
 
 from pydantic import Field
 
@@ -22,6 +29,7 @@ class MachineDocument(Document):
     """A machine user for a script, which gets its tokens with `edgetrain token NAME`."""
 
     name: str
+    # The id of its app client in Cognito.
     client_id: str
     scopes: tuple[str, ...] = Field(description="detect, predict, contribute, review, runs, release, fleet, admin")
     admitted: bool = Field(
@@ -53,6 +61,8 @@ class InvitedDocument(Document):
     operator: bool
 
 
+# A deployment that changes the API's authoriser removes the machine users from the clients that it accepts.
+# `edgetrain users sync` adds them again.
 class SyncedDocument(Document):
     """`users sync`."""
 

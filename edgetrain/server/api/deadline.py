@@ -1,4 +1,8 @@
-"""Limit the time of calls: API Gateway waits 30 seconds and then sends an error of its own."""
+"""Limit the time of a route's work, because API Gateway waits only 30 seconds and then sends its own error.
+
+The handlers for predictions, detections and run reports, whose work may take that long, each create one `Deadline` with
+a shorter limit when they are imported.
+"""
 
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, TimeoutError
@@ -11,7 +15,7 @@ Result = TypeVar("Result")
 
 
 class Deadline:
-    """Runs calls with a time limit, so that the caller gets our error with a time to retry.
+    """Runs calls with a time limit, so that the API's caller gets `ServiceBusy` with the time after which to retry.
 
     Python cannot stop a thread. A call that exceeds the limit continues until its own time-outs end it, and its result
     is dropped. There are several threads so that such a call does not block the next request.
@@ -26,7 +30,7 @@ class Deadline:
     def call(
         self, function: Callable[Arguments, Result], *arguments: Arguments.args, **named: Arguments.kwargs
     ) -> Result:
-        """Return the function's result.
+        """Call `function` with these arguments in another thread, and return its result or raise its error.
 
         Raises:
             ServiceBusy: it took too long.
@@ -35,7 +39,8 @@ class Deadline:
         try:
             return running.result(self._seconds)
         except TimeoutError as error:
-            if running.done():  # the function itself raised it
+            # The function may raise a `TimeoutError` itself, which is passed on unchanged.
+            if running.done():
                 raise
             raise ServiceBusy(
                 f"no response within {self._seconds:g} seconds", code="too_slow", retry_after=10

@@ -3,6 +3,13 @@
 WatchFleet calls this each minute. It reads the evidence: the reports of the selected devices, and their counts of
 answers with the new and the previous version. `advance_rollout` decides. Only the roll-out's row changes, so nothing
 has to be signed, and a repeated call is safe.
+
+In each *stage*, a roll-out gives the new version to a larger percentage of a task's devices. The devices are *selected*
+by a hash of their id and the roll-out's *order*, the signed record that names the new and the previous version. A
+*report* is a device's latest status, and a `WatchRow` has its *counts* with one version: histograms of its inputs and
+answers. A *tick* is one call of WatchFleet.
+
+A fleet may be too large to read in one tick, so a stage is judged by samples.
 """
 
 from collections.abc import Iterable
@@ -23,21 +30,24 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.task_devices import DeviceSample
 from edgetrain.storage.base import ObjectStore
 
+#: The time that this job may take in one tick. The roll-outs that are left over wait for the next tick.
 ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
-#: The sample of a large fleet holds few of a small stage's devices.
-#: So this many ids are searched for this many selected ones.
+#: The sample of a large fleet holds few of a small stage's devices. So `_read_reports` searches up to `SEARCHED_IDS`
+#: ids, until it has `WANTED_DEVICES` selected ones.
 SEARCHED_IDS = 10_000
 WANTED_DEVICES = 250
-#: A stage holds three samples: of the selected devices with each version, and of the others.
+#: The size of each sample of counts, as a fraction of what one judgement may hold. A stage has three samples: the
+#: selected devices with the new version, those with the previous version, and the other devices.
 SAMPLE_SHARE: Final = 0.25
 
 
 def advance_stages(
     devices: DeviceStore, rollouts: Iterable[Rollout], models: ObjectStore, measures: Measures, now: datetime
 ) -> None:
-    """Judge the stages that are due, as far as the time allows.
+    """Judge the stages that are due, in a random order and as far as the time allows.
 
-    One task's error is raised after the other tasks have been judged.
+    `models` is ModelsBucket, and `measures` counts the roll-outs that are halted, as a CloudWatch metric. One task's
+    error is raised only after the other tasks have been judged.
     """
     due = [
         (staged, staged.stages)
@@ -60,6 +70,7 @@ def _store_judgement(devices: DeviceStore, read: Rollout, judged: Rollout) -> bo
 
     It is not if an operator, a device's failure or another tick has changed the roll-out since it was `read`.
     """
+    # `change_rollout` passes the stored row to the function, writes what that returns, and returns the same object.
     return devices.change_rollout(read.ordered.task, lambda row: row if row and row != read else judged) is judged
 
 
@@ -73,6 +84,7 @@ def _read_reports(devices: DeviceStore, rollout: Rollout, sample: DeviceSample, 
     # An exact count means that the sample has all of the task's devices.
     if sample.count.is_exact or missing <= 0:
         return reports
+    # The devices of the sample are skipped. `read_reporters` yields the ids of those that have reported on the task.
     known = {*sample.candidates.ids}
     searched = islice(record.read_reporters(order.task), SEARCHED_IDS)
     chosen = (device for device in searched if device not in known and is_chosen(order, rollout.percent, device))
@@ -92,6 +104,7 @@ def _read_evidence(devices: DeviceStore, models: ObjectStore, rollout: Rollout, 
     latest_first = sorted(reports, key=lambda row: row.reported_at, reverse=True)
     # For each device, the smallest percentage at which the roll-out selects it.
     first_percents = {row.device: compute_first_percent(order, row.device) for row in latest_first}
+    # `chosen` keeps the order of `latest_first`. The order matters, because `take_sample` takes the first rows.
     chosen = [device for device, place in first_percents.items() if place <= rollout.percent]
     others = sorted(first_percents.keys() - chosen, key=first_percents.__getitem__)
 
@@ -105,5 +118,7 @@ def _read_evidence(devices: DeviceStore, models: ObjectStore, rollout: Rollout, 
         reports=reports,
         new=read_sample(order.version, chosen),
         old=read_sample(order.previous, chosen) | read_sample(order.previous, others),
+        # The counts on the previous version's test set. A first roll-out has no previous version, and uses the new
+        # one's.
         reference=read_reference(models, order.task, order.previous or order.version),
     )

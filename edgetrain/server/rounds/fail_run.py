@@ -1,4 +1,9 @@
-"""FailRun: describe in one sentence why a run ended, and record it."""
+"""FailRun: describe in one sentence why a run ended, and record it.
+
+The state machine goes to this state after any error that it does not handle. The request has the `error` and the
+`cause` that Step Functions caught, and the execution's ARN and original input. Afterwards the report is written, and
+the execution fails with the error and the cause that are returned here.
+"""
 
 from contextlib import suppress
 from typing import Any
@@ -13,9 +18,10 @@ from edgetrain.server.state.causes import failure_of
 def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
     """Mark the run as failed, and return the error and the cause with which the execution should end.
 
-    The run's row is changed only if this execution runs the run: an execution that was refused
-    because its input differs must not fail another execution's run.
+    The run's row in the state table is changed only if it names this execution. An execution that was refused, because
+    a run with this id has another input, must not mark that run as failed.
     """
+    # The cause may be JSON that wraps the message of a function or of a nested execution. This unwraps it.
     failure = failure_of(request.error, request.cause)
     run_id = resolve_run_id(request.execution_arn, request.input)
 
@@ -26,9 +32,10 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
 
     with suppress(RunNotFound):  # it failed before the run was created
         stores.state_table.change_run(run_id, mark_failed)
-    # A long run continues in a nested execution, whose input has the field `STARTED_BY`.
+    # A long run continues in a nested execution, whose input has the field `STARTED_BY`. Its failure also fails the
+    # execution that waits for it. Only that one adds the CloudWatch metric, so that the run is counted once.
     was_handed_over = isinstance(request.input, dict) and STARTED_BY in request.input
-    if not was_handed_over:  # otherwise the execution that waits for this one records it
+    if not was_handed_over:
         stores.measures.add("FailRunFailed", reason=failure.error)
     return failure
 
@@ -36,7 +43,8 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
 def resolve_run_id(execution_arn: str, execution_input: Any) -> str:
     """Return the run id in the execution's input, or else the one derived from the execution's name.
 
-    The run need not exist.
+    The input may be any JSON, because it may be what made the run fail, and the run need not exist. WriteReport uses
+    this function, too.
     """
     named = execution_input.get("run_id") if isinstance(execution_input, dict) else None
     return str(named or run_id_from(execution_arn.rsplit(":", 1)[-1]))

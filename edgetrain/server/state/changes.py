@@ -1,4 +1,10 @@
-"""The record of changes that people have made to a deployment, or were refused, in the state table. Newest first."""
+"""The *record of changes*: an audit log, in the state table, of the requests to change a deployment.
+
+A `Change` says who called which route of the API, with which `details`, and whether it was done or refused.
+`server/api/changes/recording.py` writes the changes. `GET /changes` and the SDK read them, the newest first.
+
+All changes share one partition key. A change's `id` is its sort key, which is called its *position*.
+"""
 
 import secrets
 from collections.abc import Mapping
@@ -21,21 +27,27 @@ class ChangeStore:
         self._rows = rows
 
     def put(self, change: Change) -> None:
-        """Store a change, or replace it by its later state. Only refusals expire."""
+        """Store a change. A later call with the same id replaces it, as when the request's result becomes known.
+
+        A refused change expires after `limits.REFUSED_CHANGE_DAYS`, and all others are kept.
+        """
         until = datetime.fromisoformat(change.at).timestamp() + limits.REFUSED_CHANGE_DAYS * 86_400
         self._rows.put(
             row_keys.DYNAMO_CHANGES, change.id, change, expires_at=until if change.result == "refused" else None
         )
 
     def page(self, limit: int, after: str | None = None) -> ChangesDocument:
-        """Return at most `limit` changes: the newest, or those that follow the position `after`."""
+        """Return at most `limit` changes: the newest, or those that are older than the position `after`.
+
+        The document's `next` is the value of `after` for the next page, or None at the end.
+        """
         changes, last = self._rows.page(row_keys.DYNAMO_CHANGES, Change, limit=limit, after=after)
         return ChangesDocument(changes=tuple(changes), next=last)
 
     def search(self, targets: Mapping[str, str], limit: int, after: str | None = None) -> ChangesDocument:
-        """Return at most `limit` changes that have any of these details.
+        """Return at most `limit` changes whose `details` have any of the names and values in `targets`.
 
-        One call reads a bounded part of the record.
+        One call reads only `limits.SEARCHED_CHANGES` changes, so a result may be empty and still have a `next` page.
         """
         page = self.page(limits.SEARCHED_CHANGES, after)
         # A change matches if it shares at least one pair of name and value with `targets`.
@@ -51,4 +63,5 @@ def new_position(now: float) -> str:
     Its random part cannot be guessed, so a function that may write the record but not read it cannot overwrite others'
     entries.
     """
+    # The number has a fixed width, because sort keys are compared as text.
     return f"{END_OF_TIME - round(now * 10**6):017d}-{secrets.token_hex(8)}"

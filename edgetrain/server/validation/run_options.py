@@ -4,6 +4,11 @@
 also an option of those commands, which are built from this table. An `Option` has, in this order: the panel of the
 help, the help text, the default in words, the flags if they do not follow from the name, and the placeholder for the
 value. Its `field` is the dotted place in the run's input, if that differs from the name.
+
+To add an option, declare it here, and add its field to the run's input (`contracts/run_input.py`).
+`cli/option_tables.py` builds the commands' options from these declarations, and `sdk/runs/inputs.py` builds the run's
+input from the keywords. The module is part of the server because its messages and reports name the options, too
+(`FLAGS`). The defaults here are only words for the help, and set nothing.
 """
 
 from collections.abc import Mapping, Sequence
@@ -12,6 +17,7 @@ from typing import Annotated, Any, Final, Literal, TypedDict
 
 from edgetrain.common.options import Option, flag, option_of
 
+# The titles of the panels, the groups in which the help shows the options.
 RUN: Final = "Start and end of the run"
 CLIENTS: Final = "Client training"
 AGGREGATION: Final = "Updates and their aggregation"
@@ -27,7 +33,7 @@ USUAL_RUN_OPTIONS: Final = ("rounds", "clients_per_round", "strategy", "epochs",
 
 
 def _of_clients(name: str, about: str) -> Option:
-    """Return the option for a setting of the clients, whose default comes from the task."""
+    """Return the option for the field `client.<name>`, with the help text `about`. Its default comes from the task."""
     return Option(CLIENTS, about, "the task's default", field=f"client.{name}")
 
 
@@ -418,6 +424,7 @@ OPTIONS: Final = {
 def name_option(name: str) -> str:
     """Return the command's option for a keyword of Python, such as `--budget` for `budget_dollars`."""
     flags = OPTIONS[name].flags if name in OPTIONS else ()
+    # A switch is declared as `--x/--no-x`, and is named by the first part. `flag` turns `a_b` into `--a-b`.
     return flags[0].partition("/")[0] if flags else flag(name)
 
 

@@ -2,6 +2,11 @@
 
 Edgetrain imports no such framework here. PyTorch's tensors and modules are recognised by their methods, and everything
 else goes through `np.asarray`.
+
+This is for a task with its own *trainer*: Python functions of the user, such as `initial_weights` and `train`, in place
+of a compiled Keras model. They exchange weights as a dict of arrays by name, of any numeric type, while a round has
+only float32. `named_arrays` and `like` check what they return, and `as_given` prepares what they get. `Misused` reports
+a mistake in the user's code.
 """
 
 from collections.abc import Mapping
@@ -13,14 +18,14 @@ from edgetrain.common.array_types import Array, Float32
 from edgetrain.federated.headers import METADATA
 from edgetrain.models.runtime.trainers.calls import Misused
 
-#: float32 has all whole numbers up to this one.
+#: float32 represents all whole numbers up to this one exactly.
 MAX_WHOLE: Final = 2**24
 #: Endings of the names that PyTorch and Keras give to moving means and variances.
 STATISTICS: Final = ("running_mean", "running_var", "moving_mean", "moving_variance")
 
 
 def array_of(value: Any) -> Array:
-    """Return a NumPy array for an array of any framework, also from a GPU. It may share its memory."""
+    """Return a NumPy array for an array of any framework, also from a GPU. The two may share their memory."""
     # A tensor of PyTorch. It cannot convert bfloat16 to NumPy, so that is widened first.
     if hasattr(value, "detach"):
         value = value.detach().cpu()
@@ -54,6 +59,7 @@ def named_arrays(what: str, returned: Any) -> dict[str, Array]:
             array = arrays[name] = array_of(value)
         except (TypeError, ValueError) as error:
             raise Misused(f"{what} returns {name}, which is not an array ({error})") from error
+        # These are NumPy's floats, signed and unsigned integers, and booleans. "O" is an array of arbitrary objects.
         if array.dtype.kind not in "fiub":
             shown = type(value).__name__ if array.dtype.kind == "O" else array.dtype.name
             raise Misused(f"{what} returns {name} as {shown}: expected an array of real numbers")
@@ -91,7 +97,11 @@ def as_float32(arrays: Mapping[str, Array]) -> dict[str, Float32]:
 
 
 def as_given(weights: Mapping[str, Float32], dtypes: Mapping[str, str]) -> dict[str, Array]:
-    """Return copies for the user's code, in the types of its initial weights. Means of whole numbers are rounded."""
+    """Return copies of a round's weights for the user's code, in the types of its initial weights.
+
+    `dtypes` has the type by the weight's name, and the default is float32. Averaging gives fractions, so weights of
+    whole numbers or booleans are rounded.
+    """
     types = {name: np.dtype(dtypes.get(name, "float32")) for name in weights}
     return {
         name: np.array(array if types[name].kind == "f" else np.rint(array), types[name])
@@ -100,5 +110,5 @@ def as_given(weights: Mapping[str, Float32], dtypes: Mapping[str, str]) -> dict[
 
 
 def is_statistic(name: str, array: Array) -> bool:
-    """Return whether a weight is counted or measured, and not learned."""
+    """Return whether a weight is a counter or a moving mean or variance, and so is not learned by gradients."""
     return array.dtype.kind != "f" or name.endswith(STATISTICS)

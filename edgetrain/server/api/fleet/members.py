@@ -3,6 +3,15 @@
 What is known about a device is spread over the state table: its own row, its last *report* for each task whose model it
 runs, and its *check-in* for each task that it trains. A site has its row and its recent jobs. `Fleet` joins these into
 the entries of `messages.py`.
+
+`list_fleet.py` and `change_fleet.py` have the routes. Nothing is written here.
+
+A device's *health* in a task is judged from its report and the task's roll-out (`federated/fleet/health.py`). It is
+*silent* if its report is too old, and *absent* if a round has waited for it in vain and it has not returned. A site's
+*job* is the row of its latest work in one run, and a *visit* is the time at which it fetched work.
+
+Times are either seconds since 1970, or ISO 8601 text in UTC, which `utc` makes of them. Such texts are compared and
+sorted as strings.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -45,7 +54,10 @@ SITE_REFUSALS: Final = 5
 
 @dataclass(frozen=True)
 class Fleet:
-    """The devices and sites of one deployment. `now` is in seconds since 1970."""
+    """The devices and sites of one deployment.
+
+    `models` is ModelsBucket, which shows the tasks that can be trained. `now` returns the time in seconds since 1970.
+    """
 
     devices: DeviceStore
     sites: SiteStore
@@ -59,6 +71,7 @@ class Fleet:
             RequestRefused: no device has this id.
         """
         row = self.devices.device(device) if is_id(device) else None
+        # A site also has a row among the devices, with its key.
         if row is None or row.is_site:
             raise RequestRefused(f"there is no device with the id {shown(device)}", code="device_not_found")
         return row
@@ -75,8 +88,9 @@ class Fleet:
         return row
 
     def describe_with_history(self, row: DeviceRow) -> DeviceEntry:
-        """Return a device as `device_entries` does, and with its history."""
+        """Return a device as `device_entries` does, with its recent runs and its changes of version and health."""
         (entry,) = self.device_entries([row])
+        # A check-in's `recent_runs` has the device's part (`share`) in each of its latest runs that are not private.
         runs = [
             DeviceRun(task=training.task, run_id=run_id, **dict(share))
             for training in entry.training
@@ -90,6 +104,8 @@ class Fleet:
     def device_entries(self, rows: Sequence[DeviceRow]) -> tuple[DeviceEntry, ...]:
         """Return these devices with their reports and their part in rounds."""
         ids = [row.device for row in rows]
+        # Device id -> task -> check-in, in the order of `rows`. Check-ins are stored by task, so each task is asked for
+        # these ids.
         check_ins: dict[str, dict[str, CheckIn]] = {device: {} for device in ids}
         tasks = trained_tasks(self.models) if ids else []
         with ThreadPoolExecutor(AT_ONCE) as pool:
@@ -118,6 +134,7 @@ class Fleet:
         by_device = groupby(self.devices.reports_after(after), lambda row: row.device)
         page = {device: list(reports) for device, reports in islice(by_device, limits.FLEET_SEARCHED_DEVICES + 1)}
         assess = self._make_assessor(chain.from_iterable(page.values()))
+        # With `with_missing`, this also gets the silent and the absent devices.
         unhealthy = list[str]()
         since = utc(self.now() - MEMBER_SECONDS, "seconds")  # a device that is silent for longer has left its task
 
@@ -144,7 +161,10 @@ class Fleet:
             return {member.row.device for absent in pool.map(find, trained_tasks(self.models)) for member in absent}
 
     def _make_assessor(self, reports: Iterable[ReportRow]) -> Callable[[ReportRow], DeviceModelEntry]:
-        """Return a function that describes any of these reports, with its device's health."""
+        """Return a function that describes any of these reports, with its device's health.
+
+        The roll-outs and the judgements of drift (`sources`, by device and task) are read once for all of them.
+        """
         sources = self.devices.monitoring.find_sources(reports)
         rollouts = {rollout.ordered.task: rollout for rollout in self.devices.rollouts()}
         return lambda row: _describe_report(
@@ -159,6 +179,7 @@ class Fleet:
 
 
 def _describe_report(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None) -> DeviceModelEntry:
+    """Return the entry for one task's model on a device: what the device has reported, and its health."""
     # The failure is added separately, with the number by which operators know its roll-out.
     reported = row.report.model_dump(include=set(DeviceModelEntry.model_fields) - {"failure"})
     return DeviceModelEntry(
@@ -169,6 +190,7 @@ def _describe_report(row: ReportRow, rollout: Rollout | None, now: float, source
 
 
 def _training(device: DeviceRow, task: str, row: CheckIn) -> DeviceTraining:
+    """Return the entry for a device's part in training one task, from its check-in `row`."""
     return DeviceTraining(
         task=task,
         examples=row.availability.examples,
@@ -208,6 +230,7 @@ def _device(
         revoked_at=row.revoked_at,
         seen_at=seen[0][0] if seen else None,
         software=next((software for _, software in seen if software is not None), None),
+        # `of_device` replaces the health by "revoked" if the device is revoked.
         models=tuple(assess(report).of_device(row) for report in reports),
         training=tuple(_training(row, task, check_in) for task, check_in in check_ins.items()),
     )
@@ -219,7 +242,8 @@ def _visit(job: SiteJob) -> SiteVisit | None:
 
 
 def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
-    # Earlier work is that of a site that had the name before.
+    """Build a site's entry from its row and its jobs."""
+    # Jobs from before the site joined belong to an earlier site with this name. The others are sorted newest first.
     jobs = sorted((job for job in jobs if utc(job.opened_at) >= row.joined_at), key=lambda job: -job.opened_at)
     # `failure` is the name of an error and a sentence. It is also set while a site has simply not answered yet, so only
     # work that is over counts.
@@ -230,6 +254,8 @@ def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
     ]
     visits = (visit for visit in map(_visit, jobs) if visit is not None and utc(visit.at) >= row.joined_at)
     visit = max(visits, key=lambda visit: visit.at, default=None)
+    # `declared` has what the site requires of runs, such as masks and a privacy budget. Sites of earlier versions lack
+    # it.
     budget = None if row.declared is None else row.declared.budget
     state: Literal["joined", "suspended", "left"] = "joined"
     if row.left_at:
@@ -239,6 +265,7 @@ def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
     return SiteEntry(
         **row.model_dump(include={"name", "account", "tasks", "joined_at", "left_at"}),
         state=state,
+        # `wake` is the ARN by which the operator wakes the site, or None for a site that asks for work by itself.
         region=row.wake and region_of(row.wake),
         suspended_at=row.suspended_at,
         seen_at=None if visit is None else utc(visit.at, "seconds"),

@@ -1,6 +1,11 @@
 """`GET /predictions` and `GET /predictions/{task}`: list the tasks that answer, and describe the input of one.
 
-Both read only the published descriptions of the versions, and call no endpoint.
+A task answers, or is *served*, if it has a live version. Promotion sets that version. Before any promotion, a task with
+its own endpoint may serve a *first version* that came with the deployment. That version has no description until
+`edgetrain setup` has *registered* it.
+
+Both routes read only the published descriptions of the versions, and call no endpoint. Their handler is in
+`lambdas/api/get_labels/`.
 """
 
 from collections.abc import Mapping
@@ -32,7 +37,9 @@ def list_served_tasks(catalogue: Catalogue, first_versions: Mapping[str, int | N
     Raises:
         RequestRefused: the query has parameters.
     """
+    # This route has no parameters, so the call only refuses any that were sent.
     parameters(request)
+    # Task -> the numbers of its published versions.
     published = catalogue.published()
     names = sorted(published)
     with ThreadPoolExecutor(AT_ONCE) as threads:
@@ -40,6 +47,7 @@ def list_served_tasks(catalogue: Catalogue, first_versions: Mapping[str, int | N
         # An endpoint's first version may not be registered yet, and then has no description.
         live = {task: one for task, one in zip(names, versions, strict=True) if one and one in published[task]}
         served = threads.map(partial(_described, catalogue), live, live.values())
+    # The list has only some fields of each task's full description.
     tasks = (ServedTaskEntry(**one.model_dump(include=set(ServedTaskEntry.model_fields))) for one in served)
     return Response(200, ServedTasks(tasks=tuple(tasks)), {"Cache-Control": REVALIDATE})
 
@@ -51,6 +59,7 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
         RequestRefused: the task has no live version, or its first one has not been registered;
             or the caller is an earlier page of the web app, which would show other classes than the version's.
     """
+    # The caller lists what it supports in the query parameter `features`.
     features = (read_query(request, ServedTaskQuery).features or "").split(",")
     task = checked_task(request.path["task"])
     version = catalogue.live(task, first_versions)
@@ -64,7 +73,8 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
     served = _described(catalogue, task, version)
     # Browsers send this value for a request to the page's own origin, which is how the web app calls the API.
     is_web_app = request.headers.get("sec-fetch-site") == "same-origin"
-    # A page that was loaded before an upgrade would ignore the thresholds. Newer pages announce that they apply them.
+    # A version with `thresholds` does not simply answer with the most probable class. A page that was loaded before an
+    # upgrade would ignore them. Newer pages announce that they apply them.
     if served.thresholds is not None and is_web_app and THRESHOLDS not in features:
         raise RequestRefused(
             f"version {version} of task {task} decides by thresholds, which this page is too old for: reload the page",

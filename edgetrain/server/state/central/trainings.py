@@ -1,4 +1,9 @@
-"""Find the central trainings in RunsBucket, and their status."""
+"""Find the central trainings in RunsBucket, and their status.
+
+The SDK and the API use this to list trainings, and `edgetrain prune` to choose those that it deletes. Each training has
+a folder in RunsBucket (`runs`). Its *record*, `training.json`, has its input and the ARN of its execution in Step
+Functions. Its *outcome*, `outcome.json`, has its result once it has ended.
+"""
 
 from collections.abc import Callable
 
@@ -19,16 +24,17 @@ def training_ids(runs: ObjectStore) -> list[str]:
 def settled_training(
     runs: ObjectStore, describe: Callable[[str], Execution | None], record: TrainingRecord
 ) -> tuple[TrainingStatus, TrainingOutcome | None]:
-    """Return a training's status, and its outcome if it has one.
+    """Return a training's status, and its outcome if it has one. `describe` finds an execution by its ARN.
 
-    An aborted or timed-out execution cannot record an outcome. So, as for a run (`settled`),
-    look at the execution if there is no outcome, and if the execution has ended look for the outcome again.
-    The status is UNFINISHED if there is no outcome, and the execution is unknown or has succeeded.
+    An aborted or timed-out execution cannot record an outcome, so without an outcome the status is the execution's. It
+    is UNFINISHED if the execution is unknown, or has succeeded without an outcome. `settled` in `run_history.py` does
+    the same for a run.
     """
     key = keys.training_file(record.training_id, keys.OUTCOME_FILE)
     if (outcome := find_record(runs, key, TrainingOutcome)) is None:
         if (execution := describe(record.execution_arn)) is None:
             return "UNFINISHED", None
+        # If the execution has ended, the outcome is read again: it may have been written since the first read.
         if execution.status == "RUNNING" or (outcome := find_record(runs, key, TrainingOutcome)) is None:
             if execution.status == "SUCCEEDED":
                 return "UNFINISHED", None

@@ -1,8 +1,15 @@
 """An index of the private rounds that a task's devices have taken part in (ADR 19).
 
-The spent privacy budget is that of the busiest device. Finding it among all check-ins would be too slow for a request.
-So one row keeps, as rounds by run, only the devices that no other device equals or exceeds in every run. If these are
+A device is *charged* for each round of a private run for which it gets a ticket. Its *check-in*, its row for the task,
+counts these rounds by run (`DeviceRounds`). The task's spent privacy budget is that of the *busiest* device, the one
+with the largest epsilon. In a large fleet, reading all check-ins to find it would be too slow for a request.
+
+So one row keeps the counts of only those devices that could be the busiest: the ones that no other device equals or
+exceeds in every run. For example, {a: 3, b: 1} and {a: 1, b: 2} both stay, and {a: 1, b: 1} is dropped. If these are
 too many, two are replaced by their maximum in each run, which can only overstate epsilon.
+
+The route that gives out tickets calls `add`, `privacy_budgets.py` calls `read` for a large fleet, and an upgrade calls
+`complete`.
 """
 
 from collections.abc import Iterable
@@ -14,8 +21,10 @@ from edgetrain.contracts import CheckIn, Contract, Identifier, PrivacyBudget
 from edgetrain.contracts.tickets import DeviceRounds
 from edgetrain.storage.rows import TableRows
 
-#: The most numbers in the row, which every private ticket reads. A single device may have more.
+#: The most counts in the row, over all its devices and runs. The row is read for every private ticket, so it has to
+#: stay small. If only one device is left in it, that may have more.
 MAX_COUNTS: Final = 500
+#: Each task has its own partition, with only this row.
 SORT_KEY: Final = "BUSIEST"
 
 
@@ -33,16 +42,18 @@ class PrivateRounds:
         self._rows = rows
 
     def add(self, task: str, device: CheckIn, *, new_run: str | None = None) -> None:
-        """Add the rounds that a device was charged for, before it gets its ticket. Most calls only read.
+        """Add the rounds that a device was charged for, before it gets its ticket.
 
-        `new_run` names a run that has had no ticket before, so that the index covers all of it.
+        Most calls change nothing, and then the row is only read. `new_run` names a run that has had no ticket before,
+        so that the index covers all of it.
         """
         self._change(task, [device.rounds_by_run], [] if new_run is None else [new_run])
 
     def read(self, budget: PrivacyBudget) -> list[DeviceRounds]:
-        """Return the busiest devices' rounds by run. No real device exceeds all of them.
+        """Return the busiest devices' rounds by run. Each real device is covered by one entry, in all runs.
 
-        A run that the index does not cover counts with the most rounds that a device could have had in it.
+        `budget` is the task's privacy budget, and lists its private runs. A run that the index does not cover counts
+        with the most rounds that a device could have had in it.
         """
         row = self._read_row(budget.task)
         unknown = {share.run_id: share.rounds_of_a_device for share in budget.runs if share.run_id not in row.runs}
@@ -50,9 +61,10 @@ class PrivateRounds:
         return [{**rounds, **unknown} for rounds in row.devices or ({},)]
 
     def complete(self, budget: PrivacyBudget) -> None:
-        """Add the runs of earlier releases.
+        """Add the runs that earlier releases have charged without this index.
 
-        This reads all check-ins, and the function that gives tickets must be of this release.
+        This reads all check-ins of the task. The function that gives out tickets must already be of this release, or
+        the index would miss its later charges.
         """
         indexed = self._read_row(budget.task).runs
         if runs := [share.run_id for share in budget.runs if share.has_devices and share.run_id not in indexed]:
@@ -60,10 +72,12 @@ class PrivateRounds:
             self._change(budget.task, reduce(_include, (one.rounds_by_run for one in clients), []), runs)
 
     def _read_row(self, task: str) -> _Busiest:
-        """Read by a query, which all readers of check-ins are granted."""
+        """Return a task's row, or an empty one. It is read by a query, which all readers of check-ins are granted."""
         return next(self._rows.all(row_keys.dynamo_private_rounds(task), _Busiest), _Busiest())
 
     def _change(self, task: str, devices: list[DeviceRounds], runs: Iterable[str]) -> None:
+        """Include these devices in the task's row, and mark `runs` as covered, without losing a concurrent change."""
+
         def added(stored: _Busiest | None) -> _Busiest:
             row = stored or _Busiest()
             busiest = reduce(_include, devices, [*row.devices])
