@@ -2,6 +2,10 @@
 
 After a restart, CloudFormation's `StackKeeper` has two questions about such a resource: whether it still exists, and
 how to remove it if an interrupted deployment has left it behind. Each `DataKind` here answers both.
+
+`cloud.py` passes them to the keeper. The *store* is the embedded cloud's database on the disk. The functions here look
+into the services' records in memory, most of which are those of moto, the library that imitates AWS. They delete
+through the services' APIs, with the in-process clients of `Loopback`.
 """
 
 from localcloud.cloudformation import DataKind
@@ -15,7 +19,12 @@ from localcloud.sagemaker.records import endpoints
 
 
 def data_kinds(clients: Loopback) -> tuple[DataKind, ...]:
-    """Return keys, buckets, tables and user pools with their parts. Remove them in reverse order."""
+    """Return the kinds, each as (CloudFormation's type, whether a resource exists, how to remove it).
+
+    The test for existence gets the resource's physical id, and the removal gets its name. A kind without a removal
+    leaves nothing harmful behind. A parent has to come before its parts, because the keeper removes leftovers in the
+    reverse order.
+    """
 
     def remove_bucket(name: str) -> None:
         if name in objects.backend().buckets:

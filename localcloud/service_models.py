@@ -1,4 +1,10 @@
-"""Validate requests against botocore's service models, with AWS's error messages."""
+"""Load botocore's service models, and validate requests against them with AWS's error messages.
+
+A *service model* describes an AWS API. It has a *shape* for each request and each of its members: a type, and limits
+such as a length or a pattern. The embedded cloud's Step Functions and its SageMaker training jobs call `check` on
+requests, so that they refuse what AWS would refuse. The cloud's own boto3 clients share `model_loader`, and moto also
+reads its models with `LeanFiles`, which saves memory.
+"""
 
 import gzip
 import json
@@ -14,7 +20,8 @@ from botocore.model import ServiceModel
 
 from localcloud.json_api import invalid
 
-#: Types of the model -> Python types in a parsed request.
+#: Types of the model -> Python types in a parsed JSON request. There, a blob is base64 text, and a timestamp is a
+#: number.
 TYPES: Final[dict[str, tuple[type, ...]]] = {
     "string": (str,),
     "blob": (str,),
@@ -31,9 +38,7 @@ TYPES: Final[dict[str, tuple[type, ...]]] = {
 
 
 class LeanFiles(JSONFileLoader):
-    """Reads botocore's files without their documentation, into plain dicts that share equal texts,
-    which halves their memory.
-    """
+    """Reads botocore's files without their documentation, and shares equal texts, which halves their memory."""
 
     def load_file(self, file_path: str) -> Any:
         """Parse `file_path` plus `.json` or `.json.gz`. Return None if neither file exists."""
@@ -87,6 +92,7 @@ def check(service: str, operation: str, parameters: Mapping[str, Any]) -> None:
 
 
 def _problems(shape: Any, value: Any, path: str) -> Iterator[str]:
+    """Yield a message for each way in which `value` or a part of it violates `shape`. `path` names it in messages."""
     if not _has_type(shape.type_name, value):
         yield f"Value at '{path}' failed to satisfy constraint: Member must be a {shape.type_name}"
         return
@@ -114,6 +120,7 @@ def _has_type(name: str, value: Any) -> bool:
 
 
 def _limits(shape: Any, value: Any) -> Iterator[str]:
+    """Yield the limits of a shape that a value violates. `min` and `max` bound a number, or else a length."""
     limits = shape.metadata
     is_number = isinstance(value, int | float)
     size = value if is_number else len(value)
@@ -129,9 +136,9 @@ def _limits(shape: Any, value: Any) -> Iterator[str]:
 
 
 def _matches(pattern: str, value: str) -> bool:
-    """Return whether the pattern matches.
+    """Return whether the pattern matches the whole value.
 
-    Patterns that Python does not support, such as Unicode classes, are ignored.
+    A pattern that Python cannot compile, such as one with Unicode classes, accepts every value.
     """
     try:
         return re.fullmatch(pattern, value, re.DOTALL) is not None
@@ -140,6 +147,7 @@ def _matches(pattern: str, value: str) -> bool:
 
 
 def _shown(value: Any) -> str:
+    """Return a value in quotes and with a space after it, for a message; nothing for a list or an object."""
     return f"'{value}' " if isinstance(value, str | int | float) else ""
 
 

@@ -1,4 +1,9 @@
-"""Parse templates, and sort their resources by dependency."""
+"""Parse CloudFormation templates, and sort their resources by dependency.
+
+The embedded cloud's CloudFormation keeps a `Template` for each stack, and `rollout.py` deploys its resources in the
+`order` given here. A *logical id* is a resource's name within the template. Intrinsic functions such as `Ref` are only
+searched for names here; `resolving.py` evaluates them.
+"""
 
 import json
 import re
@@ -11,6 +16,7 @@ from localcloud.cloudformation.errors import invalid
 
 #: `${Name}` or `${Name.Attribute}` in Fn::Sub; `${!Literal}` is text.
 VARIABLE: Final = re.compile(r"\$\{([^!}][^}]*)\}")
+#: The supported top-level keys. `Transform` is not among them, so macros are refused.
 SECTIONS: Final = frozenset(
     {
         *("AWSTemplateFormatVersion", "Description", "Metadata", "Parameters", "Rules", "Mappings", "Conditions"),
@@ -64,7 +70,10 @@ class Template:
         return self.document.get("Description")
 
     def order(self, enabled: set[str]) -> list[str]:
-        """Return the enabled resources, each after those that it depends on.
+        """Return the logical ids in `enabled`, each after those that it depends on.
+
+        `enabled` has the resources that have no condition, or whose condition holds. Dependencies on other resources
+        are ignored.
 
         Raises:
             StackError: the dependencies are circular.
@@ -81,7 +90,7 @@ class Template:
             ) from error
 
     def needs(self, logical_id: str) -> set[str]:
-        """Return the resources that a resource refers to or depends on."""
+        """Return the logical ids of the other resources that a resource's properties or its `DependsOn` name."""
         declared = self.resources[logical_id]
         explicit = declared.get("DependsOn", [])
         explicit = [explicit] if isinstance(explicit, str) else explicit
@@ -91,7 +100,7 @@ class Template:
 
 
 def references(node: Any) -> Iterator[str]:
-    """List the names that a part of a template refers to."""
+    """Yield the names that a part of a template uses in `Ref`, `Fn::GetAtt` and `Fn::Sub`, at any depth."""
     if isinstance(node, list):
         for element in node:
             yield from references(element)
@@ -100,6 +109,7 @@ def references(node: Any) -> Iterator[str]:
             yield str(node["Ref"])
             return
         for name, value in node.items():
+            # `Fn::GetAtt` has "Name.Attribute" or [Name, Attribute], and `Fn::Sub` has a text or [text, variables].
             if name == "Fn::GetAtt":
                 yield (value if isinstance(value, str) else value[0]).split(".", 1)[0]
             elif name == "Fn::Sub":
@@ -117,6 +127,7 @@ def _yaml(body: str) -> Any:
     class Loader(yaml.SafeLoader):  # type: ignore[misc] # untyped
         """A separate loader class, because PyYAML registers constructors on the class."""
 
+    # The empty prefix matches every tag. moto's constructor turns a short form into the long one, such as {"Ref": ...}.
     Loader.add_multi_constructor("", yaml_tag_constructor)
     # Dates stay strings: the version of a template looks like a date.
     Loader.yaml_implicit_resolvers = {

@@ -1,4 +1,16 @@
-"""The OAuth endpoints for programs: `/oauth2/token`, `/oauth2/revoke` and `/oauth2/userInfo`."""
+"""The OAuth endpoints for programs: `/oauth2/token`, `/oauth2/revoke` and `/oauth2/userInfo`.
+
+`sign_in.py` routes the requests of the embedded cloud's Cognito here, and `login.py` has the pages for people. A
+*client* is an app client of a user pool. It gets tokens in one of three ways, by `grant_type`:
+
+- `authorization_code`: it exchanges the code that it got when a person signed in.
+- `refresh_token`: it renews that person's tokens.
+- `client_credentials`: a machine gets an access token for the client's own secret, without a user.
+
+A `Grant` records that a user has signed in for a client, with which scopes. `SignInState` keeps the codes and the
+refresh tokens under random names: `keep` stores a value and returns its name, `look` reads it, and `take` reads and
+removes it. In contrast, `client.grants` are the OAuth flows that the client may use.
+"""
 
 import binascii
 import hashlib
@@ -24,6 +36,7 @@ from localcloud.cognito.tokens import (
 )
 from localcloud.wsgi import Reply, Request
 
+#: A client may use refresh tokens only if its `ExplicitAuthFlows` have this one.
 REFRESH_ALLOWED: Final = frozenset({"ALLOW_REFRESH_TOKEN_AUTH"})
 
 
@@ -61,11 +74,13 @@ class Exchange:
             return error_reply(refused.code, refused.status)
 
     def _by_code(self, client: Client, form: Mapping[str, str]) -> dict[str, Any]:
+        """Exchange an authorization code for a person's tokens, including a refresh token."""
         if "code" not in client.grants:
             raise OAuthError("unauthorized_client")
         if not form.get("code") or not form.get("redirect_uri"):
             raise OAuthError("invalid_request")
-        code = self._state.codes.take(form["code"])  # in any case, a code can be used once only
+        # The code is removed before it is checked, so a failed attempt uses it up, too.
+        code = self._state.codes.take(form["code"])
         if code is None or code.grant.client_id != client.id or code.redirect_uri != form["redirect_uri"]:
             raise OAuthError("invalid_grant")
         if not proves(form.get("code_verifier"), code.challenge):
@@ -75,6 +90,7 @@ class Exchange:
         return {**answer, "refresh_token": refresh}
 
     def _by_refresh_token(self, client: Client, form: Mapping[str, str]) -> dict[str, Any]:
+        """Return new tokens for a person. The refresh token stays valid, and no new one is issued."""
         if REFRESH_ALLOWED.isdisjoint(client.flows) or "code" not in client.grants:
             raise OAuthError("unauthorized_client")
         if not form.get("refresh_token"):
@@ -85,6 +101,7 @@ class Exchange:
         return self._tokens(client, grant)
 
     def _by_secret(self, client: Client, form: Mapping[str, str]) -> dict[str, Any]:
+        """Return a machine's access token. `authenticated` has already checked the client's secret."""
         if "client_credentials" not in client.grants or client.secret is None:
             raise OAuthError("unauthorized_client")
         # Repeated scopes count once. A request without any gets all scopes of the client.
@@ -94,7 +111,7 @@ class Exchange:
         return machine_tokens(client, wanted, self._state.clock())
 
     def _tokens(self, client: Client, grant: Grant) -> dict[str, Any]:
-        """Return tokens for a user who still exists."""
+        """Return the tokens for a grant, or raise `invalid_grant` if its user (`sub`) no longer exists."""
         user = user_by_sub(client.pool, grant.sub)
         if user is None:
             raise OAuthError("invalid_grant")
@@ -110,8 +127,10 @@ class Exchange:
             if not form.get("token"):
                 raise OAuthError("invalid_request")
             client = authenticated(request, form, status=401)
+            # This is the client's setting `EnableTokenRevocation`.
             if not client.revokes:
                 raise OAuthError("invalid_request")
+            # Access and ID tokens are JWTs, and cannot be revoked one by one. A refresh token is a random name.
             if _is_jwt(form["token"]):
                 raise OAuthError("unsupported_token_type")
         except OAuthError as refused:
@@ -135,12 +154,14 @@ class Exchange:
                 break
         else:
             return _bearer_error("invalid_token", 401)
+        # `pool` and `claims` are now those of the pool that has accepted the token.
         client = find_client(str(claims["client_id"]))
         user = user_by_sub(pool, str(claims["sub"]))
         if client is None or user is None or claims.get("origin_jti") in self._state.revoked:
             return _bearer_error("invalid_token", 401)
         if OPENID not in str(claims.get("scope", "")).split():
             return _bearer_error("insufficient_scope", 403)
+        # Booleans are returned as the texts "true" and "false".
         shown = {
             name: str(value).lower() if isinstance(value, bool) else value
             for name, value in attributes_of(client, user).items()
@@ -163,12 +184,14 @@ def authenticated(request: Request, form: Mapping[str, str], status: int = 400) 
             raise OAuthError("invalid_client", status)
         client_id = named
     client = find_client(client_id) if client_id else None
+    # A pool without a domain has no OAuth endpoints.
     if client is None or client.pool.domain is None or not client.authenticates(secret):
         raise OAuthError("invalid_client", status)
     return client
 
 
 def _basic(header: str, status: int) -> tuple[str, str]:
+    """Return the client's id and secret from a header `Basic base64(id:secret)`, or raise `invalid_client`."""
     scheme, _, encoded = header.partition(" ")
     try:
         client_id, colon, secret = b64decode(encoded.strip(), validate=True).decode().partition(":")
@@ -180,9 +203,10 @@ def _basic(header: str, status: int) -> tuple[str, str]:
 
 
 def proves(verifier: str | None, challenge: str | None) -> bool:
-    """Check a PKCE verifier, S256 (RFC 7636, section 4.6).
+    """Return whether a PKCE verifier fits its challenge, by the method S256 (RFC 7636, section 4.6).
 
-    It is required if, and only if, the client sent a challenge.
+    The client sends the challenge, a hash of its random verifier, when the sign-in begins. The verifier then proves
+    that the same client asks for the tokens. It is required if, and only if, the client sent a challenge.
     """
     if verifier is None or challenge is None:
         return verifier is None and challenge is None
@@ -194,6 +218,7 @@ def proves(verifier: str | None, challenge: str | None) -> bool:
 
 
 def _is_jwt(token: str) -> bool:
+    """Return whether a token has the form of a JWT. Its signature is not checked."""
     try:
         jws.extract_compact(token.encode())
     except (JoseError, ValueError):

@@ -1,13 +1,19 @@
-"""Where the bodies of objects are, and checks that neither they nor their store are lost."""
+"""Locate the bodies of S3 objects on the disk, and check that neither they nor their store are lost.
+
+The embedded cloud's data directory has the *store*, an SQLite file with the services' records (`store.py`). An object's
+content, its *body*, is a separate file that is named after its SHA-256. The store says which objects have which body,
+so neither is of use without the other.
+"""
 
 from pathlib import Path
 from typing import Final
 
 from localcloud.errors import StoreUnreadable
 
-#: The folder of the bodies, beside the store.
+#: The folder of the bodies, which is next to the store.
 OBJECTS: Final = "objects"
-#: The remedy for a lost or damaged file. The files of a data directory fit only those of the same time.
+#: The remedy for a lost or damaged file. Restoring only that file is not enough, because all files of a data directory
+#: have to be from the same moment.
 RESTORE_ALL: Final = "restore the whole data directory from a backup, or choose another --data-dir"
 
 
@@ -18,7 +24,7 @@ def locate_body(folder: Path, sha256: str) -> Path:
 
 
 def check_body(path: Path, expected_size: int, bucket: str, key: str) -> None:
-    """Raise `StoreUnreadable` if an object's body is missing, or has another size."""
+    """Raise `StoreUnreadable` if an object's body is missing, or has another size. Its content is not read."""
     try:
         size = path.stat().st_size
     except FileNotFoundError:
@@ -32,9 +38,9 @@ def check_body(path: Path, expected_size: int, bucket: str, key: str) -> None:
 
 
 def refuse_lost_store(path: Path) -> None:
-    """Raise `StoreUnreadable` if there are bodies next to a missing or empty store.
+    """Raise `StoreUnreadable` if there are bodies next to the store at `path`.
 
-    A start with an empty store would delete them all as leftovers.
+    Call this only if the store is missing or empty. A start with an empty store would delete all bodies as leftovers.
     """
     objects = path.with_name(OBJECTS)
     if any(objects.glob("??/*")):

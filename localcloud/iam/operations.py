@@ -1,4 +1,10 @@
-"""Determine the operation of a request from the service's protocol and botocore's model."""
+"""Determine the operation of a request from the service's protocol and botocore's model.
+
+The embedded cloud checks each request against IAM's policies. For that, `requests.py` has to know which operation it
+is, such as `PutItem`, and with which parameters. AWS's protocols name the operation in different places (see
+`operation_of`). A *model* is botocore's description of a service's API. Some services also use `json_of` and `form_of`
+to read their requests.
+"""
 
 import json
 import re
@@ -20,26 +26,30 @@ MODELS: Final = {
 FORM: Final = "application/x-www-form-urlencoded"
 #: Smithy's RPC protocol over CBOR, which CloudWatch uses.
 CBOR: Final = re.compile(r"/service/[^/]+/operation/([^/]+)")
+#: A parameter in the path of a REST operation: `{Name}`, or `{Key+}` for one that may contain slashes.
 PARAMETER: Final = re.compile(r"\{(\w+)(\+?)\}")
 
 
 @dataclass(frozen=True)
 class Operation:
-    """An operation's name in the service's API, and the request's parameters from body, query and path."""
+    """An operation's name in the service's API, and the request's parameters from its body, query or path."""
 
     name: str
     parameters: dict[str, Any]
 
 
 def operation_of(service: str, request: Request) -> Operation | None:
-    """Return the operation of a request, or None if it is unknown."""
+    """Return the operation of a request, or None if it is unknown. `service` is the name in its signature."""
+    # The JSON protocol has a header such as `DynamoDB_20120810.PutItem`.
     if target := request.header("x-amz-target"):
         return Operation(target.rpartition(".")[2], json_of(request))
     if match := CBOR.fullmatch(request.path):
         return Operation(match[1], _cbor(request.body()))
+    # The query protocol has the parameter `Action`, in a form or in the URL.
     form = form_of(request) if _has_form(request) else request.query
     if "Action" in form:
         return Operation(form["Action"], form)
+    # In a REST protocol, the method and the path identify the operation. The body is not read for parameters.
     for method, path, name in _routes(MODELS.get(service, service)):
         match = path.fullmatch(request.encoded_path) if method == request.method else None
         if match is not None:
@@ -66,6 +76,7 @@ def json_of(request: Request) -> dict[str, Any]:
 
 
 def _cbor(body: bytes) -> dict[str, Any]:
+    """Return the map in a CBOR body, or an empty one if it is invalid."""
     from botocore.parsers import RpcV2CBORParser
 
     parser: Any = RpcV2CBORParser()
@@ -89,7 +100,10 @@ def without_signature(service: str) -> frozenset[str]:
 
 @lru_cache(maxsize=32)
 def _routes(model: str) -> tuple[tuple[str, "re.Pattern[str]", str], ...]:
-    """Return methods and paths of a service's operations, those with the fewest parameters first."""
+    """Return (HTTP method, pattern of the path, name) for each of a service's operations.
+
+    Those with the fewest parameters come first, so that a fixed path wins over one with a parameter in its place.
+    """
     routes = []
     for operation in _described(model):
         http = operation.http
@@ -100,7 +114,8 @@ def _routes(model: str) -> tuple[tuple[str, "re.Pattern[str]", str], ...]:
 
 def _described(model: str) -> list[Any]:
     """Return the operations in botocore's model of a service, or none if the service is unknown.
-    moto loads the same model.
+
+    The model is loaded by moto's function, because moto needs the same one.
     """
     from botocore.exceptions import UnknownServiceError
 
@@ -120,4 +135,5 @@ def _pattern(path: str) -> "re.Pattern[str]":
     for match in PARAMETER.finditer(path):
         parts += [re.escape(path[end : match.start()]), f"(?P<{match[1]}>{'.+' if match[2] else '[^/]+'})"]
         end = match.end()
+    # A slash at the end of the path is optional.
     return re.compile("".join([*parts, re.escape(path[end:])]).rstrip("/") + "/?")

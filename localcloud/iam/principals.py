@@ -1,4 +1,9 @@
-"""Principals of requests (sessions of roles, users, services, anonymous), and the Principal element of policies."""
+"""The sender of a request (`Principal`), and the element of a policy that names senders (`PrincipalPattern`).
+
+A principal is a session of a role, a user, an AWS service, or anonymous. Only a resource's policy, such as a bucket's
+policy or a role's trust policy, has the element `Principal`. `policies.py` parses it with `read_principal`, and
+`evaluator.py` asks `reach` whether and how a statement applies to a sender.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -16,7 +21,7 @@ class Principal:
 
     `arn` is that of the session or user, and `role_arn` that of the session's role. `service` is set if an AWS service
     (`states.amazonaws.com`) acts for itself. `tags` are those of role and session; the session's take precedence.
-    Anonymous if all are empty.
+    `user_id` is the value of the condition key `aws:userid`. A sender with neither `arn` nor `service` is anonymous.
     """
 
     arn: str = ""
@@ -38,7 +43,11 @@ class Principal:
 
 @dataclass(frozen=True)
 class PrincipalPattern:
-    """The Principal or NotPrincipal of a statement; `*` matches anyone. Other kinds of principals do not exist here."""
+    """The `Principal` of a statement, or with `is_negated` its `NotPrincipal`.
+
+    `aws` has the ARNs and account ids under the key `AWS`, and `services` the names under `Service`; `*` matches
+    anyone. `Federated` and `CanonicalUser` are accepted in a policy, but the embedded cloud has no such senders.
+    """
 
     aws: tuple[str, ...]
     services: tuple[str, ...]
@@ -47,7 +56,9 @@ class PrincipalPattern:
     def reach(self, who: Principal) -> str:
         """Return how the statement names a principal: "direct", "role", "account", or "" if it does not.
 
-        "direct" means by its own ARN, as a service, or by `*`. The evaluator treats the three differently.
+        "direct" means by its own ARN, as a service, or by `*`. Within one account, such an Allow is enough. One that
+        names the session's "role" is still limited by the role's permissions boundary and the session's policies. One
+        that names only the "account" leaves the decision to the principal's own policies.
         """
         reached = self._reach(who)
         if self.is_negated:
@@ -55,6 +66,7 @@ class PrincipalPattern:
         return reached
 
     def _reach(self, who: Principal) -> str:
+        """Return the result of `reach` as if the element were not negated."""
         if who.service and any(matches(service, who.service) for service in self.services):
             return "direct"
         # `"Principal": "*"` includes services, and is stored in both lists. `{"AWS": "*"}` does not include them here.
@@ -70,6 +82,7 @@ class PrincipalPattern:
 
 
 def _is_account(named: str, account: str) -> bool:
+    """Return whether a policy's entry names the whole account, by its id or by the ARN of its root."""
     return named == account or (named.startswith("arn:") and named.endswith(f":iam::{account}:root"))
 
 

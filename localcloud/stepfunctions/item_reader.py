@@ -1,4 +1,11 @@
-"""Read a Distributed Map's items from S3: JSON, JSON lines, CSV, or the objects of a bucket."""
+"""Read a Distributed Map's items from S3: JSON, JSON lines, CSV, or the objects of a bucket.
+
+This is the `ItemReader` of the embedded cloud's Step Functions. `reading_items.py` parses its definition, and
+`map_run.py` calls `read_items` once for each map run.
+
+A `Step` is one visit of a state, and `step.run` is its execution. `step.run.around` has what all executions share, such
+as `integrations`, through which S3 is called with the state machine's role.
+"""
 
 import csv
 import io
@@ -12,19 +19,22 @@ from localcloud.stepfunctions.failures import ITEM_READER_FAILED, StateFailed
 from localcloud.stepfunctions.ports import Integrations, MachineRole, ServiceError
 from localcloud.stepfunctions.steps import Step
 
+#: The values of the field `CSVDelimiter` -> their characters.
 DELIMITERS: Final = {"COMMA": ",", "PIPE": "|", "SEMICOLON": ";", "SPACE": " ", "TAB": "\t"}
 
 
 async def read_items(step: Step[Any], reader: definition.ItemReader, data: Any) -> list[Any]:
-    """Return the items of a map's reader.
+    """Return the items of a map's reader. `data` is the state's input after InputPath.
 
     Raises:
         StateFailed: States.ItemReaderFailed.
     """
+    # The reader's Parameters with their paths resolved: `Bucket` and `Key` of a file, or the parameters for listing a
+    # bucket.
     place = reader.parameters.fill(data, step.context)
     if not all(isinstance(part, str) for part in place.values()):
         raise StateFailed(ITEM_READER_FAILED, f"{' and '.join(place)} must be strings, but they are {to_text(place)}")
-    # 0 means no limit.
+    # `most` is MaxItems, or the number at MaxItemsPath. 0 means no limit.
     most = step.whole("MaxItemsPath", reader.most, data) or 0
     if most < 0:
         raise StateFailed(ITEM_READER_FAILED, "field MaxItems must be positive")
@@ -42,6 +52,10 @@ async def read_items(step: Step[Any], reader: definition.ItemReader, data: Any) 
 
 
 async def _called(step: Step[Any], place: dict[str, str], call: Callable[[], Any]) -> Any:
+    """Run a call to S3 in a worker thread, because it would block the loop that all executions share.
+
+    Its error becomes States.ItemReaderFailed, with the `place` in the cause.
+    """
     around = step.run.around
     future = await around.calls.start(call)
     await around.wait(future, None)
@@ -68,6 +82,7 @@ def _listed(integrations: Integrations, location: dict[str, str], most: int, rol
 
 
 def _object(listed: dict[str, Any]) -> dict[str, Any]:
+    """Convert an entry of ListObjectsV2 to the item that Step Functions gives for it."""
     modified = listed.get("LastModified")
     return {
         "Etag": listed.get("ETag"),
@@ -79,6 +94,7 @@ def _object(listed: dict[str, Any]) -> dict[str, Any]:
 
 
 def _parsed(reader: definition.ItemReader, where: str, body: bytes) -> list[Any]:
+    """Return the items in a file of the reader's kind: JSON, JSONL or CSV. `where` names the file in errors."""
     try:
         if reader.kind == "JSON":
             items = from_text(body)
@@ -95,7 +111,10 @@ def _parsed(reader: definition.ItemReader, where: str, body: bytes) -> list[Any]
 
 
 def _rows(reader: definition.ItemReader, text: str) -> list[Any]:
-    """Convert each row to an object. Missing cells are empty, and extra ones are dropped."""
+    """Convert each row of a CSV file to an object. Missing cells are empty, and extra ones are dropped.
+
+    The names are the reader's `headers`, or else the first row. Empty lines are skipped.
+    """
     rows = [
         row
         for row in csv.reader(io.StringIO(text, newline=""), delimiter=DELIMITERS[reader.delimiter], strict=True)

@@ -1,8 +1,17 @@
-"""The Distributed Map: a map run, whose items are executions with their own histories.
+"""The Distributed Map of the embedded cloud's Step Functions, which runs each item as a child execution.
 
-The items and each child execution's result are in the journal. After a restart or a redrive, the same map run therefore
-continues: successful items keep their output, interrupted ones are resumed, and failed ones run again only if the map
-run was redriven after they had started.
+A *map run* is one attempt of such a state. Its items come from the state's input or from S3 (`item_reader.py`). Each
+item, or each *batch* of items if the state has an ItemBatcher, gets an execution with its own history. `engine.py`
+imports this module, so that `plays` registers `_distributed_map` as the function that runs this kind of state.
+
+The *journal*, an SQLite database, has the items and each child execution's result. After a restart of the cloud, or a
+*redrive*, which continues a failed execution, the same map run therefore continues: successful items keep their output,
+interrupted ones are resumed, and failed ones run again only if the map run was redriven after they had started. In
+contrast, a Retry begins a new map run.
+
+A `Step` is one visit of a state, and `step.run` is its execution, a `Run`. `step.lane` adds events to the execution's
+history. The lane's *notes* are saved in the journal, and record what the state has already done. `step.run.around` has
+what all executions share: the journal, the clock, and the worker threads for blocking calls (`calls`).
 """
 
 import asyncio
@@ -60,15 +69,18 @@ class Tolerance:
 
 @plays(definition.DistributedMap)
 async def _distributed_map(step: Step[definition.DistributedMap]) -> Outcome:
+    """Run the state with its Retry and Catch, and return its output and the name of the next state."""
     return await with_tries(step, lambda: _attempt(step), failed_event="MapStateFailed")
 
 
 async def _attempt(step: Step[definition.DistributedMap]) -> Document:
+    """Run one map run to its end, record how it ended, and return the state's output."""
     state = step.state
     data = step.effective_input()
     # With an ItemReader, the map run reads the items later, so the start event reports a length of 0.
     items = None if state.reader is not None else given_items(step, data)
     most = concurrency(step, data)
+    # The note keeps a resumed state from adding this event again.
     if not step.lane.notes.get("started"):
         step.lane.add("MapStateStarted", {"length": len(items or ())})
         step.lane.note(started=True)
@@ -89,6 +101,7 @@ async def _attempt(step: Step[definition.DistributedMap]) -> Document:
 
 
 def _tolerance(step: Step[definition.DistributedMap], data: Any) -> Tolerance:
+    """Return the state's tolerance, whose numbers are in the definition or at a path in the input `data`."""
     state = step.state
     count = step.whole("ToleratedFailureCountPath", state.tolerated_count, data)
     if count is not None and count < 0:
@@ -100,7 +113,7 @@ def _tolerance(step: Step[definition.DistributedMap], data: Any) -> Tolerance:
 
 
 class MapRun:
-    """An attempt of a Distributed Map."""
+    """One attempt of a Distributed Map: it runs the child executions, and counts the items that fail."""
 
     def __init__(self, step: Step[definition.DistributedMap], data: Any, most: int, tolerance: Tolerance) -> None:
         """Begin a map run, or continue the one in the state's notes.
@@ -113,11 +126,13 @@ class MapRun:
         self._data = data
         self._tolerance = tolerance
         self._most = most or DISTRIBUTED_MAP_CONCURRENCY
+        # The numbers of failed and of all items. They count items, not batches.
         self._failed = 0
         self._total = 0
         #: The executions' inputs, if items are batched.
         self._batches: list[Batch] | None = None
-        # A map run within an item of another one belongs to the original state machine.
+        # A child execution's state machine has the ARN of the deployed one, followed by `/` and the map's label. If
+        # this map is itself within a child, that child's label is removed first.
         machine = step.run.row.machine_arn.split("/", 1)[0]
         self._machine_arn = f"{machine}/{state.label}"
         # For a continued map run: the executions that it has started, by their index, and the time of its last redrive.
@@ -131,6 +146,7 @@ class MapRun:
             self._begin(most)
 
     def _begin(self, most: int) -> None:
+        """Record a new map run in the journal, the history and the notes. `play` fills in its size later."""
         step = self._step
         around = self._step.run.around
         around.journal.add_map_run(
@@ -153,7 +169,11 @@ class MapRun:
         step.lane.note(map_run=self.arn)
 
     def _resume(self) -> None:
-        """Find the completed items. If the map run had ended, failed items are run again."""
+        """Read the child executions that the map run has started before.
+
+        If it is still RUNNING in the journal, a restart has interrupted it. Otherwise it had ended, and this is a
+        redrive, whose time is recorded.
+        """
         around = self._step.run.around
         row = around.journal.map_runs("arn = ?", self.arn)[0]
         self._redriven = row.redriven
@@ -173,8 +193,9 @@ class MapRun:
         )
 
     async def play(self, items: list[Any] | None) -> list[Any]:
-        """Run the items, and return the outputs of the successful ones in order.
-        With `items` None, they are read first.
+        """Run the items, and return the outputs of the successful executions in order.
+
+        If `items` is None, the state's ItemReader reads them first.
 
         Raises:
             StateFailed: the items cannot be read, or more of them failed than is tolerated.
@@ -195,13 +216,14 @@ class MapRun:
         async def play(index: int) -> Any:
             return await self._execution(index, items)
 
-        # Limit concurrency to the number of calls, because a waiting item must not count as started.
+        # No more children run at once than there are worker threads for their calls. Otherwise an item that only waits
+        # for a thread would count as started.
         most = min(self._most, self._step.run.around.calls.limit)
         outputs = await side_by_side(executions, most, play)
         return [output for output in outputs if output is not _FAILED]
 
     async def _ask_to_start(self) -> None:
-        """Check the role's permission once. AWS checks it for each item.
+        """Check once that the role may start the child executions. AWS checks this for each of them.
 
         Raises:
             StateFailed: the role may not start executions of its own state machine.
@@ -219,7 +241,7 @@ class MapRun:
             raise StateFailed(f"StepFunctions.{error.code}", error.message) from error
 
     async def _read(self, reader: definition.ItemReader) -> list[Any]:
-        """Return the reader's items. They are read only once."""
+        """Return the reader's items. The journal keeps them, so a continued map run does not read S3 again."""
         journal = self._step.run.around.journal
         kept = journal.items(self.arn)
         if kept is not None:
@@ -253,7 +275,7 @@ class MapRun:
         return self._count_failure(child.row.items or 1) if child.output is None else child.output.value
 
     def _count_failure(self, items: int) -> Any:
-        """Count failed items.
+        """Add this number of items to the failed ones, and return `_FAILED`.
 
         Raises:
             StateFailed: more items failed than is tolerated.
@@ -264,17 +286,20 @@ class MapRun:
         return _FAILED
 
     def _selected(self, index: int, item: Any) -> Any:
+        """Return the input for an item: the result of the state's ItemSelector, or the item itself without one."""
         context = item_context(self._step, index, item)
         with self._step.explained():
             return selected(self._state, self._data, item, context)
 
     def _new(self, index: int, items: list[Any]) -> Run:
+        """Return the new child execution number `index`, for that item or that batch."""
         if self._batches is None:
             return self._child(index, Document(self._selected(index, items[index])), 1)
         batch = self._batches[index]
         return self._child(index, batch.given, batch.items)
 
     def _child(self, index: int, document: Document, items: int) -> Run:
+        """Return a child execution that is not started yet, with the input `document`, for this number of `items`."""
         around = self._step.run.around
         row = self._step.run.row
         name = new_id()

@@ -1,4 +1,9 @@
-"""Tasks whose file has `learner = Trees(...)` in place of a model. They need no Keras."""
+"""Make a `Task` from a user's file that has `learner = Trees(...)` in place of a model.
+
+`loading.py` executes a task's file, and calls `make_trees_task` for such a one. Gradient-boosted trees are learned from
+sums over the clients' examples, so the task needs no Keras. A `ShortTask` is a task that is derived from a file's
+variables and functions, and not written as a class.
+"""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -17,6 +22,8 @@ from edgetrain.tasks.kinds import loss_named
 class TreesTask(ShortTask):
     """A task whose model is a forest."""
 
+    # A task must have both attributes, but trees need no settings for gradient steps, and the file has no Keras model
+    # (`original`).
     client = ClientSettings()
     original = None
 
@@ -29,11 +36,13 @@ class TreesTask(ShortTask):
 
 
 def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
-    """Return the task of a file whose `learner` is `Trees`.
+    """Return a new task class for the executed file `module`, whose `learner` is `Trees`.
 
     Raises:
         TaskInvalid: it lacks inputs or labels, or has settings that only a network would use.
     """
+    # `attributes` follow from the file's name and functions, and `settings` are the variables that it sets. `unused`
+    # collects those that only a network would use.
     attributes, settings = read_variables(module, path)
     unused: list[str] = []
     if callable(vars(module).get(MODEL)):
@@ -44,6 +53,8 @@ def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
     if unused:
         names = ", ".join(f"`{name}`" for name in unused)
         raise TaskInvalid(f"{path}: trees do not use {names}: remove that, or remove `learner` to train a network")
+    # `x` describes one example. Unless the file sets it, it follows from a table's encoded columns, or from the
+    # declared kind of input.
     if "columns" in settings:
         settings.setdefault("x", TensorSpec(name="x", shape=(settings["columns"].width,)))
     if isinstance(declared := settings.get("input_kind"), InputSettings) and declared.shape is not None:
@@ -51,6 +62,7 @@ def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
     if not {"x", "labels"} <= settings.keys():
         raise TaskInvalid(f"{path}: trees need `columns` and `labels`: --model trees generates them for a new task")
     task: type[TreesTask] = type(path.stem, (TreesTask,), attributes | settings)
+    # Trees have a fixed loss for each kind of task, so the file may name only that one.
     if "loss" in settings and task.kind in LOSS_OF_KIND and loss_named(task.loss) != LOSS_OF_KIND[task.kind]:
         raise TaskInvalid(f"{path}: trees minimise {LOSS_OF_KIND[task.kind]}: remove `loss`, or train a network")
     return task

@@ -1,4 +1,13 @@
-"""The record of a training job: its request and its progress, as returned by DescribeTrainingJob."""
+"""The record of a training job: its request and its progress, as returned by DescribeTrainingJob.
+
+This is the embedded cloud's SageMaker. `job.py` holds a job's current `Record`, and replaces it with each change.
+`jobs.py` saves it as JSON, so that the job survives a restart of the cloud, and `api.py` answers with it. All times are
+seconds since 1970.
+
+SageMaker gives a job two statuses. The *status* is InProgress, Stopping, Completed, Failed or Stopped. The *secondary
+status* is finer, such as Starting, Downloading or Training. A record stores only the sequence of secondary statuses,
+its *transitions*, and derives the status.
+"""
 
 import json
 from collections.abc import Mapping
@@ -16,7 +25,7 @@ ENDS: Final = {
     "MaxRuntimeExceeded": ("Stopped", "Training job runtime exceeded MaxRuntimeInSeconds provided"),
     "MaxWaitTimeExceeded": ("Stopped", "Training job wait time exceeded MaxWaitTimeInSeconds provided"),
 }
-#: Secondary statuses in which an instance is running.
+#: Secondary statuses in which an instance is running. Only their time is billed.
 AT_WORK: Final = frozenset({"Downloading", "Training", "Stopping", "Uploading"})
 # The maximum length of FailureReason in SageMaker's API.
 REASON_CHARACTERS: Final = 1024
@@ -50,6 +59,9 @@ class Record:
     """An immutable snapshot of a job. `asked` has the parameters of CreateTrainingJob without the tags.
 
     `ending` is the way in which the job will end (a key of `ENDS`), after a request to stop it or a time limit.
+
+    `failure` is the reason of a job that has failed. `jobs.py` enters the status Starting at once, so the methods
+    assume that there is a transition.
     """
 
     asked: Mapping[str, Any]
@@ -94,7 +106,7 @@ class Record:
     # --- changing
 
     def entering(self, status: str, message: str, now: float) -> "Record":
-        """Enter another secondary status, or update the message of the current one."""
+        """Return the record in another secondary status, or with a new message if it is in that status already."""
         if self.transitions and self.transitions[-1].status == status:
             return replace(self, transitions=(*self.transitions[:-1], replace(self.transitions[-1], message=message)))
         before = tuple(
@@ -104,9 +116,10 @@ class Record:
         return replace(self, transitions=(*before, Transition(status, message, now)))
 
     def cut_off(self, now: float) -> "Record":
-        """Close the current status after the cloud ended at an unknown time.
+        """Return the record of a job that was running when the cloud ended, at an unknown time.
 
-        The time since its last change does not count.
+        `jobs.py` calls this after a restart. The current status gets the duration 0, so that the time without a cloud
+        is not counted as work.
         """
         last = self.transitions[-1]
         # After an orderly end of the cloud, the job's thread has already closed the status at the right time.
@@ -121,13 +134,13 @@ class Record:
         return replace(self, metrics=metrics)
 
     def asked_to_end(self, ending: str, now: float) -> "Record":
-        """Record how the job will end. The first such request takes precedence."""
+        """Return the record as Stopping, with `ending` as the way in which it will end. The first request counts."""
         if self.ending is not None or self.has_ended:
             return self
         return replace(self.entering("Stopping", "Stopping the training job", now), ending=ending)
 
     def at_its_end(self, failure: str | None, now: float) -> "Record":
-        """Record the end of the job: failed, stopped, or completed."""
+        """Return the record of the ended job: Failed with a `failure`, or else as its `ending` says, or Completed."""
         last = "Failed" if failure is not None else self.ending or "Completed"
         ended = self.entering(last, ENDS[last][1], now)
         # The last status has no duration: it ends when it begins.
@@ -138,6 +151,7 @@ class Record:
 
     def described(self) -> dict[str, Any]:
         """Format the job for DescribeTrainingJob; times are epoch seconds."""
+        # A `Place` is a bucket and a prefix in S3.
         output = Place.of(self.asked["OutputDataConfig"]["S3OutputPath"])
         shown = {
             **self.asked,

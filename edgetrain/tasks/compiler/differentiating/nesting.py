@@ -1,7 +1,12 @@
-"""Loops that write a row in each step, in a time that is nearly linear in the number of steps.
+"""Build the loop of a recurrent layer so that its time is nearly linear in the number of steps.
 
-LiteRT copies all that a loop changes, twice in each pass, so a single loop would copy the rows of all steps in each
-step. Here an inner loop writes a few rows, the loop around it a few of these blocks, and so on.
+`loops.py` calls `nested_loops` while a training program is compiled. Each *step* of a sequence takes some *values*,
+such as the layer's state, from the step before it. It also gives *rows*: tensors that are stacked over all steps, such
+as the layer's outputs.
+
+LiteRT copies all that a loop changes, twice in each pass. A single loop would therefore copy the rows of all steps in
+each step, which takes quadratic time. Here an inner loop writes a *block* of a few rows, the loop around it a few of
+these blocks, and so on. For 64 steps, an outer loop makes 8 passes, and each of them runs an inner loop of 8 steps.
 """
 
 from collections.abc import Callable, Sequence
@@ -13,10 +18,11 @@ import tensorflow as tf
 from edgetrain.tasks.compiler.differentiating.copying import Tensor
 from edgetrain.tasks.tensorflow_internals import dynamic_update_slice
 
-#: The most passes of one loop.
+#: The most passes of each of the nested loops.
 PASSES: Final = 8
 
 Tensors = Sequence[Tensor]
+#: (The step's position in the sequence, the values) -> (the new values, the step's rows).
 Body = Callable[[Tensor, Tensors], tuple[Tensors, Tensors]]
 
 
@@ -30,8 +36,9 @@ def nested_loops(
         first: The values for the first step.
         steps: The number of steps.
         shapes: The shapes of one step's rows.
-        filler: Any number that is not a constant. With a constant, the converter would store empty blocks in the file.
-        is_reversed: Whether the last step comes first.
+        filler: A computed scalar with which new blocks are filled; its value does not matter. With a constant, LiteRT's
+            converter would store the empty blocks in the file.
+        is_reversed: Whether the sequence's last step runs first.
 
     Returns:
         The last values, and the rows of all steps [steps, ...].
@@ -49,6 +56,8 @@ def nested_loops(
         span = prod(passes[1:])
         end = begin + size if steps % size == 0 else tf.minimum(begin + size, steps)
 
+        # `at` is the number of the pass's first step. `dynamic_update_slice` returns a block with a part replaced, from
+        # `corner` on.
         def one_pass(at: Tensor, values: Tensors, blocks: Tensors) -> tuple[Tensor, Tensors, Tensors]:
             values, written = loops(passes[1:], at, values)
             # This is the row at which the pass's block goes. In reverse, blocks are filled from their end, so the rows
@@ -77,6 +86,7 @@ def passes_for(steps: int) -> list[int]:
 
     The numbers are nearly equal, and their product is at least `steps`.
     """
+    # The first loop finds the fewest loops that can cover `steps`. The second raises the smallest number until they do.
     passes = [1]
     while PASSES ** len(passes) < steps:
         passes.append(1)

@@ -1,10 +1,17 @@
-"""Matrix products and convolutions with computed weights, and their gradients.
+"""Replace matrix products and convolutions with computed weights, and their gradients, by fast operators.
 
-LiteRT's fast kernels do not support convolutions and fully connected layers with computed weights,
-but are fast at BATCH_MATMUL. So a convolution becomes one product with the elements of its window.
-Layers with constant weights, such as frozen ones, keep Keras's operators.
+Weights are *computed* if they are not constants of the program, as is the case for those that are trained. LiteRT's
+fast kernels do not support convolutions and fully connected layers with such weights, but are fast at BATCH_MATMUL. So
+a convolution becomes one product with the elements of its window (im2col). Layers with constant weights, such as frozen
+ones, keep Keras's operators.
 
-`d` is the gradient with respect to an operator's output.
+`network.py` uses `REPLACEMENTS` while it copies a traced training step (`copying.py`). A replacement gets the original
+`operation` and its `inputs` in the new graph, and returns the outputs. `again` copies the operation unchanged.
+
+Channels are the last axis. An *element* is one place within the filters' window, and a *position* is one place of the
+window on the input. `Windows.stops` has the number of positions along each axis, and `Windows.seen` returns what each
+element reads at all positions. `concat` joins tensors on the last axis. `d` is the gradient of the loss with respect to
+an operator's output.
 """
 
 from collections.abc import Mapping, Sequence
@@ -18,6 +25,7 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 from edgetrain.tasks.compiler.differentiating.windows import Windows
 from edgetrain.tasks.compiler.lowering.ops import concat
 
+#: TensorFlow's operators for the gradient of a convolution with respect to its input.
 OF_INPUT: Final = ("Conv2DBackpropInput", "Conv3DBackpropInputV2")
 
 
@@ -34,6 +42,7 @@ def is_constant(tensor: Tensor) -> bool:
 
 
 def _matmul(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    """Replace MatMul, unless its second factor, the weights of a dense layer, is constant."""
     a, b = inputs
     if is_constant(b):
         return again(operation, inputs)
@@ -42,6 +51,7 @@ def _matmul(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
 
 
 def _convolution(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    """Replace Conv2D or Conv3D by one matrix product for each group of channels, unless the filters are constant."""
     x, filters = inputs
     if is_constant(filters):
         return again(operation, inputs)
@@ -56,6 +66,7 @@ def _convolution(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Ten
 
 
 def _gradient_of_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    """Replace the gradient of a convolution with respect to its filters. The unused input is the filters' shape."""
     x, _, d = inputs
     shape = operation.outputs[0].shape
     windows = Windows.of(operation, x.shape[1:-1], shape[:-2])
@@ -68,7 +79,13 @@ def _gradient_of_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequ
 
 
 def _gradient_of_input(operation: Operation, inputs: Sequence[Tensor], *, pads: bool = False) -> Sequence[Tensor]:
+    """Replace the gradient of a convolution with respect to its input. The unused input is that input's shape.
+
+    A stride can leave places of the input that no window reads, and their gradient is zero. These zeros are constants
+    in the file, or with `pads` an operator adds them.
+    """
     _, filters, d = inputs
+    # `size` is the window's shape, and `channels` the number of input channels of one group.
     *size, channels, _ = filters.shape
     shape = operation.outputs[0].shape
     windows = Windows.of(operation, shape[1:-1], size)
@@ -90,18 +107,24 @@ def rows_of(x: Tensor) -> Tensor:
 
 
 def _groups(x: Tensor, other: Tensor, channels: int) -> list[tuple[Tensor, Tensor]]:
-    """Return groups of `channels` channels of `x`, with the corresponding part of `other`."""
+    """Split `x` into groups of `channels` channels, and pair each with its part of `other`'s last axis.
+
+    In a grouped convolution, each group of input channels has its own output channels. An ordinary convolution has one
+    group.
+    """
     groups = x.shape[-1] // channels
     if groups == 1:
         return [(x, other)]
     return list(zip(tf.split(x, groups, -1), tf.split(other, groups, -1), strict=True))
 
 
+#: The type of a TensorFlow operator -> its replacement.
 REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     "MatMul": _matmul,
     **dict.fromkeys(("Conv2D", "Conv3D"), _convolution),
     **dict.fromkeys(("Conv2DBackpropFilter", "Conv3DBackpropFilterV2"), _gradient_of_filters),
     **dict.fromkeys(OF_INPUT, _gradient_of_input),
 }
-#: For deep networks, whose files would consist mostly of the zeros between the positions that a stride reads.
+#: Deep networks use these instead. Their files would otherwise consist mostly of the zeros between the places that a
+#: stride reads.
 WITH_PADS: Final[Mapping[str, Replacement]] = dict.fromkeys(OF_INPUT, partial(_gradient_of_input, pads=True))

@@ -1,8 +1,20 @@
 """The block for a convolution with strides.
 
+A *block* computes one layer and its gradients with the operators that LiteRT runs fast, mainly matrix products.
+`walk.py` chooses this one for a strided convolution, unless `FirstConvBlock` can compute it directly from the model's
+input. It follows `ConvBlock` (`convolution.py`), which is easier to read first.
+
 The input's rows and columns are separated by their *phase*, their position within a stride. Each phase then needs only
-a convolution with stride 1, and nothing is computed in vain. The shapes use the letters of `convolution`, with sh and
-sw for the strides.
+a convolution with stride 1, and nothing is computed in vain.
+
+In the shapes, H and W are the input's height and width, W' is the output's width, and B the batch's size. kh and kw are
+the kernel's extents, sh and sw the strides, and cin and cout the channels. Images are in the *layout of rows*,
+[H, W B, channels], so a shift by one column is one by B positions. `weights` has the kernel [kh, kw, cin, cout], and
+then the bias if there is one. `d` is the gradient of the loss with respect to the block's output.
+
+From `ops.py`: `window(t, axis, begin, length)` is a slice with zeros outside `t`, and a fifth argument (first, count)
+selects channels. `shift_concat` puts shifted copies of a tensor side by side on the channels, and `shift_sum` adds
+shifted groups of channels.
 """
 
 from dataclasses import dataclass
@@ -26,10 +38,11 @@ from edgetrain.tasks.compiler.lowering.ops import (
 
 @dataclass
 class StridedConvBlock(ConvBlock):
-    """Output (h, w) depends on the input from (sh h - top, sw w - left) on.
+    """A convolution whose output (h, w) depends on the input from (sh h - top, sw w - left) on.
 
-    A kernel's row i uses the input's rows of one phase, (i - top) mod sh, and these form a plain convolution;
-    the same holds for columns.
+    `top` and `left` are the padding before the image. `self.kernel` has them and the other sizes, but not the weights.
+    A kernel's row i uses the input's rows of one phase, (i - top) mod sh, and these form a plain convolution; the same
+    holds for columns.
     """
 
     strides: tuple[int, int] = (1, 1)
@@ -38,6 +51,7 @@ class StridedConvBlock(ConvBlock):
         """Return the activation for `x` [H, W B, cin], in the same layout of rows."""
         k = self.kernel
         out = self.kernel.out
+        # If a max-pool follows, it finds its maxima on scaled values (see `SCALE`). `_finish` undoes the scaling.
         kernel = weights[0] * SCALE if self.pool else weights[0]
         # The kernel's column j reads the phase (j - left) mod sw, shifted by (j - left) // sw pixels. `gathered` has
         # these side by side, [H, W' B, kw cin]. `window` pads with zeros.
@@ -64,14 +78,20 @@ class StridedConvBlock(ConvBlock):
             shifts = [(i - k.top) // self.strides[0] for i in taps]
             part = shift_sum(_product(rows[phase], matrix), 0, shifts, out.height, out.channels)
             z = part if z is None else z + part
+        # `_finish` applies the pool, the bias and the relu, and saves `rows` for `backward`.
         return self._finish(z, weights, {"rows": rows})
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
-        """Compute the gradients, mirroring `forward`, phase by phase."""
+        """Return the gradient of the input, or None without `need_input`, and the gradients of the weights.
+
+        This mirrors `forward`, phase by phase.
+        """
         k = self.kernel
         source = self.kernel.source
         out = self.kernel.out
         kernel = weights[0]
+        # `_begin` goes back through the relu, the bias and the pool. `bias` is a list with the bias's gradient, or
+        # empty.
         d, bias = self._begin(d, weights)
         rows: list[Tensor] = self.saved["rows"]
         # `of_rows` has the gradient of each phase of rows, and `of_kernel` that of each kernel row, [kw cin, cout].
@@ -80,6 +100,7 @@ class StridedConvBlock(ConvBlock):
         for phase, taps in self._taps_of_rows().items():
             shifts = [-((i - k.top) // self.strides[0]) for i in taps]
             gathered = shift_concat(d, 0, shifts, rows[phase].shape[0])  # [H / sh, W' B, taps cout]
+            # The kernel's gradient for this phase, [kw cin, taps cout], summed over the image's rows.
             product = tf.reduce_sum(matmul(rows[phase], gathered, adjoint_a=True), 0)
             for place, i in enumerate(taps):
                 of_kernel[i] = tf.slice(product, [0, place * out.channels], [product.shape[0], out.channels])
@@ -95,6 +116,7 @@ class StridedConvBlock(ConvBlock):
         # shifted back and added to their phase of the input.
         spread = window(_join_phases(of_rows, 0, self.strides[0], 1), 0, 0, source.height)
         columns: dict[int, Tensor] = {}
+        # The length of one phase of columns: W / sw, rounded up, times B.
         length = -(-source.width // self.strides[1]) * source.batch
         for j in range(k.width):
             offset = j - k.left
@@ -108,7 +130,11 @@ class StridedConvBlock(ConvBlock):
         ), gradients
 
     def _spread_phase(self, gathered: Tensor, kernel: Tensor) -> Tensor:
-        """Multiply [rows, W' B, taps cout] by the taps' part of the kernel as [taps cout, kw cin]."""
+        """Return the gradient of one phase of rows, [rows, W' B, kw cin].
+
+        `gathered` [rows, W' B, taps cout] is multiplied by the taps' part of the kernel, as a matrix
+        [taps cout, kw cin].
+        """
         if kernel.shape[0] == 1:  # a plain transposed matrix, which the converter would treat differently
             return matmul_transposed(gathered, tf.reshape(kernel, [-1, self.kernel.out.channels]))
         matrix = tf.reshape(tf.transpose(kernel, [0, 3, 1, 2]), [gathered.shape[-1], -1])
@@ -123,6 +149,11 @@ class StridedConvBlock(ConvBlock):
 
 
 def _product(a: Tensor, b: Tensor) -> Tensor:
+    """Return `a` [rows, m, k] times the matrix `b` [k, n].
+
+    For a single row of `a` or a single column of `b`, the converter would make a slow operator of a plain product,
+    which `matmul_apart` avoids.
+    """
     return matmul(a, b) if b.shape[1] > 1 and a.shape[0] > 1 else matmul_apart(a, b)
 
 
@@ -156,6 +187,8 @@ def _join_phases(phases: dict[int, Tensor], axis: int, stride: int, group: int) 
     length = shape[axis] // group
     total = None
     for phase, part in phases.items():
+        # Zeros are padded around each slice, so that it is number `phase` of `stride`. The sum then interleaves the
+        # phases.
         placed = window(tf.reshape(part, [prod(before) * length, 1, group * prod(after)]), 1, -phase, stride)
         total = placed if total is None else total + placed
     return tf.reshape(total, [*before, length * stride * group, *after])
