@@ -33,8 +33,7 @@ ERROR_CHARACTERS: Final = 256  # of a failure's name
 CAUSE_CHARACTERS: Final = 32_768  # of a failure's explanation
 INTRINSIC_CHARACTERS: Final = 10_000  # of the text that some intrinsic functions take, such as States.Hash
 INTRINSIC_RANGE_LENGTH: Final = 1_000  # of the result of States.ArrayRange
-EXECUTIONS_PAGE: Final = 1_000  # entries in one page of a list, such as that of executions
-DEFAULT_EXECUTIONS_PAGE: Final = 100  # the same, if the request names no number
+DEFAULT_EXECUTIONS_PAGE: Final = 100  # entries in a page of a list, such as executions, if the request names no number
 ACTIVITY_POLL_SECONDS: Final = 60  # how long GetActivityTask waits for a task
 
 # AWS Lambda.

@@ -12,7 +12,7 @@ can make them fail.
 import os
 from pathlib import Path
 from typing import Final
-from urllib.parse import urlsplit
+from urllib.parse import SplitResult, urlsplit
 
 from pydantic import ValidationError
 
@@ -38,9 +38,17 @@ class Identity(Enrolment):
         return read_public(self.publisher_key)
 
 
+def _split_url(url: str) -> SplitResult:
+    """Return the parts of a URL. They are all empty if it cannot be parsed, as with a bracket that is not closed."""
+    try:
+        return urlsplit(url)
+    except ValueError:
+        return urlsplit("")
+
+
 def is_on_this_machine(url: str) -> bool:
     """Return whether a URL's host is this machine, as that of an embedded cloud is."""
-    host = urlsplit(url).hostname or ""
+    host = _split_url(url).hostname or ""
     return host in HERE or host.endswith(".localhost")
 
 
@@ -50,7 +58,7 @@ def check_api_url(url: str) -> str:
     Raises:
         UsageError: it is not a valid URL, or is not encrypted.
     """
-    parts = urlsplit(url)
+    parts = _split_url(url)
     host = parts.hostname or ""
     local = is_on_this_machine(url)
     if not host or parts.query or parts.fragment or not (parts.scheme == "https" or (parts.scheme == "http" and local)):

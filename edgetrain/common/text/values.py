@@ -49,7 +49,7 @@ def whole_of(value: object) -> int | None:
         return value
     # Plain digits are parsed exactly, because a float would round a long id. Forms such as `640.0` go through a float.
     if isinstance(value, str) and len(value) <= DIGITS and value.strip().removeprefix("-").isdecimal():
-        return int(value)
+        return int(value.strip())
     number = number_of(value)
     return int(number) if number is not None and number.is_integer() else None
 

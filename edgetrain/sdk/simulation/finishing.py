@@ -44,7 +44,7 @@ def finish_run(
     Returns:
         The result; and the error that has kept the model from being saved, if any, for the caller to raise.
     """
-    # The simulation's stores may be temporary, so the clients' own weights are copied out of them.
+    # The simulation's stores may be temporary, so the clients' own weights are moved out of them.
     outcome = keep_client_states(run, outcome)
     images = images_of(run.workspace.stores.data, outcome.facts)
     # The result refers to this object, so it gets the later page with the baselines, too.

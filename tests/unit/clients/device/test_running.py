@@ -44,7 +44,9 @@ def test_no_outage_and_no_request_makes_a_pause_endless():
     assert pauses.follow_request(float("9" * 400)) == 86_400
 
 
-@pytest.mark.parametrize("url", ["http://api.example/api", "https://", "api.example", "https://api.example/?x=1"])
+@pytest.mark.parametrize(
+    "url", ["http://api.example/api", "https://", "api.example", "https://api.example/?x=1", "https://[x"]
+)
 def test_an_invalid_or_insecure_url(url: str):
     with pytest.raises(UsageError, match="starts with https"):
         check_api_url(url)

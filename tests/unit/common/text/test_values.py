@@ -3,7 +3,7 @@ import pytest
 from edgetrain.common.text.values import flag_of, number_of, share_of, whole_of
 
 
-@pytest.mark.parametrize("value", [640, 640.0, "640", " 640.0 "])
+@pytest.mark.parametrize("value", [640, 640.0, "640", " 640.0 ", "\x1c640"])
 def test_a_whole_number_is_read_however_it_is_written(value):
     assert whole_of(value) == 640
 
