@@ -1,9 +1,16 @@
 """The plan of a model: the steps that the engine in C computes (`edgetrain.models.runtime.native`).
 
-Earlier clients refuse a `task.json` whose `plan` has an operator, an activation or a field that they do not know,
-although they could train it in LiteRT. Such a plan is written into `preprocessing`, where they accept any key.
-A client that does not know all of its parts leaves it there, and has no plan.
-So whatever is added to plans needs a new operator, activation or field.
+The compiler (`tasks/compiler/planning/`) derives the plan from a Keras model, and it is stored in `task.json`, the
+description of a training program. A client without a plan trains with LiteRT instead. Only the types and bounds are
+checked here. `native/shapes.py` says which sources, weights and fields each operator takes.
+
+Clients of earlier releases refuse a `task.json` whose `plan` has an operator, an activation or a field that they do not
+know, although they could train it in LiteRT. So such a plan is *stowed*: it is written into the field `preprocessing`,
+where they accept any key. `TaskSpec` calls `with_plan_stowed` when it is written, and `with_plan_unpacked` when it is
+read. A client that does not know all parts of a stowed plan leaves it there, and has no plan.
+
+Clients notice an addition only by an unknown name. So whatever is added to plans needs a new operator, activation or
+field, and must not change the meaning of an existing one.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,6 +27,7 @@ FirstOperator = Literal[
     "convolution",
     "depthwise",
     "dense",
+    # A dense layer that is applied to each pixel.
     "pointwise",
     "max_pooling",
     "average_pooling",
@@ -40,6 +48,7 @@ FirstOperator = Literal[
     "layer_normalization",
     "attention",
     "embedding",
+    # These two have no source: the result is one of the model's weights, or the step's `values`.
     "parameter",
     "constant",
 ]
@@ -57,6 +66,7 @@ FirstActivation = Literal[
     "softsign",
     "mish",
     "reciprocal",
+    # 1 where the number is not 0, and otherwise 0. It makes masks.
     "nonzero",
 ]
 FIRST_FIELDS: Final = (
@@ -64,11 +74,13 @@ FIRST_FIELDS: Final = (
     *("activation", "dilation", "pool_strides", "shape", "start", "groups", "causal", "rate", "epsilon", "momentum"),
     *("unscaled", "values", "penalties"),
 )
+#: The operators and activations that this release knows. New ones are added here.
 PlannedOperator = Literal[FirstOperator, "recurrent"]
 PlannedActivation = Literal[FirstActivation]
 #: `gru_reset_before` is Keras's GRU with `reset_after=False`.
 CellKind = Literal["simple", "lstm", "gru", "gru_reset_before"]
 CellActivation = Literal["linear", "relu", PlannedActivation]
+#: The most sources of a step, and the most numbers of a constant.
 MAX_SOURCES: Final = 8
 MAX_VALUES: Final = 65_536
 Extent = Annotated[int, Field(ge=1, le=65_536)]
@@ -116,6 +128,7 @@ class PlanStep(Contract):
         (1, 1), "A pool's window, also directly after a convolution; or the factors of an upsampling."
     )
     relu: bool = _usually(False)
+    # A rescaling computes x * scale + offset.
     scale: float = _usually(1.0)
     offset: float = _usually(0.0)
     leak: float = _usually(0.0, "A ReLU's slope below 0.", ge=0)
@@ -126,8 +139,10 @@ class PlanStep(Contract):
     shape: tuple[Length, Length, Length] | None = _usually(None, "Of the result, if nothing else defines it.")
     start: tuple[Offset, Offset, Index] = _usually((0, 0, 0), "Of a crop. Outside its source, it is zero.")
     groups: Extent = _usually(1, "Of a group normalisation; or the heads of attention.")
+    # In attention: a position sees only itself and the earlier ones.
     causal: bool = _usually(False)
     rate: float = _usually(0.0, "Of dropout.", ge=0, lt=1)
+    # Of a normalisation: what is added to the variance, and the momentum of batch normalisation's moving statistics.
     epsilon: float = _usually(0.0, ge=0)
     momentum: float = _usually(0.0, ge=0, le=1)
     unscaled: bool = _usually(False, "A normalisation has no gamma.")
@@ -148,6 +163,7 @@ def with_plan_stowed(written: dict[str, Any]) -> dict[str, Any]:
 def with_plan_unpacked(given: dict[str, Any]) -> dict[str, Any]:
     """Undo `with_plan_stowed`, unless the plan is from a later version and cannot be read."""
     preprocessing = given.get("preprocessing")
+    # Nothing is unpacked if the plan is in its usual place.
     if given.get("plan") or not isinstance(preprocessing, dict):
         return given
     plan = _parse_steps(preprocessing.get(LATER_PLAN))
@@ -158,6 +174,10 @@ def with_plan_unpacked(given: dict[str, Any]) -> dict[str, Any]:
 
 
 def _is_known_to_all_releases(step: Mapping[str, Any]) -> bool:
+    """Return whether a step, as JSON, has only what the first release with plans knew.
+
+    JSON leaves out the fields that have their defaults, so a newer field matters only if the step uses it.
+    """
     return (
         step["operator"] in get_args(FirstOperator)
         and step.get("activation") in (None, *get_args(FirstActivation))

@@ -4,7 +4,18 @@ A source yields *parts*: one client's training, validation or test examples. It 
 import need not hold all clients in memory. Before an import calls `read_parts`, it calls `fit`, and sets what is known
 of the task's earlier data (the `earlier_` attributes). The notes are complete only after all parts were read.
 
-An example's *side* is whether it trains or tests. It keeps its side in later imports (ADR 61).
+`sdk/data/client_data.py` stores a source's parts as a data set. Sites and devices read their own files with the same
+sources, as one client (`one_client.py`), and are then called the *owner*.
+
+- An example's *side* is whether it trains or tests. It keeps its side in later imports (ADR 61). If the task's input
+  settings have changed since, such as the length of a log's windows, the same files give other examples. The source
+  then *traces* their sides: it also reads the files with the `earlier_settings`, and looks up those examples.
+- A *hold-out* sets a share of each client's examples aside for testing. *Test clients* are set aside as a whole.
+- With *folds*, all clients train, and a run measures new clients by testing each group of clients with a model that was
+  trained without that group.
+- A `DataIndex` describes a stored data set.
+
+The docstrings and `#:` comments of `ClientSource` and `ClientPart` are published in docs/reference/python.md.
 """
 
 from abc import ABC, abstractmethod
@@ -130,6 +141,7 @@ class ClientSource(ABC):
     #: If all files are read for one owner without a hold-out: for each split, the runs of consecutive rows,
     #: each as the client that an import would give it to, and its length.
     origins: Mapping[str, list[tuple[str, int]]] = MappingProxyType({})
+    # A reader that can leave out examples sets this while it reads.
     _counts: SourceCounts | None = None
 
     def count_omissions(self) -> SourceCounts | None:
@@ -173,6 +185,7 @@ class ClientSource(ABC):
                     "--test-clients cannot be used with data whose own splits define the test set: leave it out"
                 )
             yield replace(part, held_out=True, sample_weight=None) if part.client in self.test_clients else part
+        # These notes are added last, because a reader replaces `notes` while it yields its parts.
         if tested := sorted(self.test_clients):
             self.notes = [*self.notes, f"Test clients, which do not train ({len(tested):,}): {listed(tested)}"]
         if self.test_reason:
@@ -212,10 +225,10 @@ class ClientSource(ABC):
 
 
 def check_client_id(name: str, where: str) -> str:
-    """Return `name` if it is a valid client id.
+    """Return `name` if it is a valid client id. `where` names the file or place for the error's message.
 
     Raises:
-        DataFileInvalid: it cannot be part of a key.
+        DataFileInvalid: the name cannot be part of a storage key.
     """
     try:
         return checked_id(name, "the writer or client")

@@ -1,4 +1,13 @@
-"""`edgetrain runs`: list, show, follow, stop and resume runs."""
+"""`edgetrain runs`: list, show, follow, stop and resume runs.
+
+Each command calls the Python API and prints the result. Its docstring is its help text. `new_group` gives two
+parameters a meaning: `as_json` becomes the option `--json`, and `deployment` receives the Python API of the cloud that
+`--cloud`, `--stack` and `--data-dir` choose. Every start of the command line imports this module, so the API's modules
+are imported only inside the functions that need them.
+
+`console.result` prints to standard output, `console.note` to standard error, and `console.emit` prints a JSON document.
+A `RunDocument` is a run as `--json` prints it. The model's *verdict* is a few sentences that say how good it is.
+"""
 
 from typing import TYPE_CHECKING, Annotated
 
@@ -103,8 +112,10 @@ def _show(document: "RunDocument") -> None:
     from edgetrain.server.reports.work import describe_trainer_settings
 
     run_input = document.input
-    # A learner, such as boosted trees, reports its name and settings in the same field as a trainer does.
+    # A *trainer* is a user's own training code. A *learner*, such as boosted trees, takes the place of a strategy, and
+    # reports its name and settings in the same field as a trainer does.
     has_learner = "learner" in (document.trainer_settings or {})
+    # These facts are shown only for a run that trains. A resumed run may have more rounds than its input names.
     rounds = [
         ("rounds", f"{len(document.rounds)} of {max(len(document.rounds), run_input.rounds)}"),
         ("clients per round", f"{run_input.clients_per_round}, at least {run_input.quorum}"),
@@ -118,6 +129,7 @@ def _show(document: "RunDocument") -> None:
         ("task", run_input.task),
         ("started", document.created_at),
         ("deleted", document.deleted_at),
+        # An evaluation is a run without rounds, which only measures an existing version.
         *([("measures", f"version {run_input.base_version}")] if run_input.is_evaluation else rounds),
         ("sites", ", ".join(run_input.sites) or None),
         ("strategy", None if run_input.is_evaluation or has_learner else run_input.strategy.name),
@@ -128,6 +140,8 @@ def _show(document: "RunDocument") -> None:
         ("execution", document.execution_arn),
     ]
     console.table(("", ""), [fact for fact in facts if fact[1] is not None])
+    # Each note applies only to some runs: what was carried over from the base version of a task that has changed, what
+    # the sites have required of the run, and whether a learner's sums are masked.
     for sentence in document.carried:
         console.note(sentence)
     if document.site_needs is not None:
@@ -139,6 +153,8 @@ def _show(document: "RunDocument") -> None:
     if document.rounds:
         columns = columns_of(document.rounds)
         console.table(columns, [cells_of(round_, columns) for round_ in document.rounds], right=columns)
+    # Below the table: which columns are means over clients, which devices have missed rounds, and on how many examples
+    # devices have measured the model.
     for remark in (*means_remarks(document.rounds), *absence_remarks(document.rounds)):
         console.result(remark)
     if (measured := measured_words(document)) is not None:

@@ -1,4 +1,12 @@
-"""Print a model's *verdict*: the sentences that say how good it is, with its weakest classes and clients."""
+"""Print a model's *verdict*: the sentences that say how good it is, with its weakest classes and clients.
+
+The commands that train, show or evaluate a model call these functions. A `Verdict` already has finished sentences. The
+figures behind them are in its `quality` for a detector, and in its `assessment` for any other model. A *trade* is a
+table of how many examples of one class a classifier would find at several thresholds, and with how many false alarms.
+
+`console.result` prints to standard output, and `console.note` to standard error. Other packages are imported inside the
+functions, so that the command line starts quickly.
+"""
 
 from typing import TYPE_CHECKING, Final
 
@@ -18,7 +26,7 @@ MAX_CLIENTS: Final = 5
 def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
     """Print the verdict, if the model was measured.
 
-    `by_class` adds the worst classes, for a training that has no report.
+    `by_class` adds a line for each of up to `MAX_CLASSES` classes after the summary, the weakest first.
     """
     from edgetrain.common.text.figures import counted
     from edgetrain.models.evaluation.detectors import counts_in_words, worst_first
@@ -32,6 +40,7 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
             console.note(f"  {name}: {counts_in_words(counts)}")
     if by_class and verdict.assessment is not None:
         for name, result in [*verdict.assessment.classes.items()][:MAX_CLASSES]:
+            # `answers` is how often the model has predicted this class, and `right` how often that was correct.
             wrong = counted(result.answers - result.right, "wrong answer")
             console.note(f"  {name}: finds {result.right:,} of {result.examples:,}; {wrong}")
     for sentence in others:
@@ -47,6 +56,7 @@ def note_trades(verdict: "Verdict | None") -> None:
     for trade in verdict.assessment.trades:
         console.note(f"{shortened(name_trade(trade))}:")
         for cells in (TRADE_COLUMNS, *list_trade_cells(trade)):
+            # Each column is as wide as its title, and at least 7 characters. The first row has the titles.
             aligned = (cell.rjust(max(len(title), 7)) for cell, title in zip(cells, TRADE_COLUMNS, strict=True))
             console.note("  " + "  ".join(aligned).rstrip())
 
@@ -63,6 +73,7 @@ def show_evaluation(evaluation: "Evaluation") -> None:
         console.result(f"  {client.client}: {scores.listed(client.metrics, None, ())}")
     note_verdict(evaluation.verdict, by_class=True)
     note_trades(evaluation.verdict)
+    # `clients` has the sites that share their own metrics. Without them, the verdict's weakest clients are shown.
     if not evaluation.clients and (by_client := evaluation.verdict.by_client) is not None:
         console.note(f"The weakest of {by_client.clients:,} clients:")
         for weak in by_client.weakest[:MAX_CLIENTS]:

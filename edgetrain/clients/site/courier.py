@@ -7,7 +7,21 @@ identity. One piece of work, an *attempt*, takes three steps:
 2. `Worker.work` stores an output for that order.
 3. `Courier.send` records the output in the audit log, and then sends it.
 
-`clients/shared/handing_over.py` has the format of orders and outputs.
+In an AWS account, the function SiteCourier passes each request of the site's state machine to `Courier.serve`. On a
+server, `serving.py` calls the methods directly.
+
+- The *policy* has the rules of the data's owner: the allowed tasks and programs, and the privacy budgets.
+- A ticket's `terms` say which work is wanted: training, an evaluation, or a question about the site's tables. Its
+  `training` has the program and the weights, also for an evaluation, and is None for such a question.
+- An *order* is a ticket's work, with local copies in place of URLs. An *output* has the worker's result, or its
+  refusal. `clients/shared/handing_over.py` has their format, and `layout` their keys in the site's `store`.
+- An attempt has a random id, but a result is stored under `order.result`, a hash of the work. So repeated work finds
+  the stored result, and sends it again at no further cost.
+- The `Ledger` writes the audit log, and *charges* work to the budgets. `about` describes the work in a log's record.
+- *Peers* are other sites, with which this one shares masks that cancel in the sum of their results (`peers.py`).
+- The *declaration* tells the operator what the policy requires of a run, and what is spent of its budget.
+
+Only the code of a `WorkRefused` is sent to the operator. Its message goes into the owner's audit log.
 """
 
 import math
@@ -78,6 +92,7 @@ class Courier:
         clock: Callable[[], float] = time.time,
         say: Callable[[str], None] = lambda _: None,
     ) -> None:
+        """`store` is the site's bucket or folder, and `say` gets the messages about transfers."""
         self._transfers = Transfers(http, say, clock)
         self._downloads = Downloads(store, self._transfers, clock)
         self._store = store
@@ -85,14 +100,18 @@ class Courier:
         self._clock = clock
         self._ledger = Ledger(store, clock)
         self._declaring = Declaring(store, self._ledger.spent)
+        # The signed-in client of the API, by the policy's site name and API URL. It has at most one entry.
         self._apis: dict[tuple[str | None, str | None], DeviceApi] = {}
         # The last attempt with its order, so that `send` need not read it again.
         self._last: tuple[str, SiteOrder] | None = None
-        #: The keys of the last program's files, and its description.
+        #: The keys of the last program and of its `task.json`, and the parsed `task.json`.
         self._program: tuple[tuple[str, str], TaskSpec] | None = None
 
     def serve(self, request: SiteStep, until: float = math.inf) -> Asked:
-        """Do one step of the courier's function.
+        """Do the step that a request names, and return the reply, which is empty for most steps.
+
+        Besides `ask`, `send` and `fail` for an attempt, there are the steps of the owner's commands: `join` and `leave`
+        change the site's membership, and `program` fetches a program's description.
 
         A transfer that is not done at the time `until` raises `TransferUnfinished`.
         """
@@ -143,17 +162,19 @@ class Courier:
         try:
             order = self._admitted(policy, ticket, deadline)
         except WorkRefused as refusal:
-            # The owner may want to look at a new program.
+            # A program that is not approved is refused, but its `task.json` is stored so that the owner can look at it.
             spec = self._copy(training.spec) if training is not None and refusal.code == "program" else None
             self._refuse(policy, ticket.ticket, describe_work(attempt, ticket.terms, training, spec), refusal)
             return Asked()
-        # Work that is done already needs no weights, unless the site is also to train alone for a comparison.
+        # The order and the weights are stored as one object. Work whose result is already stored (`is_done`) needs no
+        # weights, unless `alone` asks the site to also train a model on only its own data, for a comparison.
         if training is None or (order.is_done and ticket.terms.alone is None):
             self._store.put_once(layout.order(attempt), encode_header(order))
         else:
             self._downloads.store(layout.order(attempt), training.weights, encode_header(order))
         self._last = attempt, order
-        # The time limit for a job. After the deadline, it still has to write its notes and to end.
+        # The time limit for a worker that runs as a SageMaker job. After the deadline, the job still has to write the
+        # owner's notes and to end.
         seconds = int(min(ticket.seconds, limits.MAX_DEVICE_WAIT_SECONDS)) + limits.SITE_JOB_SLACK_SECONDS
         return Asked(attempt=attempt, compares=ticket.terms.alone is not None, seconds=seconds)
 
@@ -166,11 +187,14 @@ class Courier:
         ticket = order.ticket
         model = order.model
         about = describe_work(attempt, order.terms, model, None if model is None else model.spec)
+        # `found` is `(output, update)`, or None if the worker has stored nothing. The order that is returned has the
+        # name under which the result was found.
         order, found = open_result(self._store, order, attempt)
         found = found or open_output(self._store, attempt)  # the worker stores a refusal under the attempt
         try:
-            # A pause or a withdrawn approval is checked first. The operator then does not learn how the work has
-            # ended, and its masks stay unused.
+            # `release` checks whether the owner has paused the work or withdrawn the program's approval. In these three
+            # cases that would be too late: the operator would learn that the work has failed or was refused, or the
+            # peers' masks would be used up for a result that is not sent.
             if found is None or found[0].result.refusal is not None or order.peers is not None:
                 self._ledger.check_allowed(policy, about)
             if found is None:
@@ -208,7 +232,8 @@ class Courier:
         if attempt is not None:
             self.settle(policy, attempt)
         ticket = self._call(policy, lambda api: api.site_work(run_id if order is None else order.terms.run_id))
-        # By now the run may have further work, which another execution does.
+        # By now the run may have further work, which another execution does. So a ticket is only refused if it is the
+        # failed attempt's own, or if `ask` has failed and there is no order.
         if ticket is not None and (order is None or (order.ticket, order.terms) == (ticket.ticket, ticket.terms)):
             about = describe_work(attempt or secrets.token_hex(16), ticket.terms, ticket.training, None)
             reason = (
@@ -218,9 +243,9 @@ class Courier:
             self._refuse(policy, ticket.ticket, about, WorkRefused(reason, code="failed"))
 
     def settle(self, policy: SitePolicy, attempt: str) -> None:
-        """Record and charge an attempt whose process has ended before `send`, unless the log has it.
+        """Record and charge an attempt that was interrupted before `send` could do so.
 
-        The operator gets no answer.
+        Nothing happens if the attempt or its result is already charged. The operator gets no answer.
         """
         order, found = open_result(self._store, open_order(self._store, attempt), attempt)
         if not self._ledger.has_charged(attempt) and not (found and self._ledger.has_charged(order.result)):
@@ -235,17 +260,25 @@ class Courier:
     ) -> SiteOutput | None:
         """Record and charge an attempt whose `output` does not leave, and return what the operator may be told.
 
-        Unusable files and too few examples cost no epsilon:
-        nothing was trained, and a repetition gives the same answer.
+        That is the output of the `record`, or a refusal if the budgets have no room. It is None if the record has none.
+        Unusable files and too few examples cost no epsilon: nothing was trained, and a repetition gives the same
+        answer.
         """
-        # None means that there is a result. The worker writes the mark `begun` just before a model gets the examples.
+        # A `code` of None means that there is a result. The worker writes the mark `begun` just before a model gets the
+        # examples, so a failure after that mark is charged to the privacy budgets, as a result is.
         code = "failed" if output is None else output.result.refusal
         has_begun = code is None or (code == "failed" and self._store.find(layout.begun(attempt)) is not None)
         spec = self._spec_of(order.model) if has_begun else None
         return self._ledger.withhold(policy, order, spec, record, has_begun=has_begun, result=None if code else output)
 
     def _admitted(self, policy: SitePolicy, ticket: SiteTicket, deadline: float) -> SiteOrder:
-        """Return the order for a ticket that the policy allows."""
+        """Check a ticket against the policy and the budgets, and return its order.
+
+        The ticket's files are downloaded, except the round's weights.
+
+        Raises:
+            WorkRefused: the site must not or cannot do this work.
+        """
         terms = ticket.terms
         training = ticket.training
         if training is not None:
@@ -257,10 +290,12 @@ class Courier:
                     "the ticket's two parts are for different work, or it is for another site", code="task"
                 )
         program = None if training is None else hash_program(training)
+        # The objects below `CONTROL` say which programs the owner has approved, and whether all work is paused.
         rules.check_work(policy, terms, training, program, set(self._store.keys(layout.CONTROL)))
         model = None
         if training is not None:
             rules.check_sizes(policy, [file.size for file in (training.program, training.weights, *training.files)])
+            # `ticket.first` has the weights with which the run began, for the training on only the site's own data.
             model = make_model_order(
                 training, lambda file: self._copy(file, is_large=file in (training.program, ticket.first)), ticket.first
             )
@@ -275,6 +310,8 @@ class Courier:
         order = order.model_copy(update={"is_done": self._ledger.admit(policy, order, spec, self._store)})
         if training is None or spec is None or order.model is None:
             return order
+        # These are the further files that a trainer, a task's own training code, names. They are downloaded only now
+        # that the work is admitted.
         files = copy_files(self._store, spec, training.files, self._downloads.store, self._ledger.log.today())
         return order.model_copy(update={"model": order.model.model_copy(update={"files": files})})
 
@@ -296,6 +333,7 @@ class Courier:
         return StoredFile(key=key, sha256=file.sha256, size=file.size)
 
     def _refuse(self, policy: SitePolicy, ticket: str, about: AuditedWork, refusal: WorkRefused) -> None:
+        """Record the refusal of a ticket in the audit log, and send its code to the operator. Nothing is charged."""
         output = SiteOutput(result=SiteResult(refusal=refusal.code))
         self._ledger.refuse(policy, about, str(refusal), output)
         self._answer(policy, ticket, about, output, b"")
@@ -328,6 +366,7 @@ class Courier:
             )
 
     def _declare(self, policy: SitePolicy, *, again: bool = False) -> None:
+        """Send the site's declaration to the operator if it has changed, or in any case with `again`."""
         self._declaring.keep_current(
             policy, lambda declaration: self._call(policy, lambda api: api.site_declare(declaration)), again=again
         )

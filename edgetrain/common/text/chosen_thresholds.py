@@ -2,6 +2,10 @@
 
 A classifier predicts the class whose probability is largest relative to its threshold, and all thresholds add up to 1.
 So a lower threshold makes a class more frequent, and the classes that are not named share what is left.
+
+Predictions, evaluations, runs and `edgetrain models choose-thresholds` all read the user's thresholds here. `model` is
+a task's description or a version's interface. Of it, this module uses the `labels`, which are the names of the classes,
+and the current `thresholds`, which are None if the model predicts the most likely class.
 """
 
 import math
@@ -16,8 +20,10 @@ from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.contracts.probabilities import name_thresholds, normalize_thresholds
 from edgetrain.errors import TaskInvalid, UsageError
 
+#: A number with a decimal point or comma, and optionally an exponent and a per cent sign: `0.1`, `0,1`, `1e-3`, `10%`.
 NUMBER: Final = re.compile(r"(?P<digits>[-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)\s*(?P<percent>%)?", re.IGNORECASE)
-#: Between two classes in one text. A decimal comma is followed by another separator before the next `=`.
+#: The comma or semicolon between two classes in one text. It follows a number, and no other comma or semicolon comes
+#: before the next `=`. So in `a=0,1,b=0,2`, only the second comma matches, and the others are decimal commas.
 SEPARATOR: Final = re.compile(r"(?<=[\d%])\s*[,;](?=[^,;]+=)")
 EXPECTED: Final = "a class with a probability, such as fails=0.1 or fails=10%"
 
@@ -36,8 +42,8 @@ def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: s
     Args:
         model: the classifier, with its classes and current thresholds.
         given: a mapping by class, a text such as `fails=0.1`, several texts, or a number.
-        rare: the one of two classes that a number without a class is for. By default it is the class with the lower
-            threshold.
+        rare: the class that gets a number which was typed without a class. This only applies to a model with two
+            classes. By default it is the class with the lower threshold.
 
     Raises:
         UsageError: the model is not a classifier, a class or a number is invalid, or a number lacks its class.
@@ -47,6 +53,7 @@ def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: s
         raise UsageError(f"thresholds are for models that choose one of their named classes, and {model.task} does not")
     # `name_thresholds` has the lowest threshold first, and is empty if all are equal.
     rare = rare or next(iter(name_thresholds(labels, model.thresholds)), None)
+    # Each pair is a class and its value as they were typed. The class is None for a number without one.
     pairs: list[tuple[Any, Any]] = []
     if isinstance(given, Mapping):
         pairs += given.items()
@@ -63,6 +70,7 @@ def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: s
         stated[name] = _parse_probability(value)
     try:
         parse_thresholds(stated, labels)  # only to check the classes, the values and their sum
+        # A class may also be given by its number, so this converts all of them to their names.
         return {
             labels[number]: value for number, value in number_classes("thresholds", stated, labels, EXPECTED).items()
         }
@@ -85,16 +93,17 @@ def replace_thresholds(
 
 
 def _split_pairs(given: Any, labels: Sequence[str]) -> list[tuple[str | None, Any]]:
-    """Return the classes and the numbers in a text. A class's name may have `=` or a comma itself."""
+    """Return the `(class, value)` pairs in a text such as `a=0.1,b=20%`. The class is None if a value has none."""
     if not isinstance(given, str):
         return [(None, given)]
+    # A class's name may contain `=` or a comma. So the text is not split if all before its last `=` is a known class.
     parts = [given] if given.rpartition("=")[0].strip() in labels else SEPARATOR.split(given)
     pairs = [part.rpartition("=") for part in parts]
     return [(name.strip() if equals else None, value) for name, equals, value in pairs]
 
 
 def _name_class_of(value: Any, labels: Sequence[str], rare: str | None) -> str:
-    """Return the class that a number alone is meant for."""
+    """Return the class for a number that was typed without one. Raises `UsageError` if that class is not evident."""
     _parse_probability(value)  # an invalid number is reported before a missing class
     if len(labels) == 2 and rare is not None:
         return rare
@@ -103,6 +112,7 @@ def _name_class_of(value: Any, labels: Sequence[str], rare: str | None) -> str:
 
 
 def _parse_probability(value: Any) -> float:
+    """Return the value of a number or of a text that matches `NUMBER`. Its range is checked later."""
     if isinstance(value, Real) and not isinstance(value, bool):
         return float(value)
     found = NUMBER.fullmatch(value.strip()) if isinstance(value, str) else None

@@ -6,6 +6,16 @@ it depends.
 
 An epsilon holds only if nothing else that is published comes from these data. So the task and the metrics each have an
 *origin*, which says that they are public or have noise.
+
+This module has only the records. `federated/privacy/accounting.py` computes their epsilon, and `budgets.py` in the same
+folder charges them. The epsilon here protects whole clients.
+
+- A *share* is one use. Its *noise multiplier* is the noise's standard deviation, divided by the most that one client
+  can contribute.
+- *Imported* clients have their data in the operator's bucket, and each round draws a random sample of them.
+- A *generated* task is one that Edgetrain has written from the data, with the means and deviations of their columns.
+- A version's *lineage* is the dictionary in its manifest that says how it was made.
+- A field with `optional` or `exclude_if` is left out of the JSON while it has its default.
 """
 
 from typing import Final, Literal, Self
@@ -40,14 +50,14 @@ class RunShare(Contract):
 
     @property
     def has_devices(self) -> bool:
-        """Return whether its devices are charged for the rounds that each took part in."""
+        """Return whether the run is known to have devices. Each is charged only for the rounds that it took part in."""
         return self.clients in ("devices", "both")
 
     @property
     def rounds_of_a_device(self) -> int:
-        """Return the most rounds that a device has in it.
+        """Return the most rounds of this run in which one device can have taken part.
 
-        A run of an earlier version may have had devices if it drew no sample.
+        A record of an earlier release lacks `clients`. Its run is assumed to have had devices if it drew no sample.
         """
         if self.clients is None:
             return self.rounds if self.sampling_probability == 1 else 0
@@ -59,6 +69,7 @@ class RunShare(Contract):
 class StatisticsShare(Contract):
     """The means and deviations of a generated task, computed once from all imported clients with this noise."""
 
+    # The id of this one publication of noisy statistics. Tasks with the same id are charged only once.
     release: Identifier
     noise_multiplier: float = Field(gt=0)
 
@@ -70,7 +81,7 @@ class Uses(Contract):
     statistics: tuple[StatisticsShare, ...] = Field(default=(), exclude_if=lambda shares: not shares)
 
     def including(self, share: RunShare | StatisticsShare) -> Self:
-        """Return the uses with this one, in place of an earlier state of it."""
+        """Return these uses with one more. A run's share replaces its earlier one, and equal statistics count once."""
         if isinstance(share, StatisticsShare):
             return self.model_copy(update={"statistics": tuple(dict.fromkeys((*self.statistics, share)))})
         others = tuple(other for other in self.runs if other.run_id != share.run_id)
@@ -170,6 +181,8 @@ class VersionPrivacy(Contract):
 class PrivacyCondition(Contract):
     """One of the things that an epsilon has to cover, and whether it does (docs/privacy.md)."""
 
+    # What it is about: the task's values, the metrics, the base version, the published counts of clients and examples,
+    # or the noise that a trainer's own code adds. `federated/privacy/conditions.py` makes the conditions.
     name: Literal["task", "metrics", "base", "counts", "noise"]
     state: Literal["holds", "unknown", "broken"]
     why: str

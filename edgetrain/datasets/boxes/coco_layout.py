@@ -1,4 +1,12 @@
-"""Find the COCO file of each split in a folder, and the folder with its images."""
+"""Find the COCO file of each split in a folder, and the folder with its images.
+
+A COCO file is JSON that lists images by their paths, with the boxes of their objects. A *split* is a data set's own
+training, validation or test part. Tools arrange these files and the images in many ways, so when `coco.py` gets only a
+folder, it calls `annotation_files`, and then `folder_of_images` for each file.
+
+Names are compared by their words: `split_name` cuts `instances_train2017` into `instances`, `train` and `2017`, and has
+nothing to do with splits. `recognise_split` returns the split whose word (one of `WORDS`) is in a name.
+"""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -17,11 +25,14 @@ from edgetrain.errors import DataFileInvalid
 IMAGE_NAMES: Final = frozenset({"images", "image", "imgs", "img", "jpegimages", "pictures", "photos", "data"})
 #: Words in the usual names of COCO files, apart from those for splits.
 ANNOTATIONS: Final = frozenset({"instances", "annotations", "coco"})
+#: The heading under which the import lists the JSON files that it has not read.
 OTHER_FILES: Final = "Skipped other JSON files"
 
 
 def annotation_files(folder: Path, remarks: Remarks) -> dict[Split, Path]:
     """Return the COCO file of each split. The name of a file, or else of its folder, gives its split.
+
+    The JSON files that are not chosen are added to `remarks`, which the user sees at the end of the import.
 
     Raises:
         DataFileInvalid: there is no COCO file, or a split has several.
@@ -30,6 +41,7 @@ def annotation_files(folder: Path, remarks: Remarks) -> dict[Split, Path]:
     by_split: dict[Split | None, list[Path]] = {}
     folders = FolderSplits(folder)
     for file in files:
+        # The format is recognised by the beginning of the content, and is None if that fits no known format.
         known = format_of_file(file)
         if known is COCO or (known is None and _has_usual_name(file)):
             split = recognise_split(file.stem)
@@ -50,8 +62,13 @@ def annotation_files(folder: Path, remarks: Remarks) -> dict[Split, Path]:
 
 
 def folder_of_images(file: Path, split: Split, images: Sequence[Image], top: Path) -> Path:
-    """Return the folder, `top` or below, that has most of a sample of a file's images; `top` if none has any."""
+    """Return the folder in which the paths of a COCO `file`'s `images` begin.
+
+    Each likely folder at or below `top` is tried with an even sample of at most `TRIED` images, and the one that has
+    the most of them wins. If none has any, `top` is returned.
+    """
     paths = [normalise_path(image.name) for image in images]
+    # The paths may begin with folders of another machine. `ImageFolder` drops the part of `shared` that is missing.
     shared = find_common_folder(paths)
     stride = -(-len(paths) // TRIED)  # rounded up
     sample = [path for path in paths[::stride] if path]
@@ -78,7 +95,11 @@ def _has_usual_name(file: Path) -> bool:
 
 
 def _only(folder: Path, files: list[Path]) -> Path:
-    """Return a split's one file with boxes: COCO also has captions and keypoints, and `trainval` repeats `train`."""
+    """Choose the file with boxes among the COCO files of one split, or raise `DataFileInvalid` if several remain.
+
+    Files named `instances` are preferred, because COCO also has files with captions and keypoints. Then those without
+    `trainval` are preferred, because that repeats `train`.
+    """
     files = [file for file in files if "instances" in split_name(file.stem)] or files
     files = [file for file in files if "trainval" not in split_name(file.stem)] or files
     if len(files) > 1:
@@ -94,10 +115,12 @@ def _candidates(base: Path, split: Split, words: set[str], depth: int = 2) -> It
     """Yield the folders that may have a split's images, the most specific first.
 
     An example of that order is `train2017`, `train/images`, `images`, and `base` itself. `words` are those in the name
-    of the split's COCO file.
+    of the split's COCO file, and `depth` is the number of levels below `base` that are searched.
     """
     if depth:
         folders = folders_in(base)
+        # The folders named for this split. Those whose words are all in the file's name come first, so that
+        # `instances_train2017.json` prefers `train2017` to `train2014`.
         of_split = sorted(
             (folder for folder in folders if recognise_split(folder.name) is split),
             key=lambda folder: not words.issuperset(split_name(folder.name)),

@@ -1,4 +1,9 @@
-"""Choose the clients whose examples are all test examples (`--test-clients`, ADR 61)."""
+"""Choose the clients whose examples are all test examples (`--test-clients`, ADR 61).
+
+A test on whole clients shows how a model does for clients that it has never seen. `datasets/from_options.py` parses the
+option into a `ClientChoice`, and `ClientSource.hold_out_clients` applies it. `client_id` turns a name as the user types
+it, such as `Front door`, into the id under which the client is stored.
+"""
 
 import hashlib
 from collections.abc import Collection, Iterable
@@ -21,10 +26,12 @@ class ClientChoice:
 
     @classmethod
     def parse(cls, given: object, seed: int) -> Self:
-        """Read a share, or names in a list or between commas. A whole number is a name.
+        """Read a share such as 0.2 or `20%`, or names in a list or between commas.
+
+        A text such as `3`, which is not a share between 0 and 1, is a client's name.
 
         Raises:
-            UsageError: it is neither.
+            UsageError: `given` is neither a share nor names.
         """
         share = share_of(given) if isinstance(given, str | float) and "," not in str(given) else None
         if share is not None and 0 < share < 1:
@@ -35,6 +42,7 @@ class ClientChoice:
         elif isinstance(given, Iterable):
             raw_names = given
         names = sorted({str(name).strip() for name in raw_names} - {""})
+        # A percentage that arrives here is out of range, such as `100%`, and was not meant as a name.
         if not names or str(given).endswith("%"):
             raise UsageError(
                 f"--test-clients is {given!r}: expected a share above 0 and below 1, such as 0.2, or names, "
@@ -45,7 +53,8 @@ class ClientChoice:
     def choose(self, clients: Collection[str]) -> frozenset[str]:
         """Return the test clients among these ids.
 
-        Each has its own draw, so new clients move none from training to the test.
+        With a share, a client is chosen if its `draw` is below that share. The draw does not depend on the other
+        clients, so adding clients moves none from training to the test.
 
         Raises:
             UsageError: a name is unknown, or no client is left for training.
@@ -56,7 +65,8 @@ class ClientChoice:
                 f"{listed(sorted(clients))}, or a share such as 0.2"
             )
         drawn = [client for client in clients if self.draw(client) < self.share]
-        # If the share draws no client, the one with the lowest draw is taken, so that there is a test set.
+        # Names come first. If the share draws no client, the one with the lowest draw is taken, so that there is a
+        # test set.
         chosen = frozenset([*map(client_id, self.names)] or drawn or sorted(clients, key=self.draw)[:1])
         if len(chosen) == len(clients):
             fewer = "at least two clients" if len(clients) <= 1 else "fewer names, a smaller share or another --seed"
@@ -70,7 +80,7 @@ class ClientChoice:
 
 
 def without_owners() -> UsageError:
-    """Return the error for test clients among examples that Edgetrain has divided."""
+    """Return the error for `--test-clients` if the data have no real clients, but were divided at random."""
     return UsageError(
         "--test-clients needs real clients, but these examples are divided at random: "
         "expected a file or a folder for each client, or --client-column; otherwise use --test-share"

@@ -3,6 +3,17 @@
 The operator never sees a site's rows. Each site names its columns, and answers questions with a "tally": a vector of
 counts and sums, of which only the total over all sites is used here. `describe` turns these totals into a
 `Description`, and `propose_task_source` generates a task from it by the rules of an import (`survey.py`).
+`sdk/sites/public.py` calls the first, and `sdk/sites/tasks.py` the second. `contracts/sites/descriptions.py` has the
+messages, and the layout of a tally.
+
+- A cell is a *value*, or a *gap* if it is empty.
+- A column's *kind* is `numbers`, `codes` (a few different whole numbers), `words` (categories), `dates`, `other` (ids,
+  free text or too many categories), `empty`, or `mixed` if the sites disagree.
+- A site's `min_group` is the smallest number of rows about which it reports anything. So a column's `words` have only
+  the words or codes that are frequent at some site.
+- *Edges* are the boundaries of a histogram. n edges make n + 1 bins, of which the first and the last are open.
+- Names and words are compared in their `plain` form, which ignores letter case and extra spaces. `one_spelling` maps
+  the different spellings of yes and no to one each.
 """
 
 import math
@@ -51,15 +62,15 @@ Tally = npt.NDArray[np.int64]
 #: Kinds of columns that have a mean, and those that get a histogram.
 MEASURED: Final = ("numbers", "codes", "dates")
 BINNED: Final = ("numbers", "dates")
-#: The edges of a histogram reach this many deviations from the mean.
-#: Its bins are round, and at least this fraction of one wide.
+#: The edges of a histogram reach about this many standard deviations from the mean.
 REACH: Final = 2.5
+#: The width of its bins is a round number, and at least this many standard deviations.
 WIDTH: Final = 0.4
 #: The edges of a histogram of magnitudes, relative to a column's root mean square: two in each octave.
 MAGNITUDES: Final = tuple(2 ** (step / 2) for step in range(-30, 9))
 #: The smallest share of a column's numbers that counts as a group with its own scale.
 GROUP: Final = 0.02
-#: The same if only one bin is empty, as it is between the whole numbers 1 and 2.
+#: The same if only one empty bin separates the groups, which also happens between the whole numbers 1 and 2.
 NEAR_GROUP: Final = 0.15
 #: Kind -> why such a column is not an input.
 UNUSED: Final = {
@@ -92,6 +103,7 @@ def describe(
         DataInvalid: the sites have no rows to describe or too many columns, or their answers contradict one another.
     """
     sites = ask_columns()
+    # A column's plain name -> that column at each site that has it. A site counts at most once for each name.
     by_name = defaultdict[str, list[SiteColumn]](list)
     for site in sites:
         for name, column in {plain(column.name): column for column in site.columns}.items():
@@ -109,12 +121,14 @@ def describe(
     if not rows:
         raise DataInvalid("no site has enough rows to be described: expected at least as many as its min_group")
     columns = [_with_counts(column, part) for column, part in zip(columns, parts, strict=True)]
+    # The position of each column that gets a histogram -> its edges.
     binned = {position: edges for position, column in enumerate(columns) if (edges := _choose_bin_edges(column))}
     notes = [note for column in columns for note in _warn_of_disjoint_values(column, sites, names)]
     if small := [name for name, site in zip(names, sites, strict=False) if not site.can_tally]:
         notes.append(f"Left out, with fewer rows than their min_group: {', '.join(small)}")
     if binned:
         questions = [ColumnQuestion(name=columns[position].name, edges=edges) for position, edges in binned.items()]
+        # The same tally also asks for histograms of magnitudes, which show whether the sites use different units.
         scales = _scale_questions([columns[position] for position in binned], questions) if len(sites) > 1 else []
         rows_now, parts = _ask_for_statistics(ask_tally, [*questions, *scales])
         if rows_now != rows:
@@ -141,7 +155,8 @@ def propose_task_source(
 ) -> tuple[str, list[str]]:
     """Return the source of a task for the sites' tables, and the reasons for its settings.
 
-    `learn` says what the labels are.
+    The source is the text of a Python file. `learn` says whether the labels are classes or numbers. If it or
+    `label_column` is None, it is inferred. `model` is the name of the model that the user has chosen, if any.
 
     Raises:
         UsageError: the label column is missing, ambiguous or useless, or there is no input.
@@ -149,6 +164,7 @@ def propose_task_source(
     columns = [column for column in description.columns if plain(column.name) != SAMPLE_WEIGHT]
     label, why_column = _label(description, columns, label_column)
     classes, why = _classes(label, learn)
+    # Each input column proposes its encoding, or a reason to leave it out. `choose_encoding` fills `left_out`.
     proposals = {column.name: _proposal(column, description.sites) for column in columns if column is not label}
     left_out = dict[str, str]()
     encoding = choose_encoding(label.name, proposals, left_out, ())
@@ -177,8 +193,8 @@ def propose_task_source(
     if model is None and not encoding.text_inputs:
         reasons.append(f"{TREES_ARE_BETTER}: try `--model trees` for another task, if the sites may share sums.")
     return task_source(
-        # `columns` is shorter than the description's only if the sites have a column of sample weights.
         survey,
+        # `columns` is shorter than the description's only if the sites have a column of sample weights.
         is_weighted=len(columns) < len(description.columns),
         has_trees=chooses_trees(model),
     ), reasons
@@ -195,10 +211,11 @@ def _merge_column(site_columns: Sequence[SiteColumn]) -> ColumnDescription:
     kind = _kind({column.kind for column in site_columns}, len(words))
     units = {column.unit for column in informative}
     kind = "mixed" if len(units) > 1 else kind
+    # The decimal mark and the thousands separator on which the sites agree, if any.
     decimal, thousands = WrittenMarks(
         {column.decimal for column in informative if column.decimal},
         {column.thousands for column in informative if column.thousands},
-        has_semicolons=True,  # a site names a decimal point only then
+        has_semicolons=True,  # a site reports a decimal point only if its files are separated by semicolons
     ).common
     return ColumnDescription(
         name=site_columns[0].name,
@@ -209,6 +226,7 @@ def _merge_column(site_columns: Sequence[SiteColumn]) -> ColumnDescription:
         words={words[key]: 0 for key in sorted(words)} if kind in ("words", "codes") else {},
         unit=units.pop() if len(units) == 1 else "",
         parts=[part for part in get_args(DatePart) if any(part in column.parts for column in informative)],
+        # A site's `day_first` is None if its dates show no order. If the sites disagree, both fields become True.
         day_first=any(column.day_first for column in informative),
         month_first=any(column.day_first is False for column in informative) or None,
         zone=_common_zone({column.zone for column in informative}),
@@ -237,7 +255,10 @@ def _kind(kinds: set[ColumnKind], words: int) -> ColumnKind:
 
 
 def _trim_question(columns: list[ColumnDescription]) -> list[ColumnDescription]:
-    """Give up the words of the columns with the most, until the question fits into a tally."""
+    """Drop the words of the columns that have the most, until the question fits into a tally.
+
+    Such a column of codes then counts as numbers, and one of words as `other`. The list is changed in place.
+    """
     # A tally has one number for the rows, and the counts and sums of each column. The rest is room for words, which the
     # columns with the fewest get first.
     room = limits.TALLY_NUMBERS - 1 - len(columns) * sum(ColumnQuestion(name="any", sums=True).sizes)
@@ -253,7 +274,14 @@ def _trim_question(columns: list[ColumnDescription]) -> list[ColumnDescription]:
 def _ask_for_statistics(
     ask_tally: Callable[[TallyQuestion], Tally], columns: Sequence[ColumnQuestion]
 ) -> tuple[int, list[list[Tally]]]:
-    """Return the rows of all sites, and each column's counts, sums, words and bins."""
+    """Ask the sites about these columns. Return their total number of rows, and each column's part of the tally.
+
+    A part is four arrays: the counts of values, gaps and numbers; the digits of the sum and of the sum of squares; the
+    count of each word; and the count of each bin. An array is empty if the question did not ask for it.
+
+    Raises:
+        DataInvalid: the tally has another length, or a count is negative or above the number of rows.
+    """
     question = TallyQuestion(columns=columns)
     tally = ask_tally(question)
     if tally.shape != (question.size,):
@@ -324,13 +352,15 @@ def _warn_of_disjoint_values(
 
 
 def _scale_questions(columns: Sequence[ColumnDescription], others: Sequence[ColumnQuestion]) -> list[ColumnQuestion]:
-    """Return the questions for histograms of magnitudes, as many as a tally has room for.
+    """Return the questions for histograms of magnitudes, as many as a tally has room for next to the `others`.
 
-    Only the sum over all sites is known, so two units can show only as two groups in such a histogram.
+    Such a histogram has logarithmic bins. Only the sum over all sites is known, so two units can show only as two
+    groups of values in it.
     """
     questions = [
         ColumnQuestion(name=column.name, edges=[size * edge for edge in MAGNITUDES])
         for column in columns
+        # `size` is the root mean square of the column's numbers.
         if column.kind == "numbers" and (size := math.hypot(column.mean or 0, column.deviation or 0))
     ][: MAX_COLUMNS - len(others)]
     room = limits.TALLY_NUMBERS - TallyQuestion(columns=others).size
@@ -342,7 +372,8 @@ def _two_scales(question: ColumnQuestion, bins: Tally) -> list[str]:
 
     The sign is that empty bins divide its positive numbers into two narrow groups, at least about tenfold apart.
     """
-    counts = bins[1:]  # each from its edge on
+    # The first bin has zeros, negative and tiny numbers. Without it, `counts[i]` is the bin that begins at edge i.
+    counts = bins[1:]
     below = counts.cumsum()
     total = int(counts.sum())
     # The running count stays the same along a stretch of empty bins. So each stretch gives one pair: the number of
@@ -427,7 +458,8 @@ def _proposal(column: ColumnDescription, sites: int) -> Column | str:
     spread = _spread(column)
     if column.kind != "dates":
         return Number(column.name, *spread.scale, column.gaps > 0, column.unit, column.decimal, column.thousands)
-    # A date's numbers are years, and its encoding counts them from `START`.
+    # A date's numbers are years, and its encoding counts them from `START`. Their scale matters only if the year itself
+    # (`TREND`) is one of the `parts` that become inputs, such as the hour or the weekday.
     spread.mean -= START.year
     mean, deviation = spread.scale if TREND in column.parts else (0.0, 1.0)
     # The order is left open if no site has shown it, or if the sites contradict each other.
@@ -438,4 +470,5 @@ def _proposal(column: ColumnDescription, sites: int) -> Column | str:
 
 
 def _spread(column: ColumnDescription) -> Spread:
+    """Return a column's statistics as an import has them: count, mean, and the sum of squared deviations."""
     return Spread(column.numbers, column.mean or 0.0, column.numbers * (column.deviation or 0.0) ** 2)

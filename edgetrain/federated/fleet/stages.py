@@ -3,7 +3,15 @@
 A roll-out *in stages* gives a version to a growing percentage of the devices, such as 10, 50 and 100. WatchFleet calls
 `advance_rollout` when a stage's time is up. The stage passes if its devices run the version, do not refuse their input
 more often than the others, and answer as usual (`stage_answers.py`). Without enough evidence it waits, or takes in a
-few more devices, and in the end it halts.
+few more devices, and in the end it halts. All devices then return to the previous version.
+
+The functions here only compute. `server/operations/advance_stages.py` reads their input, and stores the result.
+
+- `Stages` has the `plan` with its percentages, and the progress: the current stage's `index`, and when it began.
+- The roll-out's *order* names the new `version` and the `previous` one. A hash of `first_order` and of a device's id
+  gives the percentage from which that device is *selected* (`rollouts.py`).
+- `Evidence` has the devices' latest `reports`. Its `new` and `old` have, by device, the *counts* for the two versions:
+  histograms of the answers, which not every device shares. A plan without `needs_counts` does not compare them.
 """
 
 from collections import Counter
@@ -19,7 +27,7 @@ from edgetrain.federated.fleet.health import describe_cause, is_serious
 from edgetrain.federated.fleet.rollouts import compute_first_percent, is_chosen, set_percent
 from edgetrain.federated.fleet.stage_answers import Evidence, Verdict, judge_answers
 
-#: Causes of refused input that no version can change.
+#: Causes of refused input that lie with the device or its input, and so do not count against the new version.
 OWN_FAULTS: Final = ("unreadable", "camera", "gaps")
 
 
@@ -37,10 +45,12 @@ def advance_rollout(rollout: Rollout, stages: Stages, evidence: Evidence, now: d
     now_text = now.isoformat(timespec="seconds")
 
     def change(base: Rollout, **fields: object) -> Rollout:
+        """Return `base` with this check recorded in its stages, and with these fields of the stages changed."""
         changed = stages.model_copy(update={"checked_at": now_text, "waits_for": None, **fields})
         return base.model_copy(update={"stages": changed})
 
     def begin(index: int, percent: int) -> Rollout:
+        """Return the roll-out at the start of a stage with this percentage."""
         return change(
             set_percent(rollout, percent, evidence.candidates, now), index=index, began_at=now_text, checked_at=None
         )
@@ -57,6 +67,7 @@ def advance_rollout(rollout: Rollout, stages: Stages, evidence: Evidence, now: d
         if not _is_overdue(stages):
             return change(rollout, waits_for=reason)
         reason = f"there is too little evidence, because {reason}"
+    # Either the stage has failed, or it has waited too long.
     return change(rollout).model_copy(update={"state": "HALTED", "halt_reason": reason, "changed_at": now_text})
 
 
@@ -68,6 +79,7 @@ def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict
     chosen = {row.device for row in active if is_chosen(order, rollout.percent, row.device)}
     if not chosen:
         return Verdict("wait", "no selected device that can run it has reported on the task")
+    # `running` has the selected devices that have reported the new version since the stage began.
     recent = (row for row in active if datetime.fromisoformat(row.reported_at) >= began)
     running = [row for row in recent if row.device in chosen and row.report.version == order.version]
     others = [row for row in active if row.device not in chosen]
@@ -93,7 +105,10 @@ def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict
 
 
 def _list_active(stages: Stages, evidence: Evidence) -> list[ReportRow]:
-    """Return the reports of the devices that can take part. One that falls silent during the stage still counts."""
+    """Return the reports of the devices that can take part, and were not already silent when the stage began.
+
+    A device that falls silent during the stage still counts, so it lowers the share of those that run the version.
+    """
     began = datetime.fromisoformat(stages.began_at)
     return [
         row
@@ -110,6 +125,7 @@ def _list_refusals(rows: Sequence[ReportRow]) -> list[str]:
     causes = []
     for row in rows:
         refused = row.report.refused
+        # A refusal that an earlier version has made says nothing about the one that runs now.
         if not refused or refused.version != row.report.version:
             continue
         if is_serious(refused) and refused.cause not in OWN_FAULTS:
@@ -123,13 +139,16 @@ def _find_wider_percent(rollout: Rollout, stages: Stages, evidence: Evidence) ->
     Returns None if that would expose more than a few further devices, or go beyond the plan's last stage.
     """
     order = rollout.first_order
+    # The devices that have shared counts. `first_percents` has the percentage from which each device is selected, and
+    # `first` is the lowest one among the devices that can give evidence.
     sharing = {*evidence.new, *evidence.old}
     first_percents = {row.device: compute_first_percent(order, row.device) for row in _list_active(stages, evidence)}
     first = min(
         (percent for device, percent in first_percents.items() if device in sharing or not stages.plan.needs_counts),
         default=0,
     )
-    # This is 0 if a device that can give evidence is already selected, or if there is none.
+    # The number of devices that `first` would add. It is 0 if a device that can give evidence is already selected, or
+    # if there is none.
     added = sum(rollout.percent < percent <= first for percent in first_percents.values())
     return first if 0 < added <= limits.MAX_ADDED_STAGE_DEVICES and first <= stages.plan.percents[-1] else None
 

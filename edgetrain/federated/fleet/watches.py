@@ -2,7 +2,16 @@
 
 A *source*, a device or the endpoint, sends its histograms in *parts*. WatchFleet passes each to `add_part`, which adds
 it to the source's current day, and has `drift.py` judge the day when it ends. During a stage of a roll-out, the answers
-are also summed for that stage.
+are also summed for that stage, by which `stages.py` judges it.
+
+The functions here only compute. `server/operations/watch_fleet.py` reads and writes the rows, one for each source and
+version, in its *tick* of each minute.
+
+- *Drift* is a change in a model's input or answers while it is in use.
+- `Counts` are histograms of some `answers`. Each has a *subject*, such as a column or the answer, and a *grid*, the
+  centre and scale that define its bins. Only histograms with the same grid can be added.
+- A row's `Watch` has the counts of `today`, of the `last_day`, and of the source's first days (`baseline`).
+- The *reference* has the histograms that were published with the version.
 """
 
 import math
@@ -14,18 +23,19 @@ from edgetrain.contracts.drift import ENDPOINT, Counts, ReceivedCounts, Watch, W
 from edgetrain.federated.fleet.drift import advance_watch
 from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_grids, select_subjects
 
-#: The ids of so many parts are kept, to ignore one that a source repeats, or that two ticks have read.
+#: A row keeps the ids of this many parts, to ignore one that a source repeats, or that two ticks have read.
 MAX_REMEMBERED_PARTS: Final = 100
-#: Of one source, so that the sum of a fleet's counts stays below 2**53.
+#: The largest count in one source's day, so that the sum of a fleet's counts stays below 2**53.
 MAX_COUNT: Final = 2**40
-#: DynamoDB takes 400 KB.
+#: The largest row as JSON. DynamoDB's limit for an item is 400 KB.
 MAX_ROW_BYTES: Final = 380_000
 
 
 def start_row(received: ReceivedCounts, earlier: WatchRow | None) -> WatchRow:
     """Return a row without counts for a part's source and version.
 
-    It keeps the `earlier` row's steps, and what was accepted.
+    Two things describe the source and not the version, and are taken from its `earlier` row: the `histories` of how
+    much each number usually changes between examples, and the columns whose unusual values an operator has `accepted`.
     """
     watch = Watch(version=received.part.version)
     if earlier is not None:
@@ -63,7 +73,8 @@ def add_part(
     # A device says when its day ends. The endpoint's day is ended here, after 24 hours.
     is_over = received.source == ENDPOINT and arrival - datetime.fromisoformat(began_at) >= timedelta(days=1)
     watch = advance_watch(row.watch, part.counts, reference, ends_day=part.ends_day or is_over)
-    # `advance_watch` empties `today` when it judges a day. It is also empty if there was nothing to judge.
+    # `advance_watch` empties `today` when it judges a day. But `today` is also empty if there were no counts at all,
+    # which the second condition excludes.
     is_judged = watch.today is None and (part.counts or row.watch.today) is not None
     if part.counts and stage_began_at and arrival >= datetime.fromisoformat(stage_began_at):
         row = _add_to_stage(row, part.counts, stage_began_at)
@@ -87,6 +98,7 @@ def _check_magnitudes(counts: Counts) -> None:
     for one in counts.histograms:
         # The width of all possible bins, and of one more on each side.
         width = compute_edge(one, limits.MAX_BIN + 2) - compute_edge(one, -limits.MAX_BIN - 1)
+        # `blur` is about how many values the source has moved to another bin, in order to hide small groups.
         if max(one.total, one.blur) > MAX_COUNT or not math.isfinite(width):
             raise ValueError(f"a histogram of the subject {one.subject} has too large counts or bounds")
     if counts.answers > MAX_COUNT:

@@ -1,7 +1,14 @@
 """Describe who can learn from a model that was trained on protected data, once it is promoted or rolled out.
 
 These sentences name the model's *audience*, those who can query it or read its weights, and the epsilon that limits
-what they learn. This module does not import NumPy.
+what they learn. Promotions, roll-outs and the API's list of versions show them to the operator.
+
+A version's `Manifest` lists its files, and its `lineage` is a dictionary that says how it was made. That has `sites`,
+with commas between their names, if sites have trained it. A private run adds `example_epsilon` if it protects single
+examples, or `epsilon` if it protects whole clients. A *condition* is one of the things that an epsilon has to cover,
+such as the metrics. A *machine user* is a script's account, whose *scopes* say which routes it may call.
+
+This module does not import NumPy.
 """
 
 from edgetrain import keys
@@ -12,8 +19,9 @@ from edgetrain.federated.privacy.conditions import describe_example_epsilon, lis
 def describe_api_audience(manifest: Manifest, *, names_sites: bool = True) -> str | None:
     """Return who can query a live version and with which epsilon, if it comes from sites or from a private run.
 
-    For a reader who may not learn which sites have trained it, `names_sites` is False.
+    Returns None for any other version. Pass `names_sites=False` for a reader who may not learn the sites' names.
     """
+    # A detector is either trained by a user's own code, which records a minimum score, or has a detector's file.
     is_detector = manifest.trainer_min_score is not None or any(
         file.name == keys.DETECTOR_FILE for file in manifest.files
     )
@@ -32,6 +40,7 @@ def describe_device_audience(manifest: Manifest) -> str | None:
 def _describe_disclosure(manifest: Manifest, audience: str, *, names_sites: bool = True) -> str | None:
     """Return sentences on a version's training, `audience` and epsilon, if it is from sites or a private run."""
     lineage = manifest.lineage
+    # Only the version of a private run has conditions.
     conditions = list_version_conditions(manifest)
     sites = str(lineage.get("sites", "")).replace(",", ", ")
     if not sites and not conditions:

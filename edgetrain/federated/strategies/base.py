@@ -1,4 +1,12 @@
-"""The server side of strategies: pure functions of a part of a tensor, so that they can process a model in chunks."""
+"""The server side of strategies: pure functions of a part of a tensor, so that they can process a model in chunks.
+
+When a round is closed, `federated/next_model.py` calls `Strategy.apply` with the global model's weights (`params`), the
+strategy's state, and the `Sums` of the clients' updates. The built-in strategies and a user's own all have this
+interface (docs/strategies.md). `client.py` has that of the client side.
+
+The sums are integers, so that they do not depend on the order of the updates (ADR 3). In the formulas, d_k is the
+update of client k, n_k its weight, such as its number of examples, and f the number of bits after the binary point.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -7,9 +15,9 @@ from typing import Final, Protocol, runtime_checkable
 import numpy as np
 import numpy.typing as npt
 
-#: The setting that a schedule changes, if the strategy has it.
+#: The name of the setting that a schedule of learning rates changes from round to round, if the strategy has it.
 RATE: Final = "server_learning_rate"
-#: Named arrays of the model's shape, such as moments; empty for strategies without memory.
+#: What a strategy remembers between rounds, such as moments: arrays by name, each with the shape of `params`.
 State = Mapping[str, npt.NDArray[np.float64]]
 
 
@@ -68,7 +76,7 @@ class WithAuxiliary(Protocol):
     """A strategy that computes the next values of its auxiliary tensors itself.
 
     Auxiliary tensors travel with the weights, but are not part of the model; SCAFFOLD's control variates are an
-    example. Without this method, they move by the mean of the changes that the clients sent.
+    example. Without `apply_further`, they move by the mean of the changes that the clients sent.
     """
 
     def apply_further(self, values: npt.NDArray[np.float32], sums: Sums) -> npt.NDArray[np.float32]:

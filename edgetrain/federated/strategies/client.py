@@ -2,7 +2,11 @@
 
 Some strategies, such as SCAFFOLD, change how a client trains. They have a method `client`, which gets the client's
 `Work`, calls `work.train` as it likes, and returns the update. It can keep state between rounds, and exchange
-*auxiliary tensors* with the server: values that travel with the weights, but are not part of the model.
+*auxiliary tensors* with the server: values that travel with the weights, but are not part of the model. They come in
+named *groups*, such as SCAFFOLD's control variates, and a group has either one array or one for each weight.
+
+This module has only the types. `models/runtime/client_side.py` makes the `Work` and calls the strategy, and `base.py`
+has the server side. `Tensors` are arrays by the names of the model's weights.
 """
 
 from collections.abc import Callable, Mapping
@@ -26,7 +30,7 @@ ClientState = dict[str, npt.NDArray[Any]]
 class Trained:
     """The result of one local training from the weights `start`.
 
-    `moments` are Adam's afterwards, if `train` was given moments.
+    `steps` counts the optimizer's steps. If `train` was given `moments`, `moments` has Adam's after the training.
     """
 
     start: Tensors
@@ -44,7 +48,8 @@ class Trained:
     def effective_steps(self) -> float:
         """How far SGD has followed a constant gradient, in plain steps.
 
-        Momentum makes steps longer, and FedProx's term shorter.
+        For plain SGD this is `steps`. Momentum makes the steps longer, and FedProx's pull towards the global weights
+        makes them shorter. SCAFFOLD and FedNova divide an update by this, so that it does not grow with the steps.
 
         Raises:
             StrategyInvalid: the optimizer is not SGD.
@@ -58,6 +63,7 @@ class Trained:
         # Replay the steps for a gradient of 1, in units of the learning rate.
         moved = velocity = 0.0
         for _ in range(self.steps):
+            # FedProx adds mu (w - g) to the gradient, and w - g is -learning_rate * moved.
             gradient = 1 - settings.learning_rate * settings.proximal_mu * moved
             velocity = momentum * velocity + gradient
             moved += gradient + momentum * velocity if nesterov else velocity
@@ -77,8 +83,9 @@ class Train(Protocol):
     ) -> Trained:
         """Train from `start`, by default the global weights g. Each gradient gets `correction + pull (w - g)` added.
 
-        `correction` may lack names. `pull` replaces the run's `proximal_mu`. With `moments`,
-        Adam continues from these roots of its second moments, as if the client had trained in every round.
+        w are the current weights. A weight that `correction` does not name gets none. `pull` replaces the run's
+        `proximal_mu`. `moments` are the square roots of Adam's second moments, from which it continues as if the client
+        had trained in every round.
         """
         ...
 
@@ -87,6 +94,7 @@ class Train(Protocol):
 class Work:
     """One client's work in a round, as a strategy's `client` method gets it.
 
+    `client` is the client's name, and `examples` the number of its training examples.
     `weights` is the global model, and `learned` names its trainable weights.
     `received` has each group of auxiliary tensors, either by the names of the weights or as one array.
     `state` is empty in the client's first round. Changes to it are kept if the update counts.
@@ -123,5 +131,5 @@ class ClientSide:
 
     client: Callable[[Work], Mapping[str, Any]]
     own_model: Callable[[Tensors, ClientState], Mapping[str, Any]] | None
-    #: For messages.
+    #: The name by which error messages refer to the strategy: its file, or the name of a built-in one.
     file: str

@@ -1,4 +1,12 @@
-"""Wide fixed-point numbers, stored as several int64 digits, so that their sums over sites are exact in any order."""
+"""Wide fixed-point numbers, stored as several int64 digits, so that their sums over sites are exact in any order.
+
+A tally is a vector of int64, but it also has to carry sums of real numbers of unknown size, such as a column's squares.
+So a client computes such a sum as a fraction, and `encode_digits` cuts it into digits. Tallies are added digit by
+digit, without carrying, and `decode_digits` does the carrying at the end.
+
+The descriptions of tables (`clients/site/describing.py`) and the metrics of predicted numbers
+(`models/runtime/metrics/tally_parts.py`) use this.
+"""
 
 from collections.abc import Iterable
 from fractions import Fraction
@@ -10,10 +18,11 @@ import numpy.typing as npt
 from edgetrain import limits
 
 #: A number is WIDTH digits of BITS bits, the lowest first, in units of 2^-FRACTION. The last digit has the sign.
-#: The sum of 2,047 digits fits into int64.
+#: A digit leaves 11 bits of an int64 free, so the digits of 2,047 clients can be added without overflow.
 WIDTH: Final = limits.SUM_DIGITS
 BITS: Final = 52
 FRACTION: Final = 156
+#: The magnitude that one client's number must stay below.
 MAX_SUM: Final = 2 ** (WIDTH * BITS - FRACTION)
 
 
@@ -29,6 +38,7 @@ def encode_digits(numbers: Iterable[Fraction]) -> npt.NDArray[np.int64]:
             raise OverflowError(f"a sum is too large: expected less than {MAX_SUM:.0e}")
         rest = round(number * 2**FRACTION)
         for _ in range(WIDTH - 1):
+            # `divmod` rounds down, so these digits are never negative, and the sign stays in `rest`.
             rest, digit = divmod(rest, 2**BITS)
             digits.append(digit)
         digits.append(rest)
@@ -44,7 +54,7 @@ def decode_digits(digits: npt.NDArray[np.int64]) -> list[Fraction]:
 
 
 def compute_sum(values: npt.NDArray[np.float64]) -> Fraction:
-    """Return the sum of at least one finite number."""
+    """Return the sum of at least one finite number, from the same mean that `compute_sum_of_products` uses."""
     return len(values) * _compute_mean(values)
 
 
@@ -54,6 +64,7 @@ def compute_sum_of_products(one: npt.NDArray[np.float64], other: npt.NDArray[np.
     The means are taken out first and multiplied as fractions, so that a small variance around a large mean can still be
     derived from the result.
     """
+    # sum(a b) = n mean(a) mean(b) + sum((a - mean(a)) (b - mean(b)))
     means = _compute_mean(one), _compute_mean(other)
     return len(one) * means[0] * means[1] + Fraction(float((one - float(means[0])) @ (other - float(means[1]))))
 

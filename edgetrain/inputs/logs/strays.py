@@ -1,7 +1,15 @@
-"""Find the single rows whose time stamp is wrong, so that each costs only itself (ADR 81).
+"""Find the single rows of a log whose time stamp is wrong, so that only they are lost, and not their neighbours.
 
 A *stray* is a row whose time jumps, while the next row continues the one before it. If the next row follows the jump,
-the clock has really changed. The result does not depend on the pieces in which rows arrive.
+the clock has really changed. The result does not depend on the pieces in which rows arrive (ADR 81).
+
+`reader.py` passes a stream through a `StrayFilter`, and `rows.py` calls the functions at the end for a whole log.
+
+- A *log* is a table of readings in time. A *window* is a stretch of it that the model takes as one example, and a
+  *forecast* is a task whose label is a later reading. `Windows` has the task's settings for both.
+- A *step* is the time from one sample to the next. `MAX_DELAY` is the number of steps by which a row may arrive late.
+- `seconds` [rows] has each row's time, and `values` [rows, ...] its readings. In the functions for a whole log, `rows`
+  and `kept` are positions in `seconds`, before and after the strays were dropped.
 """
 
 import math
@@ -15,11 +23,13 @@ from edgetrain.common.array_types import Array
 from edgetrain.inputs.logs.ordering import MAX_DELAY
 from edgetrain.inputs.logs.spec import Windows
 
-#: A forecast cannot wait for late rows, so a row that is this many steps early would already cost those after it.
+#: The steps by which a forecast's row may be ahead of its neighbours. A forecast cannot wait for late rows, so a row
+#: that is further ahead would make those after it count as late.
 MAX_LEAD: Final = 2.5
 #: The rows that show whether the first one is a stray.
 FIRST_ROWS: Final = 3
 
+#: The remarks for the user, which are also the keys under which dropped rows are counted.
 STRAYS: Final = "Skipped single rows whose time does not fit the rows around them"
 LONE: Final = "First or last rows that give no forecast, because a long gap separates them from the others"
 
@@ -32,7 +42,7 @@ class Tolerances:
         lead: How far a row's time may be ahead of its neighbours'.
         delay: How far it may be behind that of the row before it.
         disorder: How far the two rows around a stray may be out of order themselves.
-        reach: A forecast's first or last row is of no use if it is further from the others.
+        reach: How far a forecast's first or last row may be from the others, and still be of use.
     """
 
     lead: float
@@ -45,7 +55,8 @@ class Tolerances:
         """Return the tolerances of a task's logs."""
         step = 1 / settings.rate
         delay = MAX_DELAY * step
-        # A row beyond `reach` can neither share a window with the others, nor be the label of one.
+        # A row beyond `reach` can neither share a window with the others, nor be the label of one. `max_gap` is the
+        # longest gap that is filled, and `ahead` the distance from a window to its label, both in steps.
         reach = max(delay, (max(settings.max_gap, settings.ahead) + 1) * step)
         # A forecast of a single sensor is stricter (see `MAX_LEAD`). Any other log allows a row to be as early as it
         # may be late.
@@ -64,6 +75,7 @@ class Tolerances:
 
     def is_first_stray(self, first: float, second: float, third: float) -> bool:
         """Return whether the first time of a log is far from both of the next two."""
+        # The allowed gap grows with the distance between the next two rows, in case the log is slower than the task.
         gap = max(self.reach, MAX_DELAY * abs(third - second))
         return first > max(second, third) + self.lead or first < min(second, third) - gap
 
@@ -75,7 +87,7 @@ class Tolerances:
 class StrayFilter:
     """Drops the strays of one log, and adds them to `counts`. A row whose time jumps waits for the next one.
 
-    Windows lose nothing to a stray at either end of their log, so only forecasts look for those.
+    Only a forecast also checks the first and the last row. Other tasks lose no window to a stray at either end.
     """
 
     def __init__(self, settings: Windows, counts: Counter[str]) -> None:
@@ -88,7 +100,10 @@ class StrayFilter:
         self.waiting: tuple[Array, Array] | None = None
 
     def feed(self, seconds: Array, values: Array, *, is_last: bool = False) -> tuple[Array, Array]:
-        """Add rows with finite `seconds`, and return those that are known to be no strays."""
+        """Add rows with finite `seconds`, and return the seconds and values of those that are known not to be strays.
+
+        `is_last` says that the log ends here, so that no row is left waiting.
+        """
         if self.waiting is not None:
             seconds = np.concatenate([self.waiting[0], seconds])
             values = np.concatenate([self.waiting[1], values])
@@ -123,7 +138,10 @@ class StrayFilter:
         return (seconds, values) if is_kept.all() else (seconds[is_kept], values[is_kept])
 
     def continue_with(self, settings: Windows, counts: Counter[str]) -> None:
-        """Filter further rows for other settings. Rows that wait are lost, unless they have the same channels."""
+        """Filter the further rows with other settings, as after a device has changed its version.
+
+        Rows that wait are lost, unless their values have the same columns under the new settings.
+        """
         if (settings.channels, settings.has_calendar) != (self._settings.channels, self._settings.has_calendar):
             self.waiting = None
         self._settings = settings
@@ -131,7 +149,9 @@ class StrayFilter:
         self._counts = counts
 
     def _mark_strays(self, seconds: Array, is_kept: Array) -> None:
-        """Clear `is_kept` for the strays among all rows but the last. Each is on one side of a step backwards."""
+        """Clear `is_kept` for the strays among all rows but the last."""
+        # Time runs backwards either after a stray that is ahead, or at one that is behind. So only the two rows around
+        # each jump backwards have to be checked.
         backwards = np.flatnonzero(np.diff(seconds, prepend=self._previous) < -self._tolerances.lead)
         for row in np.union1d(backwards - 1, backwards).tolist():
             if 0 <= row < len(seconds) - 1:
@@ -150,9 +170,9 @@ def drop_strays(settings: Windows, seconds: Array, rows: Array) -> Array:
 
 
 def find_lone_rows(seconds: Array, kept: Array, rows: Array) -> Array:
-    """Return the first and the last of the `rows` if they were not `kept`, but are in order.
+    """Return the first and the last of the `rows` if they were not `kept`, but are in chronological order.
 
-    Their times may well be right.
+    Their times may well be right, so they get the remark `LONE` in place of `STRAYS`.
     """
     lone = []
     if len(kept) < len(rows):

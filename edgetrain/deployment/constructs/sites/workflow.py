@@ -1,10 +1,18 @@
 """A site's state machine: ask for work, train, and send the result; after a run's last round, also compare models.
 
-    Ask -> Work? -> Train -> Send -> LastRound? -> Compare
+    Trial? -> Ask -> Work? -> Train -> Send -> LastRound? -> Compare
+           -> Read
 
 Ask and Send call SiteCourier, which talks to the operator. Train and Compare read the owner's data, in SiteTrain or in
 a SageMaker job. One piece of work is called an *attempt*, and its files are in the site's bucket. The definition
-contains the site's policy, and passes it to each step as a constant.
+contains the site's *policy*, the owner's rules, and passes it to each step as a constant, so that no execution's input
+can change it.
+
+The construct `Site` (`construct.py`) creates this machine in the owner's account. The function SiteWake starts an
+execution when the operator has work. The owner can also start a *trial*, which only checks that the data can be read.
+Compare trains a model on only the site's own data, to show the owner what federating is worth.
+
+The `acknowledge_` functions record the reasons for exceptions to cdk-nag's rules.
 """
 
 import json
@@ -35,7 +43,9 @@ from edgetrain.deployment.constructs.training_job import (
     wait_for_instance,
 )
 
+#: The request of a step for one attempt: the field's name, and the JSONPath of its value in the state's input.
 ATTEMPT: Final = {"attempt": "$.attempt"}
+#: A state that reads the data: it invokes a function, or runs a SageMaker job.
 WorkState = tasks.LambdaInvoke | sfn.CustomState
 
 
@@ -51,6 +61,7 @@ class SiteWorkflow(Construct):
         courier: LeastPrivilegeFunction,
         train: LeastPrivilegeFunction | SiteTrainingJob,
     ) -> None:
+        """`train` is what reads the data: the function SiteTrain, or the definition of a SageMaker job."""
         super().__init__(scope, construct_id)
         # A state's constants must be plain JSON values, so the policy's text is parsed again.
         self._policy = json.loads(policy.as_deployed())
@@ -80,6 +91,7 @@ class SiteWorkflow(Construct):
             "SiteWork",
             comment="One piece of a site's work: ask for it, do it, and send what the policy allows.",
             definition_body=sfn.DefinitionBody.from_chainable(self._build_definition()),
+            # The CDK must not add its own grants to those above.
             role=role.without_policy_updates(),
             tracing_enabled=True,
             logs=sfn.LogOptions(
@@ -90,16 +102,14 @@ class SiteWorkflow(Construct):
         )
 
     def _build_definition(self) -> sfn.IChainable:
-        """Build a site's state machine: ask for work, do it, send the result, and compare after the last round.
-
-        A trial only reads data.
-        """
+        """Create and connect the states that the module's docstring shows, and return the first."""
         failed = sfn.Fail(self, "Failed", error_path="$.failure.Error", cause_path="$.failure.Cause")
         ask = self._create_transfer_state("Ask", {"run_id": "$.run_id"}, failed, keeps_reply=True)
         send = self._create_transfer_state("Send", ATTEMPT, failed, keeps_reply=False)
         training, compare = self._create_work_states(send)
         for state in training:
-            # Send finds no result, and says that the work has failed. The error's text does not reach it.
+            # After any error, Send finds no result, and reports that the work has failed. The error's text is
+            # discarded, so that it cannot reach the courier and the operator.
             state.add_catch(send, errors=[sfn.Errors.ALL], result_path=sfn.JsonPath.DISCARD)
             state.next(send)
         done = sfn.Succeed(self, "Done")
@@ -120,7 +130,8 @@ class SiteWorkflow(Construct):
     ) -> tasks.LambdaInvoke:
         """Create a state that invokes SiteCourier.
 
-        If all retries fail, the failure is reported, so that the round does not wait.
+        The courier's step is the state's name in lower case. If all retries fail, a further state (GiveUpAsk or
+        GiveUpSend) reports that to the operator, so that the round does not wait. The execution then ends in `failed`.
         """
         step = {"step": state.lower(), "policy": self._policy}
         fail_step = {"step": "fail", "policy": self._policy}
@@ -142,7 +153,8 @@ class SiteWorkflow(Construct):
     def _create_work_states(self, send: sfn.IChainable) -> tuple[list[WorkState], WorkState]:
         """Create the states that read data.
 
-        Return those that train, with the entry state first, and the one that compares models.
+        Return those that train, with the entry state first, and the one that compares models. The execution continues
+        at `send` if no job can be started.
         """
         train = self._train
         if isinstance(train, LeastPrivilegeFunction):
@@ -153,8 +165,8 @@ class SiteWorkflow(Construct):
         work = train.build_state_fields("work", "$.seconds")
         first = create_job_state(self, "Train", work)
         later = create_job_state(self, "TrainWhenFree", work, INSTANCE_QUOTA_RETRIERS)
-        # If all instances are in use, TrainWhenFree retries for a while. If the account may have none, Send reports the
-        # failure at once.
+        # If all instances are in use, TrainWhenFree retries for a while. If the account's quota is zero, Send reports
+        # the failure at once.
         wait_for_instance(self, first, later=later, never=send)
         # A comparison trains all of the run's rounds again, and no round waits for it, so it has a fixed time limit.
         compare = train.build_state_fields("compare", limits.SITE_JOB_SECONDS + limits.SITE_JOB_SLACK_SECONDS)
