@@ -2,6 +2,11 @@
 
 A user's trainer is measured in its own framework, but endpoints and devices run the ONNX file that it exports. The two
 can disagree, typically because the input is prepared differently. An `OnnxCheck` records their comparison.
+
+A *trainer* is a user's own training code. Its export is *attached* to a version after that was published, so the
+version's stored `Manifest`, the list of its files, lacks it. A *caveat* is a sentence that warns the user. The model's
+registry, the API and roll-outs read it with `read_onnx_caveats`. Simulations and evaluations have just made their own
+check, and call `describe_difference`.
 """
 
 from collections.abc import Callable
@@ -24,10 +29,11 @@ DIFFERS: Final = f"{WARNING}the served {keys.ONNX_FILE} differs from the trainer
 
 
 def describe_difference(check: OnnxCheck | None) -> tuple[str, ...]:
-    """Return the caveat about an export that differs from its trainer; none if it agrees, or was not measured."""
+    """Return one caveat if an export differs from its trainer, and an empty tuple if it agrees or was not measured."""
     if check is None or not check.differs:
         return ()
     figures = ""
+    # The version of a private run stores no scores. `format_apart` formats the two values so that they look different.
     if (scores := check.scores) is not None:
         served, trainer = format_apart(scores.metric, scores.served, scores.trainer)
         metric = name_metric(scores.metric)
@@ -48,9 +54,8 @@ def describe_difference(check: OnnxCheck | None) -> tuple[str, ...]:
 def read_onnx_caveats(manifest: Manifest, get: Callable[[str], bytes]) -> tuple[str, ...]:
     """Return the caveat about a version's attached `model.onnx`, if it needs one.
 
-    `get` returns the bytes stored at a key.
-
-    `manifest` has to come from `add_attached_onnx`.
+    `get` returns the bytes stored at a key. `manifest` has to come from `add_attached_onnx`, because only that one
+    lists the attached files. A version without an export gets no caveat.
     """
     if not any(entry.name == keys.ONNX_SPEC_FILE for entry in manifest.files):
         return ()

@@ -3,6 +3,11 @@
 A client has few examples, so the candidate with the lowest loss often leads only by chance. A *gain* is therefore
 measured in standard errors of the paired differences between two models' losses, and the client leaves the shared model
 only for a clear one. The *judging* examples are those on which the losses are measured.
+
+This module has the statistics for making a *personal* model, one that is adapted to a single client. The *shared* model
+is the run's global one. `contest.py` compares the candidates with a `Judge`, and `step.py` decides whether the winner
+replaces the shared model. A model that was trained *alone* has seen only this client's examples. Losses are arrays with
+one number for each example.
 """
 
 from collections.abc import Callable
@@ -16,13 +21,15 @@ from edgetrain.common.array_types import Float64
 #: A client leaves the shared model if its judging examples and its training examples gain this many standard
 #: errors together.
 MIN_EVIDENCE: Final = 2.0
-#: Whatever the training examples show, the judging ones have to gain this many.
+#: Whatever the training examples show, the gain on the judging ones has to exceed this many standard errors.
 MIN_GAIN: Final = 0.5
-#: A cross-validation judges by the training examples themselves, so they add nothing, and it has to gain this many.
+#: The gain that a cross-validation needs. It judges by the training examples themselves, so these add no evidence.
 MIN_CROSS_VALIDATED_GAIN: Final = 1.5
-#: At a client that is unlike the others, a network that was trained alone wins unless it loses by this many.
+#: At a client that is unlike the others, a network that was trained alone wins unless it is worse by this many
+#: standard errors.
 MAX_LOSS_ALONE: Final = 1.0
-#: The spread of the differences to the best candidate counts only up to this share of its own squared losses.
+#: In `weigh_candidates`, the squared deviations of a candidate's differences from the best one count only up to this
+#: share of the best one's squared losses.
 MAX_SPREAD: Final = 0.3
 
 
@@ -42,7 +49,7 @@ class Judge:
 
     Attributes:
         repeats: how many consecutive examples count as one, because they were made from the same data.
-        min_spread: the least standard error of a gain.
+        min_spread: the least standard error of a sum of differences, so that tiny but uniform ones are not clear gains.
     """
 
     repeats: float = 1.0
@@ -56,11 +63,13 @@ class Judge:
     def weigh_candidates(self, losses: Float64) -> Float64:
         """Return a weight for each candidate, given the losses [candidates, examples].
 
-        All that may be the best get a weight, because their mean is better than the one that happens to lead.
+        The weights add up to 1. Every candidate that may be the best gets a share, because their mean is better than
+        the one that happens to lead.
         """
         best = losses[losses.sum(1).argmin()]
         excess = losses - best
-        # A single huge loss is only one standard error, so the best candidate's losses limit the spread.
+        # A single huge loss raises the standard error as much as the sum, so its candidate would seem to be only one
+        # standard error behind. Therefore the best candidate's losses limit the spread.
         squares = np.minimum(excess.var(1) * len(best), MAX_SPREAD * np.square(best).sum())
         with np.errstate(over="ignore"):
             # Each weight falls with the square of the standard errors by which a candidate is behind the best.
@@ -68,6 +77,6 @@ class Judge:
         return np.asarray(weights / weights.sum())
 
     def _compute_error(self, squares: Float64) -> Float64:
-        """Return the standard error of a sum whose terms have these squared deviations in all."""
+        """Return the standard error of a sum. `squares` is the sum of its terms' squared deviations from their mean."""
         # Examples that count as one widen the variance by their number. The tiny term prevents a division by 0.
         return np.asarray(np.sqrt(self.repeats * squares + self.min_spread**2 + 1e-200))

@@ -3,6 +3,16 @@
 The program's signature `gradients` takes the weights as arguments (`signatures.py`). They stay in LiteRT's own input
 tensors, where NumPy updates them through views, so that a step copies no weights. LiteRT refuses to run while such a
 view exists. That is why views are fetched anew for each use, and deleted afterwards.
+
+`training_program.py` uses this engine if the one in C cannot run a model. `engines.py` has their common interface.
+
+- A *signature* is a named function of the program's `.tflite` file. An *interpreter* is one loaded copy of that file,
+  and each thread needs its own.
+- A program has a fixed batch size, `spec.program_batch`. A larger `Batch` is cut into *parts*, each an `(x, y)`.
+- The program returns each gradient already multiplied by the learning rate. For a *statistic*, a weight such as a
+  moving mean, it returns the amount to subtract, which does not depend on that rate.
+- A `Rule` says how gradients change the weights: the optimizer, weight decay, clipping, and a strategy's corrections.
+- `place` is a weight's position in `spec.weights`, and `draws` generates the random numbers for layers such as Dropout.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -28,7 +38,7 @@ Pairs = Sequence[tuple[Callable[[], Array], Callable[[], Array]]]
 
 
 class _Gradients:
-    """The signature `gradients` of one interpreter, which runs in place. For its methods see `Engine`."""
+    """The signature `gradients` of one interpreter. It runs *in place*: arguments and results are not copied."""
 
     def __init__(self, interpreter: Any, spec: TaskSpec) -> None:
         self._interpreter = interpreter
@@ -57,6 +67,7 @@ class _Gradients:
             # A detector's loss also computes with the rows that pad its objects, whose boxes could make it NaN.
             self._fill(name, with_zero_padding(values) if name == "y" and self._spec.loss in OF_DETECTORS else values)
         self._fill(signatures.MASK, np.ones(len(x), np.float32))
+        # `noise` is the number of random numbers that one call needs.
         if self._spec.noise:
             draws.random(dtype=np.float32, out=self._view[signatures.NOISE]())
         self._interpreter.set_tensor(self._learning_rate, np.float32(learning_rate))
@@ -85,6 +96,8 @@ class LiteRTEngine:
     def __init__(self, interpreters: Interpreters, spec: TaskSpec, infer_batch: int, answer: tuple[int, ...]) -> None:
         """Use interpreters whose signatures match `spec`.
 
+        `infer_batch` is the fixed batch size of the signature `infer`, and `answer` the shape of one example's output.
+
         Raises:
             ProgramInvalid: LiteRT cannot run the program.
         """
@@ -93,7 +106,7 @@ class LiteRTEngine:
         self._infer_batch = infer_batch
         self._answer = answer
         self._rule = Rule()
-        #: The first holds the engine's weights.
+        #: One for each interpreter in use. The first holds the engine's weights, and the others get copies of them.
         self._signatures = [_Gradients(interpreters.first, spec)]
         self._pairs = self._signatures[0].pairs
 
@@ -151,6 +164,8 @@ class LiteRTEngine:
                 del w
             return loss
         loss = 0.0
+        # The batch's gradient is the mean of its parts' gradients, weighted by their sizes. `rule.scale` is the
+        # learning rate, or 1 if the rule has an optimizer, which applies that rate itself.
         sums = [np.zeros(tensor.shape, np.float32) for tensor in spec.weights]
         parts = batch.parts(spec.program_batch)
         rate = rule.scale(learning_rate)
@@ -173,10 +188,12 @@ class LiteRTEngine:
         computed = self._each(batch.parts(1), lambda _: 1.0, draws)
 
         def compute(_place: int, into: Sequence[Float64]) -> None:
-            # `noisy` asks for the examples in their order, so the next result is this one's. It ends with its `Pairs`.
+            # Write one example's gradients `into` the arrays. `noisy` asks for the examples in their order, so the next
+            # result of `_each` is this example's, and its last element has the views of the gradients.
             for view, (_, gradient) in zip(into, next(computed)[-1], strict=True):
                 view[...] = gradient()
 
+        # `noisy.of` clips each example's gradient, and returns their mean with noise.
         self._rule.apply(self.weight, noisy.of(batch.size, compute, self._rule.scale(learning_rate)), learning_rate)
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
@@ -204,6 +221,7 @@ class LiteRTEngine:
         waiting = iter(parts)
         with_weights = 1  # how many interpreters have the current weights
         while True:
+            # Each pass gives one part to each interpreter that is to run, and then runs them together.
             counts = []
             for number, (x, y) in enumerate(islice(waiting, self._interpreters.at_once(signatures.GRADIENTS))):
                 if number == with_weights:
@@ -217,7 +235,7 @@ class LiteRTEngine:
             yield from zip(counts, losses, (one.pairs for one in used), strict=True)
 
     def _share_weights(self, number: int) -> None:
-        """Copy the weights into another interpreter."""
+        """Copy the weights into the interpreter with this number, and prepare it first if this is its first use."""
         if number == len(self._signatures):
             self._signatures.append(_Gradients(self._interpreters[number], self._spec))
         for (target, _), (source, _) in zip(self._signatures[number].pairs, self._pairs, strict=True):

@@ -1,7 +1,14 @@
-"""Deletes the application with the resources that its stacks retain: data, models, accounts and keys.
+"""Delete the application with the resources that its stacks retain: data, models, accounts and keys.
 
 Nothing is remembered between two calls. CloudFormation lists the resources of a deleted stack for 90 days,
 so a later call finds whatever an interrupted one has left.
+
+`edgetrain remove` first shows what would go (`list_deployed_stacks`, `list_retained`, `find_leftovers`), and then calls
+`remove`. A resource is *retained* if CloudFormation leaves it, or a part of it, when its stack is deleted. `REMOVERS`
+(`retained.py`) has, for each such type, the functions that find and delete what remains.
+
+A stack's name is a deployment's `prefix` followed by one of the names in `of`. `formation` is boto3's client of
+CloudFormation, and `code_of` returns the code of an AWS error.
 """
 
 import time
@@ -17,6 +24,7 @@ from edgetrain.sdk.cloud.outputs import MASK_KEEPER, STACKS
 from edgetrain.sdk.cloud.retained import BUCKET, REMOVERS, empty_bucket
 from edgetrain.storage.failures import code_of
 
+#: Gets a line of progress for the user.
 Say = Callable[[str], None]
 #: The application's stacks without their prefix, in the order of deployment.
 APPLICATION: Final = (MASK_KEEPER, *STACKS)
@@ -86,6 +94,7 @@ def remove(connection: Connection, prefix: str, say: Say, of: Sequence[str] = AP
     left = []
     for name, stack_id in _fetch_stack_ids(formation, prefix, of).items():
         say(f"deleting stack {name}")
+        # An operation that is still in progress has to end first.
         _wait_for_stack(formation, name)
         # List the resources while the stack exists, clear what would block its deletion, delete it, and then remove
         # what it has retained.
@@ -98,12 +107,14 @@ def remove(connection: Connection, prefix: str, say: Say, of: Sequence[str] = AP
         if status is not None:
             left.append(f"stack {name} is {status}")
         left += _remove_remains(connection, resources)
-    # This also finds log groups that late lines have created again.
+    # Remove what an earlier, interrupted call has left. This also finds log groups that were deleted above, and that a
+    # function has created again by writing its last lines.
     left += _remove_remains(connection, (resource for _, resource in find_leftovers(connection, prefix, of)))
     return list(dict.fromkeys(left))
 
 
 def _names(prefix: str, of: Sequence[str]) -> list[str]:
+    """Return the stacks' full names in the order of deletion, which is the reverse of their deployment."""
     return [prefix + stack for stack in reversed(of)]
 
 
@@ -135,7 +146,7 @@ def _make_deletable(connection: Connection, resource: Resource) -> None:
 def _try_to_remove(
     connection: Connection, resource: Resource, how: Callable[[Connection, Resource], None]
 ) -> list[str]:
-    """Remove a resource. Returns a message if that fails."""
+    """Apply `how` to a resource. Return one message if AWS refuses, and none if it succeeds or the resource is gone."""
     try:
         how(connection, resource)
     except ClientError as error:
@@ -192,6 +203,7 @@ def _wait_for_stack(formation: Any, name: str) -> str | None:
 
 
 def _resources(formation: Any, stack: str) -> Iterator[Resource]:
+    """Yield the resources of a stack, given by its name or id, except those that were never created."""
     for page in formation.get_paginator("list_stack_resources").paginate(StackName=stack):
         for summary in page["StackResourceSummaries"]:
             if summary.get("PhysicalResourceId"):

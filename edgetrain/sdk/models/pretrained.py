@@ -1,6 +1,12 @@
 """Register the pretrained detectors as versions.
 
 The small one becomes version 1 of the task `objects`, and DETR a later version of it.
+
+`Models.import_pretrained` and the setup of a new deployment call these functions. They describe the two detectors, and
+`server/setup/pretrained.py` writes the versions. A `PretrainedDetector` has a `lineage`, which records its source and
+licence, and a *golden* test: an image, and the detections that an endpoint must get for it.
+
+A `Federation` has all stores of a deployment, and a `Registry` only ModelsBucket (`models`) and the state table.
 """
 
 import time
@@ -71,6 +77,7 @@ def import_detr(federation: Federation, load: Load, *, clock: Clock = time.time)
             import_pretrained(federation, clock=clock)
         return files
 
+    # The loader is only called if DETR's files are needed, so a repeated import downloads nothing.
     detector = describe_detr(load_and_register_first)
     return _make_document(
         register_next_version(federation.models, federation.state_table, objects.TASK, detector, clock)
@@ -86,6 +93,7 @@ def register_first_detector(federation: Federation, say: Callable[[str], None]) 
 
 
 def _make_document(registered: Registered) -> PretrainedDocument:
+    """Return the result as the Python API and `--json` give it. `imported` is False if the version already existed."""
     manifest = registered.manifest
     return PretrainedDocument(
         task=manifest.task,

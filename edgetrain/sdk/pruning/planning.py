@@ -3,6 +3,17 @@
 Each run, training, version and data set is an `Item`, and an item stays if it gets a reason (`why`). Reasons spread in
 this order: versions that are in use stay; then what the user has not selected; then what the remaining runs and
 trainings need; and last what the personal models of the remaining versions are made from.
+
+`prune.py` makes a `TaskPlan` to show the user what would go, and new ones before it deletes.
+
+- `Federation` has a deployment's state table and its three buckets: `data`, `runs` and `models`.
+- The `Selection` is what the user wants to delete. Its `apply` gives a reason to all other items.
+- An item is *marked* once its deletion has begun, and *whole* while it still has all its files. A marked item can only
+  be kept if it is a whole version or data set.
+- An *evaluation* is a run without rounds, which only measures a version. A *training* is a central training.
+- A version's manifest lists its files, and its `lineage` names the run or training that made it.
+- A *personal* or *own* model is one that is adapted to a single client.
+- `store.versions(prefix)` lists S3's versions of objects (`StoredVersion`), which are not the versions of a model.
 """
 
 from collections import defaultdict
@@ -29,7 +40,10 @@ ListReleased = Callable[[str, Sequence[int]], Iterable[tuple[int | None, str]]]
 
 
 class _Work(NamedTuple):
-    """A run, an evaluation or a central training."""
+    """A run, an evaluation or a central training, with the stored record of its input, and its current status.
+
+    The `record` is None for a run that is marked, or whose record is not stored.
+    """
 
     item: Item
     record: RunRecord | TrainingRecord | None
@@ -43,6 +57,7 @@ class TaskPlan:
         self._federation = federation
         self._task = task
         self._named_runs = selection.runs
+        # The state table's rows of the task's runs, by id.
         self.rows = {row.run_id: row for row in federation.state_table.runs() if row.task == task}
         works = [*self._list_runs(), *self._list_trainings()]
         self._manifests = {str(one.version): one for one in list_models(federation, task, with_deleted=True)}
@@ -69,7 +84,7 @@ class TaskPlan:
         return item.kind == "dataset" and self._datasets.is_whole(item.id)
 
     def find_objects(self, item: Item) -> list[tuple[ObjectStore, list[StoredVersion]]]:
-        """Return the objects to delete with an item, in the order of their deletion."""
+        """Return the objects to delete with an item, as groups of one bucket each, in the order of their deletion."""
         data = self._federation.data
         runs = self._federation.runs
         models = self._federation.models
@@ -82,6 +97,7 @@ class TaskPlan:
         if item.kind == "training":
             report = runs.versions(keys.training_file(item.id, keys.TRAINING_REPORT_FILE))
             return [(runs, [*report]), (models, [*models.versions(keys.job_prefix(item.id))])]
+        # A run or an evaluation loses its weights, tallies, secrets and reports (`RUN_CONTENT`), but keeps its records.
         content = [one for one in runs.versions(keys.run_prefix(item.id)) if keys.RUN_CONTENT.fullmatch(one.key)]
         if item.kind == "evaluation" and runs.find(keys.reported_round(item.id, EVALUATION_ROUND)) is None:
             # Without a result, only its tallies tell `privacy show` that clients were measured.
@@ -90,11 +106,12 @@ class TaskPlan:
 
     @cached_property
     def _dataset_objects(self) -> dict[str, list[list[StoredVersion]]]:
+        """Return the groups of objects to delete with each data set, by its id."""
         return self._datasets.assign_objects()
 
     @cached_property
     def _states(self) -> dict[str, list[StoredVersion]]:
-        """Return the clients' states by run."""
+        """Return, by run, the objects in which clients keep their state between rounds."""
         by_run = defaultdict(list)
         for version in self._federation.data.versions(keys.STATES_PREFIX):
             if (state := keys.CLIENT_STATE.match(version.key)) and state["run"] in self.rows:
@@ -103,10 +120,11 @@ class TaskPlan:
 
     def _keep(self, kind: str, name: object, why: str) -> None:
         """Give an item a reason to stay, unless it has one, or its deletion has already removed some of its files."""
+        # Callers may pass None as the `name`, as for a run without a base version. No item has that name.
         item = self._by_name.get((kind, str(name)))
         if item is None:
             return
-        # A lacking confirmation is the weakest reason to keep an item, so any other replaces it.
+        # That the user has not confirmed an item's deletion is the weakest reason to keep it, so any other replaces it.
         has_reason = item.why is not None and not has_code(item.why, "deletion_unconfirmed")
         if not has_reason and (not item.is_marked or self.is_whole(item)):
             item.why = why
@@ -139,7 +157,10 @@ class TaskPlan:
             self._keep("dataset", index and index.dataset_id, f"the personal models of version {version.id} need it")
 
     def _keep_inputs(self, work: _Work, versions: Sequence[Item]) -> None:
-        """Keep what a run or a training in progress needs, or a run that stays and can be resumed."""
+        """Keep the data set, the base version and the results of a run or training that is not finished.
+
+        That is one in progress, or a run that stays and has not succeeded, because that can be resumed.
+        """
         item = work.item
         is_running = work.status == "RUNNING"
         is_resumable = item.why is not None and item.kind != "training" and work.status != "SUCCEEDED"
@@ -155,11 +176,13 @@ class TaskPlan:
                     self._keep("version", version.id, why)
 
     def _list_versions(self) -> Iterator[Item]:
+        """Yield an item for each of the task's versions, including the deleted ones."""
         for name, manifest in self._manifests.items():
             is_marked = keys.model_file(self._task, manifest.version, keys.DELETED_FILE) in self._model_keys
             yield Item(self._task, "version", name, datetime.fromisoformat(manifest.created_at), is_marked)
 
     def _list_runs(self) -> Iterator[_Work]:
+        """Yield the task's runs and evaluations. One in progress already has its reason to stay."""
         federation = self._federation
         for run_id, row in self.rows.items():
             created_at = datetime.fromisoformat(row.created_at)
@@ -167,11 +190,13 @@ class TaskPlan:
             if item.is_marked:
                 yield _Work(item, None, "DELETED")
                 continue
+            # An aborted execution cannot update its row, so `settled` asks Step Functions for the true status.
             status = settled(federation.state_table, federation.executions.describe, row).status
             item.why = "in progress" if status == "RUNNING" else None
             yield _Work(item, find_record(federation.runs, keys.run_record(run_id), RunRecord), status)
 
     def _list_trainings(self) -> Iterator[_Work]:
+        """Yield the task's central trainings. One in progress already has its reason to stay."""
         runs = self._federation.runs
         for name in training_ids(runs):
             record = read_record(runs, keys.training_file(name, keys.TRAINING_FILE), TrainingRecord)

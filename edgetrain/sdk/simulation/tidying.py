@@ -2,6 +2,11 @@
 
 A deployed run keeps every update and every round's model. A simulation without `folder=` needs only the last and the
 best model, so `TidyFolder` frees the rest after each round, and its folder does not grow with the rounds.
+
+A simulation runs the same steps as a deployment, with folders in place of buckets: an object's key is a file's path.
+`preparing.py` puts a `TidyFolder` in the place of RunsBucket, and `rounds.py` calls its `after_round`. A *record* is a
+small JSON object that a step writes about a round. Clients may train in other processes, which see only the files, and
+not what this process holds in memory.
 """
 
 import hashlib
@@ -18,7 +23,7 @@ from edgetrain.storage.folder import VERSION, FolderStore, PrivateFolder
 
 #: Endings of the records that never become files, because the processes that train do not read them.
 IN_MEMORY: Final = ("/batches.json", "/sealed.json", "/closed.json", "/evaluated.json")
-#: So many bytes of the updates that this process makes in a round never become files, either.
+#: The updates that this process itself makes in a round also stay in memory, up to this many bytes in all (64 MiB).
 MAX_HELD_BYTES: Final = 2**26
 
 
@@ -54,6 +59,7 @@ class TidyFolder(PrivateFolder):
 
     def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
         """Store an object unless it exists: in memory if it is `IN_MEMORY` or an update that fits, else as a file."""
+        # The first branch takes the tensors of an update, and the second writes a file. What remains goes into memory.
         if (
             key.split("/")[-2] == "updates"
             and not key.endswith(".json")
@@ -66,14 +72,16 @@ class TidyFolder(PrivateFolder):
         if key in self._records and (existing := self.find(key)) is not None:
             return Written(existing, created=False)
         record = bytes(body)
+        # A folder keeps no earlier versions of an object, so all have the same version id.
         stored = StoredObject(key, VERSION, hashlib.sha256(record).hexdigest(), len(record))
         self._records[key] = record, stored
         return Written(stored, created=True)
 
     def after_round(self, run_id: str, number: int, best: int | None = None) -> None:
-        """Free the disk of earlier rounds, except the `best`.
+        """Delete what is no longer needed after round `number`: its updates and sums, and the earlier models.
 
-        The files of this round's updates and sums are given to the next round to reuse.
+        The model of round `best`, the best so far, stays. The files of the updates and sums are not removed, but
+        recycled: the next round writes into them.
         """
         while self._updates:
             self._records.pop(self._updates.pop(), None)
@@ -92,6 +100,7 @@ class TidyFolder(PrivateFolder):
         (self._folder / keys.global_model(run_id, number)).unlink()
         if number:
             folder = keys.closed_round(run_id, number).rpartition("/")[0] + "/"
+            # The list of each client's last counted update is not kept, because only the next round needs it.
             self._records |= {
                 key: (self.get(key), self.find(key))
                 for key in self.keys(folder)
@@ -103,10 +112,12 @@ class TidyFolder(PrivateFolder):
 class KeptStates(FolderStore):
     """The clients' states, moved out of a simulation's folder before that is deleted.
 
-    They are deleted together with the last result that uses them.
+    A client's *state* is what it keeps between rounds, such as the weights of its personal model. The simulation's
+    result reads them from here (`outcome.py`), and they are deleted together with the last result that uses them.
     """
 
     def __init__(self, data: Path) -> None:
+        """`data` is the folder that stands for the simulation's DataBucket."""
         self._temporary = TemporaryFolder()
         folder = self._temporary.path
         if (data / keys.STATES_PREFIX).is_dir():

@@ -1,4 +1,9 @@
-"""Fetches API tokens of machine users."""
+"""Fetch the access tokens with which machine users call the API.
+
+A *machine user* is the account of a script: an app client of the deployment's Cognito user pool, with an id and a
+secret. It gets a token by OAuth's client credentials grant, and its *scopes* say which routes it may call. `Users` in
+the Python API calls `fetch_token`, which looks the secret up with the operator's `Connection` to the cloud.
+"""
 
 import json
 import urllib.error
@@ -13,6 +18,7 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.users.accounts import require_machine
 from edgetrain.sdk.users.sign_in import Machine, connect_sign_in
 
+#: The path of Cognito's token endpoint below the sign-in URL, and the timeout of a request to it.
 ENDPOINT: Final = "/oauth2/token"
 SECONDS: Final = 10
 
@@ -53,6 +59,7 @@ def ask_for_token(url: str, machine: Machine) -> str:
             answer = _document(reply.read())
     except urllib.error.HTTPError as error:
         reason = _document(error.read()).get("error", f"status {error.code}")
+        # A server's error or throttling may pass. Any other status means that the request itself is wrong.
         if error.code >= 500 or error.code == 429:
             raise SignInUnavailable(f"{url}{ENDPOINT} returned {reason}: try again") from error
         raise SignInFailed(f"{url}{ENDPOINT} rejected the request of {machine.name} for a token: {reason}") from error
@@ -65,6 +72,7 @@ def ask_for_token(url: str, machine: Machine) -> str:
 
 
 def _document(body: bytes) -> dict[str, Any]:
+    """Return the JSON object in a response's body, or an empty one if the body is anything else."""
     try:
         answer = json.loads(body)
     except ValueError:

@@ -1,4 +1,9 @@
-"""Every error code of the API with its status and meaning. OpenAPI and docs/reference/http.md show the same table."""
+"""Every error code of the API with its status and meaning. OpenAPI and docs/reference/http.md show the same table.
+
+A route refuses a request by raising `RequestRefused` with one of these codes, by which programs tell errors apart.
+`deployment/handlers/route_entry.py` then answers with `status_of` that code, so a new code has to be added here.
+`openapi_errors.py` publishes the sentences. A response has its own message, which may be more specific.
+"""
 
 import re
 from dataclasses import dataclass
@@ -25,10 +30,12 @@ class Meaning:
 
 def code_of_update(error: str) -> str:
     """Return the API's code for the name of an update's error class: `UpdateNotFinite` gives `update_not_finite`."""
+    # Insert an underscore wherever a capital letter follows a small one.
     return re.sub(r"(?<=[a-z])(?=[A-Z])", "_", error).lower()
 
 
-#: Errors of an uploaded update: they use up its ticket.
+#: The errors for which an uploaded update is refused. Each uses up the client's ticket, and gets an entry in `CODES`
+#: whose sentence is the docstring of its class.
 UPDATES: Final = (
     errors.UpdateMalformed,
     errors.UpdateTruncated,

@@ -3,6 +3,15 @@
 Updates can arrive at any time, but the sum must be reproducible. So this step fixes the list of accepted receipts in
 the round's *seal*, from which all later steps work. It also divides that list into *tiles*, the parts that
 AggregateTile sums in parallel. It checks receipts only; the updates' values are checked when they are summed.
+
+The state machine calls `seal_round` once the clients have trained, or their time is up. The step may run twice, and
+then returns the stored seal.
+
+- `stores` has the buckets, the state table, and `measures`, which become CloudWatch metrics.
+- A run has one or two *kinds* of clients (`participants/`): Lambda functions, and possibly devices or sites. Each kind
+  can `collect` the updates that have arrived, and `close`, after which it accepts no more.
+- The `Cohort` lists the imported clients that were drawn for the round, which the functions train.
+- The *quorum* is the minimum number of accepted updates. A *refusal* says why a client has no update that counts.
 """
 
 import time
@@ -49,7 +58,8 @@ def seal_round(stores: RoundStores, request: SealRoundRequest, *, clock: Clock =
         sealed = read_record(stores.runs, key, SealedRound)
     except ObjectNotFound:
         sealed = _close_and_write_seal(stores, run, request, clock())
-    # Tiles need no larger quota than the run's clients, or than a new account can spare.
+    # `at_once` is the number of tiles that are summed concurrently. It is the concurrency that the run's clients
+    # already use, or what a new account's Lambda quota can spare if that is more, up to the limit of an inline Map.
     in_new_account = choose_concurrency(quota=limits.DEFAULT_MAX_CONCURRENCY)
     at_once = min(max(run.input.max_concurrency, in_new_account), limits.INLINE_MAP_CONCURRENCY)
     tiles = tuple(tile.index for tile in sealed.tiles)
@@ -69,16 +79,21 @@ def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoun
     # Look without closing, so that a round that misses its quorum can be resumed.
     before_closing = [kind.collect(stores, cohort, request) for kind in kinds]
     collected = CollectedUpdates.join(before_closing)
+    # Later rounds need not wait for devices that have not come. `missing` has those names that may be published.
     missing = awaited.record_missing(stores, before_closing[-1], now)
+    # In a private run, the quorum depends on the number of drawn clients, and on the reasons for refusals.
     quorum = run.quorum_of(len(cohort.clients), (refusal.error for refusal in collected.refused))
-    if quorum < run.input.clients_per_round:  # otherwise a round closes without spare updates
+    # An alarm watches the updates beyond the quorum. If the quorum is the whole cohort, there can be none.
+    if quorum < run.input.clients_per_round:
         stores.measures.add("SealRoundSpare", len(collected.accepted) - quorum)
     absence = "; ".join(filter(None, (describe_missing(missing), awaited.describe_absence(before_closing[-1]))))
     require_quorum(len(collected.accepted), collected.refused, quorum, request.round, absence)
+    # A kind may also have a separate quorum.
     for kind, of_kind in zip(kinds, before_closing, strict=True):
         kind.require_quorum(of_kind, request.round, missing)
 
-    # From here on, receipts are late. Functions close last, with the seal in the state table.
+    # From here on, receipts are late. The kinds close in reverse order, so that the functions come last: they seal the
+    # round in the state table. The results are reversed again, to keep the order of the updates.
     after_closing = [
         kind.close(stores, cohort, request, of_kind)
         for kind, of_kind in zip(kinds[::-1], before_closing[::-1], strict=True)
@@ -87,10 +102,13 @@ def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoun
     if run.input.devices or run.input.sites:
         # Remote clients may upload an update in parts. No update can count from now on, so the remaining parts go.
         delete_parts(stores.runs, keys.update_parts(run.run_id, request.round))
+    # With a mask keeper, each update has the encrypted seed of its mask. One whose seed cannot be decrypted is refused,
+    # because its mask would spoil the whole sum.
     accepted, without_seeds, seeds = collect_mask_seeds(stores, run, cohort, collected.accepted)
     refused = [*collected.refused, *without_seeds]
     stores.measures.add("SealRoundAccepted", len(accepted))
 
+    # Some refusals are already in the state table, so only the others are written.
     recorded = set(stores.state_table.refusals(run.run_id, request.round, [refusal.client for refusal in refused]))
     new_refusals = [refusal for refusal in refused if refusal not in recorded]
     map_at_once(stores.state_table.put_refusal, new_refusals, REQUESTS_AT_ONCE)
@@ -111,6 +129,7 @@ def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoun
         missing_devices=missing,
         seeds=seeds,
         sites=collected.outcomes,
+        # The deployment's processor architecture and memory sizes are recorded with the round.
         architecture=stores.architecture,
         **({} if stores.memory is None else asdict(stores.memory)),
     )

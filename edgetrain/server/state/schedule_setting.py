@@ -1,6 +1,17 @@
 """Check a schedule as far as that is possible before its first attempt, and store it.
 
-The command and the API both do so here.
+A *schedule* retrains a task at intervals, and promotes the new version if it is no worse than the live one. With
+`rounds` 0 it only measures a version. Each such time is an *attempt*, which the function RunSchedules starts with the
+schedule's stored run input. No user is present then, so mistakes should be found here.
+
+The Python API (`sdk/schedules/setting.py`) and the HTTP API (`server/api/monitoring/set_schedule.py`) both call, in
+this order: `parse_terms`, `refuse_own_fields`, `split_consent`, `check_attempts`, `make_schedule` and `store_schedule`.
+
+- A schedule's *terms* are its times and its budgets of dollars and epsilon. They are not the terms of a round.
+- A version's *interface* is the input that it takes and the answers that it gives. A version with another one only goes
+  live with the user's *consent*, the field `accept_interface_change`.
+- *Stages* (`StagePlan`) are the growing percentages of the devices to which a schedule rolls its versions out.
+- `RunChecker` checks a run's input as the step StartRun does, and returns what it has found as a `CheckedRun`.
 """
 
 import re
@@ -41,6 +52,7 @@ class ScheduleTerms:
 
     every_seconds: int
     first_at: datetime
+    #: Whether the user has named a time of day. Otherwise `first_at` is one interval after `set_at`.
     is_time_given: bool
     monthly_dollars: float
     total_epsilon: float | None
@@ -80,6 +92,7 @@ def parse_times(every: str | timedelta, at: str | None, now: datetime) -> tuple[
 
 
 def _check_amount(option: str, value: object, most: float) -> None:
+    """Raise `UsageError` unless the option's value is a number above 0, and at most `most`."""
     if isinstance(value, bool) or not isinstance(value, Real) or not 0 < float(value) <= most:
         raise UsageError(f"{option} is {value!r}: expected a number above 0, and at most {most:,.0f}")
 
@@ -102,7 +115,8 @@ def split_consent(
         has_stages: whether the schedule is to roll out in stages.
 
     Returns:
-        The document without `DECIDED_BY_ATTEMPTS`; and the field `accept_interface_change`, if it was given.
+        The document without `DECIDED_BY_ATTEMPTS`; and the field `accept_interface_change`, if it was given. A schedule
+        that only measures gets no consent, and its base version is by default the live one.
 
     Raises:
         UsageError: the input asks for something that a schedule does not do.
@@ -111,7 +125,7 @@ def split_consent(
     rest = {name: value for name, value in document.items() if name not in DECIDED_BY_ATTEMPTS}
     if given.get("promote") is False:
         raise UsageError("promote is false: expected true, or nothing, because a schedule promotes what is no worse")
-    if given.get("rounds") != 0:
+    if given.get("rounds") != 0:  # the schedule trains; the rest is for one that only measures
         accepts = given.get("accept_interface_change")
         return rest, {} if accepts is None else {"accept_interface_change": accepts}
     if has_stages:
@@ -126,7 +140,8 @@ def check_attempts(
 ) -> tuple[dict[str, Any], list[str]]:
     """Check a schedule's runs as StartRun would now. Return the input to store, and what is known about the attempts.
 
-    Unless the user's input `names_clients`, its `cohort` is dropped, so that each attempt counts the devices anew.
+    `names_clients` says whether the user has chosen who trains. If not, the `cohort` in `given` is only today's
+    default, and is not stored, so that each attempt counts the devices anew.
 
     Raises:
         PermanentError: the runs would be refused, or the budget of epsilon does not fit them.
@@ -140,6 +155,7 @@ def check_attempts(
     if not wanted.is_evaluation:
         live = find_live_version(stores.models, stores.devices, wanted.task)
         first, _ = choose_base(stores.models, given, live, find_current_spec(stores.models, wanted.task))
+    # This decides whether secure aggregation is used, if the input leaves that to the default.
     first = settle_default_masks(checker, first, notes.append)
     if first.get("secure_aggregation") is False:
         # If the fleet is too small for masks, later attempts go without them too.
@@ -157,6 +173,7 @@ def _check_epsilon(checked: CheckedRun, total: float | None) -> None:
     """Refuse private runs without an epsilon or without a total for it, and a total that would limit nothing."""
     run = checked.input
     epsilon = get_epsilon(checked.input)
+    # `site_needs` has what a run gets because its sites require it. A schedule has to state that privacy itself.
     if checked.site_needs is not None and checked.site_needs.example_privacy is not None:
         raise UsageError(
             "these sites have privacy budgets: give --example-epsilon for each attempt, and --total-epsilon"
@@ -179,6 +196,7 @@ def _describe_attempts(checked: CheckedRun, find_site: places.FindSite) -> list[
     """
     run = checked.input
     spec = checked.spec
+    # `carried` says what is taken over from the base version, if the task has changed since.
     notes = [*checked.notes, *checked.carried, *(checked.site_needs.sentences() if checked.site_needs else ())]
     if checked.site_needs is not None and checked.site_needs.noisy:
         notes.append("Each attempt measures the live version with noise, which takes from the sites' own budgets.")
@@ -189,6 +207,7 @@ def _describe_attempts(checked: CheckedRun, find_site: places.FindSite) -> list[
         return notes
     if spec.learner is not None and run.base_version is None:
         notes.append(f"The learner {spec.learner.name} starts anew in each attempt, on all data.")
+    # The *place* is where versions are compared: in the cloud, at the sites or on the devices. Privacy may allow none.
     if (place := places.choose_place(run, checked.index, spec, find_site)) is None:
         notes.append(f"Only you can replace the live version, because {places.explain_missing_place(run)}.")
     else:
@@ -217,6 +236,7 @@ def make_schedule(
         monthly_dollars=terms.monthly_dollars,
         total_epsilon=terms.total_epsilon,
         rollout=rollout,
+        # True if the input names no clients and the task has no imported data, so that its devices have to train.
         counts_devices=not is_central and falls_to_devices(stores, parse_input(given)),
         set_at=format_time(terms.set_at),
     )
@@ -225,9 +245,10 @@ def make_schedule(
 def store_schedule(
     store: ScheduleStore, schedule: TaskSchedule, terms: ScheduleTerms, *, keeps_stages: bool = False
 ) -> ScheduleEntry:
-    """Store a schedule. With the same interval and no time of day, one that is replaced keeps its times.
+    """Store a schedule in place of any earlier one with the same task and name, and return it as users see it.
 
-    With `keeps_stages`, it also keeps its plan for roll-outs.
+    If the interval is the same and no time of day was given, the next attempt stays at the earlier schedule's time.
+    With `keeps_stages`, the earlier plan for roll-outs stays, too.
     """
 
     def replace(stored: TaskSchedule | None) -> TaskSchedule:
@@ -243,6 +264,7 @@ def store_schedule(
         return schedule.model_copy(update={name: getattr(stored, name) for name in kept})
 
     stored = store.change(schedule.task, schedule.name, replace)
+    # Sleeping devices learn when the next attempt needs them, and the operator's list of things to look at is updated.
     store.keep_appointment(stored, terms.set_at)
     update_attention(store, MonitoringStore(store.rows), stored)
     return store.summarise(stored, terms.set_at)

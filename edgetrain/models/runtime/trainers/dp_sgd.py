@@ -5,6 +5,13 @@ and declares in its result which steps it has taken.
 
 Privacy budgets are charged what the round allows, before any data are read. So a failure has a known cost, and no
 charge depends on the data. Nothing here can see whether the code has clipped and added noise as it declares.
+
+`program.py` runs a *trainer*, a user's own training code. It passes `DpSgd.of` to `train`, calls that through
+`call_train`, and then calls `check_declared`. `Misused` reports a mistake in the user's code.
+
+A step of DP-SGD includes each example with the probability `sampling_rate`, clips each one's gradient to `clip_norm`,
+and adds Gaussian noise with the standard deviation `noise_multiplier * clip_norm` to their sum. `ExamplePrivacy` has
+these three numbers. A round's `ClientSettings` have it as `example_privacy` if the run protects single examples.
 """
 
 import random
@@ -25,14 +32,14 @@ from edgetrain.federated.privacy.examples import is_dominated
 from edgetrain.models.runtime.steps import count_for_dp_sgd
 from edgetrain.models.runtime.trainers.calls import Misused, seeded
 
-#: Kinds of steps, each with their number.
+#: What a trainer declares: the settings of each kind of step, with the number of such steps.
 Declared = list[tuple[ExamplePrivacy, int]]
 EXPECTED: Final = (
     f'expected weights, {{"{DP_SGD}": [(noise_multiplier, sampling_rate, steps)]}}, as in Opacus\'s accountant.history'
 )
-#: The words of a Mersenne Twister.
+#: The number of 32-bit words in the state of a Mersenne Twister, the generator that NumPy and PyTorch use here.
 WORDS: Final = 624
-#: The bytes of the state of PyTorch's generator, and where its words begin. Each takes eight.
+#: The size in bytes of the state of PyTorch's CPU generator, and the offset of its words. Each word takes eight bytes.
 TORCH_STATE = 5056
 TORCH_WORDS = 24
 
@@ -64,8 +71,10 @@ class DpSgd:
 def call_train(train: Callable[[], Any], settings: ClientSettings) -> tuple[Any, Declared]:
     """Call `train`, and return its result without the declaration, and the declared steps.
 
-    With `example_privacy` its random numbers are secret, and its loss is dropped:
-    no noise covers that, and an empty batch has none.
+    `train` returns its weights, or a tuple of the weights and a report. The declaration is the report's entry `dp_sgd`.
+
+    With `example_privacy`, the global random generators are seeded in secret, and the report's `loss` is dropped: no
+    noise covers the loss, and an empty batch has none.
 
     Raises:
         Misused: the declaration is malformed, or has numbers for which there is no epsilon.
@@ -82,7 +91,7 @@ def call_train(train: Callable[[], Any], settings: ClientSettings) -> tuple[Any,
 
 
 def _declared_in(entry: Any) -> Declared:
-    """Return the steps in a list of triples, or in one."""
+    """Parse a declaration, which is a list of triples `(noise_multiplier, sampling_rate, steps)` or a single triple."""
     if not isinstance(entry, list | tuple):
         raise Misused(f"train declares {DP_SGD} as {type(entry).__name__}: {EXPECTED}")
     is_one = bool(entry) and not isinstance(entry[0], list | tuple)
@@ -110,7 +119,8 @@ def _steps_of(triple: Any) -> tuple[ExamplePrivacy, int]:
 def check_declared(declared: Declared, settings: ClientSettings, takes: Collection[str]) -> tuple[str, ...]:
     """Check that the declared steps reveal no more than those that the settings allow.
 
-    Return a note if no epsilon counts them.
+    `takes` has the names of the parameters of `train`. The result has a note for the user if steps are declared in a
+    run without `example_privacy`, which computes no epsilon from them. Otherwise it is empty.
 
     Raises:
         Misused: they reveal more, are missing, or were not announced by a parameter of `train`.
@@ -139,6 +149,7 @@ def _options_for(declared: Declared) -> str:
 
 
 def _words(declared: Declared) -> str:
+    """Describe the first kind of steps for a message, and mention whether there are others."""
     (first, steps), *others = declared
     words = f"{steps:,} steps with noise {first.noise_multiplier:g} at sampling rate {first.sampling_rate:g}"
     return f"{words}, and further steps" if others else words
@@ -160,6 +171,7 @@ def _secretly_seeded() -> Iterator[None]:
         np.random.seed(_secret_words())
         if (torch := sys.modules.get("torch")) is not None:
             _fill(torch)
+        # PyTorch reports its last seed, so another value after the block shows that `train` has seeded it.
         seed = None if torch is None else torch.initial_seed()
         yield
         if torch is None and "torch" in sys.modules:
@@ -173,6 +185,7 @@ def _secretly_seeded() -> Iterator[None]:
 
 
 def _secret_words() -> npt.NDArray[np.uint32]:
+    """Return a whole state of a Mersenne Twister from the operating system's random source."""
     return np.frombuffer(secrets.token_bytes(4 * WORDS), np.uint32)
 
 

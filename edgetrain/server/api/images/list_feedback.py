@@ -1,4 +1,9 @@
-"""`GET /feedback/{task}`: list pending or reviewed feedback in pages."""
+"""`GET /feedback/{task}`: list pending or reviewed feedback in pages.
+
+*Feedback* is an image with corrected labels that a user or a device has sent. It is pending until a *reviewer* accepts
+it for training, or rejects it. `FeedbackStore` reads its rows from the state table, and `entry_of` reduces a row to the
+fields that reviewers see. The response must not be cached (`NO_STORE`).
+"""
 
 from typing import Final
 
@@ -11,6 +16,7 @@ from edgetrain.server.api.models.catalogue import checked_task
 from edgetrain.server.api.queries import FeedbackQuery
 from edgetrain.server.state.central.feedback import FeedbackStore
 
+#: The query's `status` -> the stored status to select. None selects all.
 STATUSES: Final[dict[str, FeedbackStatus | None]] = {
     "pending": "PENDING",
     "accepted": "ACCEPTED",
@@ -32,5 +38,6 @@ def list_feedback(store: FeedbackStore, request: Request) -> Response:
     query = read_query(request, FeedbackQuery)
     task = checked_task(request.path["task"])
     page = store.page(task, STATUSES[query.status], length=query.limit, after=query.next)
+    # `page.after` is where the next page begins, or None after the last one.
     reply = FeedbackList(task=task, feedback=tuple(map(entry_of, page.rows)), next=page.after)
     return Response(200, reply, {"Cache-Control": NO_STORE})

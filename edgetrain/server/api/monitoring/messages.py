@@ -1,4 +1,12 @@
-"""The API's requests and responses about monitoring and schedules."""
+"""The API's requests and responses about monitoring and schedules.
+
+`routes.py` in this folder assigns them to their routes. The classes' docstrings and descriptions are published in the
+OpenAPI document.
+
+A *schedule* retrains or measures a task at intervals, without an operator, and each such time is an *attempt*. A
+`ScheduleEntry` is a schedule as users see it. An `Attention` is something that an operator should look at, such as
+drift in a model's input. A `StagePlan` has the growing percentages of the devices that get a new version.
+"""
 
 from typing import Any
 
@@ -24,6 +32,7 @@ class NewSchedule(Contract):
     at: str | None = Field(
         default=None, max_length=40, description="The time of day of the first attempt, in UTC, such as `03:00`."
     )
+    # `strict` refuses a text or a boolean in place of a number. `server/state/schedule_setting.py` checks the ranges.
     monthly_dollars: float = Field(strict=True, description="The most that attempts may cost in a calendar month.")
     total_epsilon: float | None = Field(
         default=None, strict=True, description="The most that private attempts may ever spend together."

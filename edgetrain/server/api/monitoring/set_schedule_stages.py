@@ -1,6 +1,11 @@
 """`POST /schedules/{task}/stages`: let a schedule roll its versions out to devices, in stages.
 
-This is a route of its own, because only the function that may sign roll-outs may allow a schedule to make them.
+A *schedule* retrains a task at intervals, and the function RunSchedules carries it out. *Stages* are the growing
+percentages of the devices that get a new version. Devices accept only roll-outs that are signed.
+
+This is a separate route, because only the function that may sign roll-outs may allow a schedule to make them. For the
+same reason, the permission is stored in ModelsBucket (`models`), and not only in the schedule's row: otherwise anything
+that can write the state table could get roll-outs signed.
 """
 
 from edgetrain.contracts.schedules import TaskSchedule
@@ -19,6 +24,7 @@ def set_schedule_stages(store: ScheduleStore, models: ObjectStore, request: Requ
     Raises:
         RequestRefused: the caller is not an operator, the API may not sign, or the task has no such schedule.
     """
+    # This also checks that the caller may change schedules.
     task = read_scheduled_task(request)
     wanted = read_body(request, ScheduleStages)
     if not can_roll_out:
@@ -27,6 +33,7 @@ def set_schedule_stages(store: ScheduleStore, models: ObjectStore, request: Requ
             code="signing_disabled",
         )
 
+    # `change_schedule` calls this with the stored row, and writes the fields that it returns.
     def allow(row: TaskSchedule) -> dict[str, object]:
         fields: dict[str, object] = {"rollout": wanted.stages}
         # The permission is stored before the row, so that RunSchedules never finds stages that are not allowed.
@@ -35,4 +42,5 @@ def set_schedule_stages(store: ScheduleStore, models: ObjectStore, request: Requ
 
     with refuse_missing_schedule():
         change_schedule(store, task, "retrain", allow)
+    # The response repeats the request, and must not be cached.
     return fresh(wanted)

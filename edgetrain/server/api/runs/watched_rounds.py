@@ -7,6 +7,14 @@
 - Reading stops after `READING_SECONDS`. The answer is then partial, and the next request continues from the cache.
 
 All rounds come through `PublicHistory`, which removes what a private run must not show.
+
+- A run's *row* (`RunRow`) is in the state table, and has its status and progress. Its *record* is an object in
+  RunsBucket (`records`) that has its input, and each step of a round writes a further record there.
+- An *entry* (`RunEntry`) is a run as the API returns it. `done` is a number of finished rounds.
+- `admin` says whether the caller is an administrator. Only those get the names of devices and sites.
+- A *run without rounds*, or *evaluation*, only measures an existing version.
+- The *shown* metric is the one that stands for a round or a run, such as the accuracy. *Reported* metrics are those
+  that sites or devices have measured. Some metrics are only known as *means* of the clients' values.
 """
 
 import time
@@ -62,12 +70,13 @@ LIVE: Final = 64
 AT_ONCE: Final = 4
 #: After this time the answer contains only the rounds read so far.
 READING_SECONDS: Final = 5
-#: Reading the state of a round reads a row for each client, so with more clients it is cached for more than a second.
+#: Reading the state of a round reads a row for each client, so the state is cached for one second, plus one for
+#: each this many rows.
 ROWS_A_SECOND: Final = 100
 
 
 class WatchedRounds:
-    """Rounds of all runs. Models and updates are not read."""
+    """A cache of the rounds of all runs. It reads only records and rows, and never models or updates."""
 
     def __init__(
         self,
@@ -83,6 +92,7 @@ class WatchedRounds:
         self._sites = sites
         self._clock = clock
         self._history = PublicHistory(records, state_table, tickets)
+        # These are cached forms of the methods below. Callers use them in place of those methods.
         self._finished = lru_cache(FINISHED)(self._read)
         self._looked_at = lru_cache(LIVE)(self._look)
         self._privacy = lru_cache(RECORDS)(self._read_privacy)
@@ -102,7 +112,9 @@ class WatchedRounds:
             return entry
         return entry.model_copy(
             update={
+                # Only an administrator's entry has the error's own message, which a private run must not show.
                 "error": redact_cause(record, entry.error) if admin else entry.error,
+                # `method` is the name of the run's strategy, or of the learner that takes its place.
                 "strategy": record.method,
                 "measured_version": record.input.base_version if record.input.is_evaluation else None,
                 "is_masked": record.input.secure_aggregation,
@@ -121,6 +133,7 @@ class WatchedRounds:
         by_run = dict[str, RowResult | None]()
         lacking = list[tuple[str, int]]()
         for row in rows:
+            # Sites and devices measure a round's model in the next round, so this may be one less than `rounds_done`.
             done = measured_rounds(row)
             # The row's result counts only if it is that of the last measured round, or if the run has no rounds.
             if row.result is not None and (row.result.round == done or not row.rounds):
@@ -164,14 +177,16 @@ class WatchedRounds:
     def live(self, row: RunRow, *, admin: bool) -> LiveRound | None:
         """Return the round in progress of a run in progress; None between two rounds."""
         number = row.rounds_done + 1
+        # This is None until the round's clients are selected.
         rows = self._history.rows_to_read(row.run_id, number)
         if rows is None:
             return None
-        # The moment is part of the cache key, so entries expire.
+        # `moment` numbers the intervals of time. It is part of the cache key, so an entry expires with its interval.
         moment = int(self._clock() // (1 + rows / ROWS_A_SECOND))
         live = self._looked_at(row.run_id, number, moment)
         if admin or live is None or live.waiting is None:
             return live
+        # Other callers do not get the names of the sites for which the round waits.
         return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
 
     def has_diverged(self, state: RunState) -> bool:
@@ -185,6 +200,7 @@ class WatchedRounds:
             return state.error == ModelDiverged.__name__
         failed = self._history.in_progress(state.row.run_id, state.row.rounds_done + 1)
         refused = () if failed is None else failed.refused
+        # `CAUSED_BY_DATA` has the refusals that a client's examples can cause. Only functions are not *remote*.
         return any(refusal.error in CAUSED_BY_DATA and not is_remote(refusal.kind) for refusal in refused)
 
     def _in_time(
@@ -208,6 +224,7 @@ class WatchedRounds:
             return ""
 
     def _result(self, run_id: str, done: int) -> RunResult | None:
+        """Return the shown metric of round `done` with its value, or None if there is no such round or value."""
         last = self._finished(run_id, done) if done else None
         value = None if last is None else last.metrics.get(last.shown.name)
         return None if last is None or value is None else RunResult(shown=last.shown, value=value)
@@ -217,6 +234,7 @@ class WatchedRounds:
         return self._evaluation(entry.run_id) if entry.status == "SUCCEEDED" else None
 
     def _read_evaluation(self, run_id: str) -> RunResult | None:
+        """Read the result of a run without rounds. Return None if it has none."""
         reported = find_record(self._records, keys.reported_round(run_id, EVALUATION_ROUND), ReportedRound)
         if reported is None:
             return None
@@ -229,6 +247,7 @@ class WatchedRounds:
         summary = self._history.evaluated(run_id, number)
         if summary is None:
             return None
+        # A *spread* says how a metric varies among the clients. Only the fields of the API's own class are passed on.
         fields = set(Spread.model_fields)
         model = summary.model_privacy
         run = self._history.record(run_id)
@@ -256,7 +275,7 @@ class WatchedRounds:
         )
 
     def _reported(self, run_id: str, reported: ReportedRound | None) -> ReportedMetrics | None:
-        """Return who has measured a model, without their names."""
+        """Return how many sites or devices have measured a model, and on how many examples, without their names."""
         if reported is None:
             return None
         sites = self._history.record(run_id).input.sites
@@ -289,6 +308,7 @@ class WatchedRounds:
     def _read_privacy(self, run_id: str, done: int) -> RunPrivacy | None:
         """Return the privacy loss after `done` rounds, or None for a run without differential privacy."""
         run = self._history.record(run_id)
+        # An epsilon per example follows from the run's settings. One per client is recorded with each round.
         if (examples := run.input.example_privacy) is not None:
             epsilon = compute_run_example_epsilon(run, done) if done else None
             return RunPrivacy(

@@ -2,6 +2,13 @@
 
 The devices' own rows are sorted by id, so a search would have to read them all. Devices that earlier versions enrolled
 are added to the indexes a page at a time (`catch_up`). Until that is complete, searches read the devices' own rows.
+
+`devices.py` has this class as the attribute `names` of its store. A *fleet* is a group of devices that have enrolled
+with one shared code. Each index is a partition of the state table, whose sort keys are `NAME#DEVICE`, with the name of
+the device or of its fleet. So a query for a prefix finds the devices. Several can have the same name, because a revoked
+device keeps its own. An index row may be out of date, so readers always check it against the device's own row.
+
+`TableRows.page` returns some rows, and the sort key to pass as `after` for the next page, or None after the last.
 """
 
 from concurrent.futures import ThreadPoolExecutor
@@ -13,7 +20,7 @@ from edgetrain.storage.rows import WRITES_AT_ONCE, TableRows
 
 
 class _Name(Contract):
-    """A row of an index."""
+    """A row of an index: a device's id, with its name or with the name of its fleet."""
 
     device: Identifier
     name: Identifier
@@ -35,7 +42,7 @@ class DeviceNames:
         self._is_searchable = False
 
     def add(self, row: DeviceRow) -> None:
-        """Add a device, also before its own row exists: readers skip a name that no device has."""
+        """Add a device to both indexes. Its own row need not exist yet, because readers skip a device without one."""
         if row.is_site:
             return
         self.add_name(row.name, row.device)
@@ -53,7 +60,7 @@ class DeviceNames:
         self._rows.delete(row_keys.DYNAMO_DEVICE_NAMES, row_keys.dynamo_device_name(name, device))
 
     def page(self, *, limit: int, prefix: str = "", after: str | None = None) -> tuple[list[DeviceRow], str | None]:
-        """Return the devices whose names begin with `prefix`, by name (`TableRows.page`)."""
+        """Return a page of the devices whose names begin with `prefix`, sorted by name, and the next page's `after`."""
         names, last = self._rows.page(row_keys.DYNAMO_DEVICE_NAMES, _Name, limit=limit, prefix=prefix, after=after)
         return self._devices(names), last
 
@@ -64,6 +71,8 @@ class DeviceNames:
         so a page may be empty although more follow.
         """
         if self._progress().is_complete:
+            # The prefix is added to `after` and removed from `last`, so that both are plain device ids, as in the other
+            # branch. A caller can then continue although the index has become complete between two pages.
             prefix = row_keys.dynamo_device_name(fleet, "")
             members, last = self._rows.page(
                 row_keys.DYNAMO_FLEET_MEMBERS, _Name, limit=limit, prefix=prefix, after=after and prefix + after
@@ -94,8 +103,9 @@ class DeviceNames:
     def catch_up(self) -> bool:
         """Add a page of the devices that earlier versions enrolled, and return whether the index of names is complete.
 
-        Call it only if the deployed function that enrols devices is of this version, which a newer command cannot
-        assume. An earlier function would leave later devices out of an index that counts as complete.
+        Call it only if the deployed function that enrols devices is of this release. A command cannot assume that,
+        because it may be newer than the deployment. An earlier function would not add the devices that it enrols, and
+        they would be missing from an index that counts as complete.
         """
         return self._has_all_names(self._add_earlier())
 
@@ -105,7 +115,7 @@ class DeviceNames:
             pass
 
     def _add_earlier(self) -> _Progress:
-        """Add the next page of devices to the indexes, and return the progress. Another caller's progress stays."""
+        """Add the next page of devices to the indexes, and return the stored progress."""
         progress = self._progress()
         if progress.is_complete:
             return progress
@@ -117,11 +127,13 @@ class DeviceNames:
         reached = _Progress(after=last, is_complete=last is None)
 
         def advanced(stored: _Progress | None) -> _Progress:
+            # If another caller has advanced meanwhile, its progress stays, so that the position never moves back.
             return reached if stored is None or stored == progress else stored
 
         return self._rows.change(*row_keys.DYNAMO_FLEETS_PROGRESS, _Progress, advanced)
 
     def _progress(self, key: tuple[str, str] = row_keys.DYNAMO_FLEETS_PROGRESS) -> _Progress:
+        """Read a row of progress, by default the one that covers both indexes. Without a row, nothing was added."""
         return self._rows.get(*key, _Progress) or _Progress()
 
     def _has_all_names(self, progress: _Progress) -> bool:

@@ -2,6 +2,11 @@
 
 Each is written in the form for which the converter emits something that XNNPACK, LiteRT's fast backend, supports. The
 obvious form often gives an operator that runs ten times slower.
+
+A *block* is one layer's forward and backward pass, written in TensorFlow's operators (see this package's
+`__init__.py`). The *converter* turns them into a `.tflite` file, whose operators are written in capitals here. It also
+rewrites the graph, and *fuses* an activation into the operator before it. Many detours below only steer these rewrites.
+All shapes are fixed when the program is built.
 """
 
 from collections.abc import Sequence
@@ -21,10 +26,10 @@ RANK_OF_MATRIX = 2
 
 
 def matmul(a: Tensor, b: Tensor, *, adjoint_a: bool = False, adjoint_b: bool = False) -> Tensor:
-    """Emit BATCH_MATMUL. `tf.matmul` in two dimensions with a transposed operand would become FULLY_CONNECTED.
+    """Return the matrix product of a and b as a BATCH_MATMUL. `adjoint_a` and `adjoint_b` transpose an operand.
 
-    XNNPACK does not support that. The same would happen to a product with a single row or column,
-    which is therefore computed in rank 3.
+    `tf.matmul` in two dimensions with a transposed operand would become FULLY_CONNECTED, which XNNPACK does not support
+    with computed weights. The same would happen if b has a single row or column, so that product is computed in rank 3.
     """
     if len(b.shape) == RANK_OF_MATRIX and 1 in b.shape and not adjoint_b:
         if not adjoint_a:
@@ -68,6 +73,7 @@ def positive(a: Tensor) -> Tensor:
     It is scaled up and clamped, and the clamp is fused into the product. This is valid for a above 2^-120; a product
     that overflows is clamped as well.
     """
+    # The lower bound is never reached. It is -1 because LiteRT has a fusable activation for exactly the range -1 to 1.
     return tf.minimum(tf.maximum(a * SCALE**2, -1.0), 1.0)
 
 
@@ -105,7 +111,11 @@ def window(t: Tensor, axis: int, begin: int, length: int, channels: tuple[int, i
 
 
 def shift_concat(t: Tensor, axis: int, begins: Sequence[int], length: int) -> Tensor:
-    """Return windows of `t` along `axis`, concatenated on the channels: [.., length, ..., len(begins) * channels]."""
+    """Return the windows of `t` along `axis` that start at `begins`, concatenated on the last axis, the channels.
+
+    The result has `length` positions on `axis`, and `len(begins)` times the channels. A convolution uses this to put a
+    pixel's neighbours along one axis next to each other, so that a matrix product can apply the kernel.
+    """
     # `low` and `high` enclose all the windows and the tensor itself.
     low = min(*begins, 0)
     high = max(max(begins) + length, t.shape[axis])
@@ -114,7 +124,11 @@ def shift_concat(t: Tensor, axis: int, begins: Sequence[int], length: int) -> Te
 
 
 def shift_sum(t: Tensor, axis: int, begins: Sequence[int], length: int, channels: int) -> Tensor:
-    """Return the sum over the channel groups of `t`, group i taken from the window that begins at `begins[i]`."""
+    """Return the sum of the groups of `t`'s channels, with group i taken from the window that starts at `begins[i]`.
+
+    `t` has `len(begins)` groups of `channels` each. A convolution uses this after its matrix product, to add up what
+    the kernel's rows or columns contribute to each pixel.
+    """
     order = sorted(range(len(begins)), key=lambda i: abs(begins[i]))  # an unpadded window first
     total = None
     for i in order:

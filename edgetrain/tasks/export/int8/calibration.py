@@ -1,4 +1,12 @@
-"""Run a float network on images, and choose the range that each tensor's 256 levels cover."""
+"""Run a float network on images, and choose the range that each tensor's 256 levels cover.
+
+This is the calibration of a detector's export with 8-bit integers. `conversion.py` calls `observe`, and derives each
+tensor's scale from its range. It uses the channels' means to correct the biases for the rounding of the kernels.
+
+A `DetectorGraph` has the detector's operators (`steps`), and knows its tensors by number. Its two outputs form a grid
+of *cells* over the image: each cell has a *logit* for each class, whose sigmoid is the score, and a box. An object's
+*centre* is a cell whose logit is a peak among its neighbours.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -14,7 +22,8 @@ from edgetrain.tasks.export.int8.network import DetectorGraph
 
 #: The logits' lowest level, a score of 0.001. Weaker cells are not objects, so no levels are spent on them.
 MIN_LOGIT: Final = -7.0
-#: The logits' range ends this far above the highest one seen: neighbours that both reach the end would both be centres.
+#: The logits' range ends this far above the highest one seen. Otherwise two neighbouring cells of a new image could
+#: both be clipped to the end of the range, and both count as centres.
 HEADROOM: Final = 1.0
 #: Boxes matter only in cells with a logit above this, a score of 0.05, and in each image's best cell.
 OBJECT_LOGIT: Final = -3.0
@@ -45,6 +54,7 @@ def observe(network: DetectorGraph, images: Iterable[Array]) -> dict[int, Observ
         best = tensors[logits].max(axis=-1)
         tensors[boxes] = tensors[boxes][best >= min(OBJECT_LOGIT, best.max())]
         for number, values in tensors.items():
+            # [positions, channels]
             cells = values.reshape(-1, values.shape[-1])
             means = np.full(len(cells), 1 / len(cells), np.float32) @ cells  # much faster than `mean` along an axis
             seen.setdefault(number, []).append((float(cells.min()), float(cells.max()), means))
@@ -61,7 +71,9 @@ def observe(network: DetectorGraph, images: Iterable[Array]) -> dict[int, Observ
 
 
 def _compute_all_tensors(network: DetectorGraph, images: Iterable[Array]) -> Iterator[dict[int, Array]]:
-    """Yield all computed tensors for each image."""
+    """Yield, for each image, the values of the input and of every step's result, by the tensors' numbers."""
+    # The graph is written as a new `.tflite` model, which `FrozenModel` runs. `written` maps the graph's numbers to
+    # that model's tensors. An input that no step has computed is a constant, and is stored in the file.
     writer = ModelWriter(str(network.input), network.shapes[network.input])
     written = {network.input: writer.input}
     for step in network.steps:
