@@ -1,4 +1,13 @@
-"""SQS queues as event sources of Lambda functions, and their resource type in CloudFormation."""
+"""SQS queues as event sources of Lambda functions, and their resource type in CloudFormation.
+
+An *event source mapping* makes Lambda poll a queue, and invoke a function with each batch of messages. When a stack has
+one, the embedded CloudFormation calls `EventSourceProvider`, which starts a polling thread in `EventSources`.
+`cloud.py` creates both. A mapping's `identity` is its physical id.
+
+The `Authoriser` is the embedded IAM: a `Need` is an action on a resource, and within `acting_as`, the thread's requests
+are checked as those of that caller. `Declared` is a resource as the template has it, `Resource` one that exists, and
+`Made` the physical id and the attributes that a provider returns.
+"""
 
 import json
 import logging
@@ -23,6 +32,7 @@ LAMBDA: Final = "lambda.amazonaws.com"
 NEEDED: Final = ("ReceiveMessage", "DeleteMessage", "GetQueueAttributes")
 # The most messages that SQS returns at once. A larger `BatchSize` is lowered to this.
 MAX_MESSAGES: Final = 10
+#: The longest time for which one request waits for messages (long polling).
 WAIT_SECONDS: Final = 5
 #: Seconds to wait after the queue itself fails.
 PAUSE_SECONDS: Final = 5.0
@@ -56,6 +66,7 @@ class EventSources:
         self._executor = executor
         self._authoriser = authoriser
         self._role_of = role_of
+        # The id of each running mapping -> the event that ends its thread.
         self._stopped: dict[str, threading.Event] = {}
 
     def start(self, identity: str, mapped: Mapped) -> None:
@@ -89,6 +100,7 @@ class EventSources:
         return self._authoriser.role_of_service(self._role_of(mapped.function), LAMBDA, mapped.function[-64:])
 
     def _poll(self, mapped: Mapped, stopped: threading.Event) -> None:
+        """Poll until the mapping is stopped. This is the body of its thread, which no error may end."""
         while not stopped.is_set():
             try:
                 with acting_as(self._caller(mapped)):
@@ -98,6 +110,7 @@ class EventSources:
                 stopped.wait(PAUSE_SECONDS)
 
     def _poll_once(self, mapped: Mapped, stopped: threading.Event) -> None:
+        """Receive one batch, invoke the function, and delete the messages that it has processed."""
         sqs = self._client("sqs")
         queue = {"QueueUrl": sqs.get_queue_url(QueueName=mapped.queue.rpartition(":")[2])["QueueUrl"]}
         received = sqs.receive_message(
@@ -172,6 +185,8 @@ class EventSourceProvider:
     """`AWS::Lambda::EventSourceMapping` for SQS queues."""
 
     kind = "AWS::Lambda::EventSourceMapping"
+    # No property names the resource. A change of an `immutable` property replaces it, and `properties` are all that a
+    # template may set. The batching window, the scaling and the tags are accepted, but have no effect.
     named_by = ""
     immutable = frozenset({"EventSourceArn"})
     properties = frozenset(
@@ -201,7 +216,12 @@ class EventSourceProvider:
         self._sources.stop(resource.physical_id)
 
     def _start(self, identity: str, wanted: Mapping[str, Any]) -> None:
+        """Start polling as the resource's properties say, unless they disable it. Raises `ValueError` as `start` does.
+
+        A source that is not an SQS queue also raises `ValueError`.
+        """
         queue = wanted["EventSourceArn"]
+        # The third part of an ARN is its service.
         if queue.split(":")[2] != "sqs":
             raise ValueError(f"EventSourceArn is {queue}: in the embedded cloud queues call functions, and no streams")
         if str(wanted.get("Enabled", True)).lower() == "false":

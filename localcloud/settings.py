@@ -1,4 +1,8 @@
-"""The settings of a cloud, passed to its process."""
+"""The settings of an embedded cloud, which are fixed when it starts.
+
+The cloud runs as a separate process. `process.py` passes the settings to it as JSON on the command line, and `cloud.py`
+hands them to the services.
+"""
 
 import json
 from dataclasses import asdict, dataclass
@@ -6,7 +10,8 @@ from typing import Any
 
 from localcloud import limits
 
-#: Modules that function processes share, if they are installed or in a layer.
+#: Modules that are imported once, if they are installed or in a layer. Function processes are forked afterwards, and so
+#: share them.
 PRELOADED = ("boto3", "pydantic", "numpy")
 
 
@@ -15,10 +20,12 @@ class Settings:
     """Options for starting a cloud.
 
     Attributes:
-        assemblies: Glob patterns of absolute paths to the CDK's cloud assemblies, whose container images it runs.
+        assemblies: Glob patterns of absolute paths to cloud assemblies, the folders that `cdk synth` writes. The cloud
+            finds the container images that it runs in them.
         preloaded: Modules from layers that are imported once for all function processes.
-        decisions: A file for each distinct decision of IAM (`localcloud.iam.composed.read_observations`).
-        lambda_concurrency: The first account's quota of concurrent executions.
+        decisions: The path of a file in which IAM records each distinct decision to allow or deny a request.
+            `localcloud.iam.composed.read_observations` reads it.
+        lambda_concurrency: The first account's quota of concurrent Lambda executions.
         replayable: Whether the file `decisions` also gets the inputs of each decision, and every request to DynamoDB
             with its answer.
     """
@@ -41,6 +48,7 @@ class Settings:
     def from_json(cls, text: str) -> "Settings":
         """Parse the output of `to_json`."""
         read: dict[str, Any] = json.loads(text)
+        # JSON has turned the tuples into lists.
         return cls(**{**read, "assemblies": tuple(read["assemblies"]), "preloaded": tuple(read["preloaded"])})
 
 

@@ -1,6 +1,12 @@
 """Find what AWS would refuse in the synthesised templates, before anything is deployed. Each finding is one sentence.
 
 Values that are only known during the deployment (references) are skipped, or counted with a typical length.
+
+`application.py` calls `check_assembly` after each synthesis. A *cloud assembly* is the folder that the CDK writes. Its
+`manifest.json` lists *artifacts*: the stacks' templates, and the manifests of their *assets*, which are the files that
+are uploaded, such as the code of functions. AWS's quotas are in `edgetrain/limits.py`.
+
+To check another type of resource, add a function to `CHECKS` at the end.
 """
 
 import json
@@ -17,6 +23,7 @@ from edgetrain.errors import UsageError
 #: Length of a reference after its resolution: names that CloudFormation generates have up to 64 characters,
 #: ARNs that contain them more.
 REFERENCE_PLACEHOLDER: Final = "r" * 100
+#: The types of the artifacts that are read: a stack, and a list of assets.
 STACK: Final = "aws:cloudformation:stack"
 ASSETS: Final = "cdk:asset-manifest"
 
@@ -29,6 +36,7 @@ class SynthesisedStack:
 
     name: str
     template: Mapping[str, Any]
+    #: The size of the template's file in bytes.
     size: int
     files: Mapping[str, Path]
 
@@ -78,6 +86,7 @@ def estimate_json_length(value: Any) -> int:
 def replace_references(value: Any) -> Any:
     """Replace every reference in a value by text of a typical length."""
     match value:
+        # The CDK writes a text with references, such as a state machine's definition, as a join of its pieces.
         case {"Fn::Join": [separator, list(parts)]}:
             return str(separator).join(str(replace_references(part)) for part in parts)
         case (
@@ -276,6 +285,7 @@ def _check_authorizer(_: SynthesisedStack, properties: Properties) -> Iterator[s
     yield from _check_maximum("the number of audiences", len(audience), limits.HTTP_API_AUDIENCES)
 
 
+#: A resource's type -> its check, which gets the stack and the resource's properties. Other types are not checked.
 CHECKS: Final[dict[str, Callable[[SynthesisedStack, Properties], Iterator[str]]]] = {
     "AWS::ApiGatewayV2::Authorizer": _check_authorizer,
     "AWS::ApiGatewayV2::Integration": _check_integration,

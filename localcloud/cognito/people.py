@@ -1,4 +1,13 @@
-"""Authenticate users: check passwords and second factors against moto's records."""
+"""Authenticate users: check passwords and second factors against moto's records.
+
+moto is the library that imitates Cognito's API here, and `pool` and `user` are its objects for a user pool and a user.
+The sign-in page (`login.py`) calls `check_password` first. That may name a further step: `set_password` for a temporary
+password, or `check_code` for a *TOTP*, the time-based code of an authenticator app. `control.py` and `invitations.py`
+call `check_policy` for the passwords that arrive through the API.
+
+A `Client` is an app client of a pool, the application that the user signs in to. `Loopback` makes boto3 clients that
+call the embedded cloud itself, and `clock` returns the seconds since the epoch.
+"""
 
 import hmac
 import re
@@ -31,7 +40,7 @@ KINDS: Final = {
     # A space counts as a symbol, unless it is the first or last character.
     "RequireSymbols": (re.compile(r"[\^$*.\[\]{}()?\"!@#%&/\\,><':;|_~`=+-]|(?<=.) (?=.)"), "symbol"),
 }
-#: The step that follows a correct password.
+#: The steps that may follow a correct password: replacing a temporary password, and entering the second factor.
 NEW_PASSWORD: Final = "password"  # noqa: S105
 TOTP: Final = "code"
 
@@ -49,6 +58,7 @@ def check_password(client: Client, name: str, password: str, clock: Clock) -> tu
     user = find_user(client.pool, name)
     stored_password = "" if user is None or user.password is None else str(user.password)
     is_correct = hmac.compare_digest(stored_password.encode(), password.encode()) and stored_password != ""
+    # With `PreventUserExistenceErrors` (`hides_people`), an unknown user gets the same message as a wrong password.
     if user is None and not client.hides_people:
         raise NotSignedIn(UNKNOWN)
     # The account's state is checked only after the password, so a wrong password reveals nothing about it.
@@ -80,7 +90,7 @@ def second_factor(pool: Any, user: Any) -> str | None:
 
 
 def set_password(clients: Loopback, pool: Any, user: Any, new: str, again: str) -> None:
-    """Set a user's permanent password.
+    """Set a user's permanent password, which the user has typed twice, as `new` and `again`.
 
     Raises:
         NotSignedIn: the two entries differ, or the pool's policy rejects the password.
@@ -106,6 +116,7 @@ def check_code(code: str, clock: Clock) -> bool:
 
     app = cognito_totp(COGNITO_TOTP_MFA_SECRET)
     now = int(clock())
+    # The codes of the previous, the current and the next time step are all accepted.
     shown = [app.generate(now + step * TOTP_TIME_STEP) for step in (-1, 0, 1)]
     return any(hmac.compare_digest(digest, code.encode()) for digest in shown)
 
@@ -125,6 +136,7 @@ def check_policy(pool: Any, password: str) -> None:
 
 
 def _expired(pool: Any, user: Any, clock: Clock) -> bool:
+    """Return whether a user's temporary password has expired. Its days count from the last change of the user."""
     days = pool.extended_config.get("Policies", {}).get("PasswordPolicy", {}).get("TemporaryPasswordValidityDays", 7)
     until = user.last_modified_date.timestamp() + timedelta(days=days).total_seconds()
     return bool(clock() > until)

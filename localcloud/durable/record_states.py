@@ -3,6 +3,10 @@
 `state_of` returns two lists. `now` has the live `__dict__` of the record and of each nested record, so it follows every
 change. `then` has copies of them. The record has changed if the lists differ, and comparing them takes only
 microseconds.
+
+moto is the library that imitates most AWS services here, and a *record* is one of its objects, such as a user or a key.
+It does not report its changes. So `moto_keeping/kept_backend.py` takes a record's state when it saves the record, and
+saves it again only if the state shows a change.
 """
 
 from collections.abc import Mapping, Set
@@ -13,7 +17,7 @@ from localcloud.durable.record_types import SEQUENCES, UNCHANGING, is_record
 
 
 class _Anything:
-    """An object that equals every value."""
+    """An object that equals every value. It takes the place of an ignored field in the copy."""
 
     def __eq__(self, _other: object) -> bool:
         return True
@@ -26,7 +30,7 @@ ANYTHING: Final = _Anything()
 
 
 class State(NamedTuple):
-    """A copy of the fields of a record and of its nested records. The record has changed if they differ."""
+    """The fields of a record and of its nested records: `now` has the live dictionaries, and `then` their copies."""
 
     now: list[dict[str, Any]]
     then: list[dict[str, Any]]
@@ -35,9 +39,13 @@ class State(NamedTuple):
 def state_of(record: Any, known: Mapping[int, Any], ignored: Set[str]) -> State:
     """Copy the fields of a record.
 
-    Nested records in `known` (by `id`) are skipped. `ignored` fields (`LogGroup.streams`) may change.
+    Args:
+        record: the record to watch.
+        known: by `id`, the objects that are saved separately. Changes within them do not count.
+        ignored: the fields whose changes do not count, each with its class, as in `LogGroup.streams`.
     """
     state = State([], [])
+    # The objects that were already visited, by `id`. Holding them keeps their ids from being reused.
     seen: dict[int, Any] = {}
 
     def take(record: Any) -> None:
@@ -49,8 +57,9 @@ def state_of(record: Any, known: Mapping[int, Any], ignored: Set[str]) -> State:
             copied[name] = ANYTHING if f"{owner}.{name}" in ignored else copy(value)
 
     def copy(value: Any) -> Any:
-        # An object that is returned itself always compares as equal. A nested record is returned so, too: `take` adds
-        # its fields to the two lists, where its changes show. `seen` ends cycles.
+        # Containers are copied. Anything else is returned as it is, and so compares as equal until the field gets
+        # another value. That includes a nested record: `take` adds its fields to the two lists, where its changes show.
+        # `seen` ends cycles.
         if isinstance(value, UNCHANGING) or id(value) in known or id(value) in seen:
             return value
         seen[id(value)] = value

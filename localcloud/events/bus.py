@@ -1,4 +1,10 @@
-"""The event bus: matches events with rules, starts their targets, and creates the events of schedules."""
+"""The event bus: matches events with rules, starts their targets, and creates the events of schedules.
+
+This is the core of the embedded EventBridge. A *rule* has a pattern that selects events, or a *schedule* such as
+`rate(1 minute)`, and *targets*, such as functions, that get the event. `api.py` calls `send` for PutEvents, and
+`cloud.py` for the status changes of executions. A thread calls `look` each second for the schedules. `ScheduleKeeper`
+knows when each schedule was created, from which a rate counts.
+"""
 
 import logging
 import threading
@@ -17,15 +23,17 @@ logger = logging.getLogger(__name__)
 
 #: Number of targets that can be started at once. Starting does not wait for the target's work.
 WORKERS: Final = 4
+#: The time between two checks of the schedules.
 LOOK_SECONDS: Final = 1.0
-#: Schedules have a resolution of one minute.
-#: Anything due earlier was missed, for example while the machine was suspended.
+#: Schedules have a resolution of one minute. A time that was due longer ago, for example while the machine was
+#: suspended, is skipped.
 PRECISION: Final = timedelta(minutes=1)
+#: The source and the detail type of a schedule's event.
 SCHEDULED: Final = ("aws.events", "Scheduled Event")
 
 
 class Targets(Protocol):
-    """Starts targets: `Deliveries`."""
+    """Passes an event to one of a rule's targets. `Deliveries` implements it."""
 
     def deliver(self, rule_arn: str, target: Mapping[str, Any], event: Mapping[str, Any]) -> None: ...
 
@@ -39,6 +47,7 @@ class Events:
         self._targets = targets
         self._schedules = schedules
         self._clock = clock
+        # The time of the last check of the schedules.
         self._looked = clock()
         self._threads = ThreadPoolExecutor(WORKERS, thread_name_prefix="events")
         self._closed = threading.Event()
@@ -86,6 +95,7 @@ class Events:
         self._threads.shutdown(wait=True, cancel_futures=True)
 
     def _run(self) -> None:
+        """Check the schedules until the bus is closed. This is the body of the thread `_watch`."""
         while not self._closed.wait(LOOK_SECONDS):
             try:
                 self.look()
@@ -95,6 +105,7 @@ class Events:
     def _event(
         self, source: str, detail_type: str, detail: Mapping[str, Any], resources: Sequence[str], at: datetime
     ) -> dict[str, Any]:
+        """Return a new event in EventBridge's format."""
         return {
             "version": "0",
             "id": str(uuid.uuid4()),
@@ -114,12 +125,14 @@ class Events:
                 self._threads.submit(self._logged, work, *arguments)
 
     def _logged(self, work: Callable[..., None], *arguments: Any) -> None:
+        """Run a task, and log its error, which the thread pool would keep in a future that nothing reads."""
         try:
             work(*arguments)
         except Exception:
             logger.exception("an event is lost")
 
     def _match(self, bus: str, event: dict[str, Any]) -> None:
+        """Start the targets of each of the bus's rules whose pattern matches the event."""
         for rule in enabled_rules(bus):
             if rule.pattern is not None and rule.pattern.matches(event):
                 self._start(rule, event)

@@ -2,6 +2,14 @@
 
 The calling thread does all the work: it polls the Runtime API's sockets, the process's output and its end.
 An invocation therefore needs no switch between threads, and an idle process needs no thread.
+
+`executor.py` creates a `FunctionProcess` for each concurrent invocation of a function, and reuses it as Lambda reuses a
+warm environment. `invocation.py` calls `initialise`, and then `run`.
+
+As on AWS, the process runs a *runtime client*, which talks HTTP to the *Runtime API*. The client asks for its next
+event, calls the handler, and posts the response or the error. Each such request is a `Call`. An `Outcome` says how an
+invocation has ended, which includes a timeout and an exceeded limit of memory or storage. These limits are enforced by
+measuring.
 """
 
 import contextlib
@@ -39,11 +47,15 @@ class Place:
     """The environment of a function's processes: runtime, unpacked code and layers, and writable folders."""
 
     runtime: Runtime
+    #: The folders that stand for `/var/task` (the function's code) and `/opt` (its layers).
     task: Path
     opt: Path
+    #: The folder in which each process gets a temporary folder.
     scratch: Path
+    #: Starts a process, as a fork or as a new interpreter.
     starter: Starter
     region: str
+    #: The embedded cloud's URL, to which the function's AWS clients connect.
     endpoint_url: str
 
 
@@ -83,12 +95,16 @@ class FunctionProcess:
         credentials: Credentials,
         write_log: Callable[[str, str, Sequence[Event]], None],
     ) -> None:
-        """Start the process. It initialises in the background."""
+        """Start the process. It initialises in the background.
+
+        `credentials` are those of the function's role. `write_log` gets a log group, a log stream and their events.
+        """
         self.configuration = configuration
         self.log_stream = log_stream_name(configuration)
         self.started = time.monotonic()
         # The runtime client's open request for its next event. `run` answers it with the event.
         self._ready: Call | None = None
+        # When the memory was last measured, and when the temporary files are to be measured next.
         self._memory_seen = self._storage_due = self.started
         # Keeps `kill` in another thread from using the process's id after `_wait` has released it.
         self._ending = threading.Lock()
@@ -102,6 +118,7 @@ class FunctionProcess:
             self._process = place.starter.start(place.runtime, place.opt, self._variables(place, credentials))
             undo.callback(self._process.close)  # which kills the process
             self.usage = Usage(self._process.pid)
+            # A file descriptor that becomes readable when the process ends.
             self._exit = self._process.open_ending()
             undo.pop_all()
         self.log = ProcessLog(
@@ -135,6 +152,7 @@ class FunctionProcess:
     def run(self, order: Order) -> Outcome:
         """Pass an event to the process, after `initialise`, and wait for the outcome."""
         assert self._ready is not None, "initialise() comes first"  # noqa: S101
+        # The event is the response to the runtime client's open request.
         self._ready.connection.reply(200, order.payload, order.headers())
         self._ready = None
         while True:
@@ -170,6 +188,7 @@ class FunctionProcess:
         shutil.rmtree(self._scratch, ignore_errors=True)
 
     def _variables(self, place: Place, credentials: Credentials) -> dict[str, str]:
+        """Return the environment variables of the process."""
         return environment(
             self.configuration,
             credentials=credentials,
@@ -184,6 +203,7 @@ class FunctionProcess:
         )
 
     def _answered(self, call: Call, ending: Ending) -> Outcome:
+        """Return the outcome for the response or error in `call`. An exceeded limit replaces that `ending`."""
         if call.too_large:
             return Outcome(Ending.TOO_LARGE)  # the runtime client stops after an error response, so none is sent
         call.accept()
@@ -219,6 +239,7 @@ class FunctionProcess:
                 return Outcome(Ending.STORAGE)
             # The wait is in milliseconds, and ends in time for the next measurement or the deadline.
             ready = {fd for fd, _ in self._poll.poll(max(1.0, min(TICK_SECONDS, deadline - now) * 1000))}
+            # `drain` returns False once the output has ended.
             if self.log.fileno() in ready and not self.log.drain():
                 self._poll.unregister(self.log)
             readable_connections = [self._api.connections[fd] for fd in ready & self._api.connections.keys()]
@@ -234,19 +255,22 @@ class FunctionProcess:
                         return call
             if self._api.fileno() in ready and (new_connection := self._api.accept()):
                 self._poll.register(new_connection, select.POLLIN)
-            elif self._exit in ready and not readable_connections:  # read its last output first
+            elif self._exit in ready and not readable_connections:  # what it has sent before its end is read first
                 return self._exited()
 
     def _exited(self) -> Outcome:
+        """Kill what is left of a process that has ended, and return the outcome with its exit status."""
         self.kill()
         return Outcome(Ending.EXIT, exit_status=self._wait())
 
     def _wait(self) -> int:
+        """Wait for the process's end, and return its exit status. Its id may then be given to another process."""
         with self._ending:
             self._waited_for = True
             return self._process.wait()
 
     def _is_zombie(self) -> bool:
+        """Return whether the process has ended, without waiting for it, so that its id stays reserved."""
         ended = select.poll()
         ended.register(self._exit, select.POLLIN)
         return bool(ended.poll(0))

@@ -1,6 +1,12 @@
 """Save moto's back ends across restarts.
 
-During a deployment, only keys and user pools are written immediately.
+moto is the library that imitates most AWS services here, in memory. A *back end* is its state of one service in one
+region, with a name such as `lambda/us-east-1`, and its objects are *records*. In the `Store`, the cloud's database on
+disk, each back end is one row (`BACKEND`), and numerous records such as users have their own (`PART`). `KeptBackend`
+finds the rows that differ, and returns each as a `Change`, a function that writes it. Large values, or *bodies*, are
+stored as files. The *front* is the cloud's entry for all HTTP requests.
+
+During a deployment, only KMS keys and user pools are written immediately.
 Other services are written in one transaction with the stack, so that the store is always consistent.
 
 The front calls `keep` after each request that may have changed a service. If another version of moto wrote the rows,
@@ -45,6 +51,7 @@ class MotoKeeper:
         self._store = store
         self._bodies = Bodies(blobs)
         self._lock = threading.RLock()
+        # The tracker of each back end, by its name.
         self._kept: dict[str, KeptBackend] = {}
         #: By `id`: names of records that rows can refer to, because they have their own row or are AWS's.
         self._names: dict[int, Any] = {}
@@ -63,7 +70,7 @@ class MotoKeeper:
     def is_changed_by(service: str, request: Request) -> bool:
         """Return whether a request may change a row.
 
-        `service` is its name in signatures. Call this before the body is read.
+        `service` is the name in the request's AWS signature. Call this before the body is read.
         """
         return may_change(service, request)
 
@@ -72,11 +79,12 @@ class MotoKeeper:
         with self._lock:
             if self._is_deploying and service not in DATA:
                 return
+            # `SERVICES` translates the few names that differ between signatures and moto.
             self._apply(self._changes(frozenset({SERVICES.get(service, service)})))
             self._settle()
 
     def begin_deployment(self) -> None:
-        """Save the services together with the stacks until the deployment ends."""
+        """Stop saving after each request, except for `DATA`. `end_deployment` then saves everything with the stacks."""
         with self._lock:
             self._is_deploying = True
 
@@ -84,7 +92,9 @@ class MotoKeeper:
     def end_deployment(self) -> Iterator[None]:
         """Save all services and the rows that the block writes in one transaction."""
         with self._lock:
-            for kept in self._kept.values():  # a deployment uses several threads
+            # Usually only the records that a request has looked up are compared. A deployment uses several threads, so
+            # all are compared here.
+            for kept in self._kept.values():
                 kept.look_at_all()
             changes = self._changes(None)
             with self._store.together():
@@ -118,17 +128,20 @@ class MotoKeeper:
         return changes
 
     def _apply(self, changes: Iterable[Change]) -> None:
+        """Queue the changes in the store as one transaction. `_settle` writes them."""
         with self._store.together():
             for change in changes:
                 change()
 
     def _track(self, name: str, backend: Any) -> KeptBackend:
+        """Return the tracker of a back end, and create it at the first call."""
         if name not in self._kept:
             self._kept[name] = KeptBackend(name, backend, self._store, self._names, self._bodies)
             self._names |= {id(backend): name} | {id(policy): policy.arn for policy in aws_policies(backend)}
         return self._kept[name]
 
     def _settle(self) -> None:
+        """Wait until the queued changes are on disk, and release the bodies that no row needs any longer."""
         # The bodies that the replaced rows referred to may be released only once the new rows are on disk.
         self._store.settle()
         self._bodies.release()
@@ -161,6 +174,8 @@ class MotoKeeper:
 
         reading = Reading(self._bodies)
         reading.read(rows)
+        # Each tracker is given what was read for its back end, so that it writes only later changes. A part's owner is
+        # the back end's name with a field, such as `kms/us-east-1/keys`.
         for name, text in reading.texts.items():
             parts = {
                 (owner, part): restored_part
@@ -172,10 +187,11 @@ class MotoKeeper:
         self.restored |= {service_of(name) for name in reading.texts}
 
     def _forget(self, rows: list[Row]) -> None:
-        """Reset services that the stacks will create again."""
+        """Delete these rows, and empty their back ends. The stacks will create their resources again."""
         for row in rows:
             # The first three fields of a row (kind, owner, name) identify it in the store.
             self._store.delete(*row[:3])
+            # The row no longer refers to any body.
             self._bodies.name_in(row, frozenset())
             if row.kind == BACKEND:
                 reset(row.owner)
@@ -196,6 +212,9 @@ class MotoKeeper:
         self._settle()
 
     def find_record(self, kind: str, physical_id: str) -> Any:
-        """Return moto's record of a restored resource, by its CloudFormation type and id."""
+        """Return moto's record of a restored resource, by its CloudFormation type and id, or None.
+
+        The records are only known between `restore` and the next `end_deployment`.
+        """
         of_kind = (record for record in self._records if record.cloudformation_type() == kind)
         return next((record for record in of_kind if record.physical_resource_id == physical_id), None)

@@ -1,4 +1,13 @@
-"""Activities: tasks that wait for external workers, which poll for them."""
+"""Activities: tasks that wait for external workers, which poll for them.
+
+In Step Functions, a Task state can name an *activity* in place of a service. Its execution then waits in `work`
+(called by `activity_task.py`), and a worker's GetActivityTask waits in `ask` (called by `engine.py`), until `_match`
+brings the two together. The worker later sends its result with the task's `token`, which is not handled here.
+
+Only the activities themselves are saved, in the `Journal`, the database of executions. The queues are in memory, and
+after a restart each execution offers its task again. `Refused` is an error response of the API. `HistoryFull` means
+that an execution has reached its maximum number of events.
+"""
 
 import asyncio
 from collections import defaultdict, deque
@@ -16,8 +25,9 @@ from localcloud.stepfunctions.tables import ActivityRow
 
 @dataclass(frozen=True)
 class ActivityTask:
-    """A task for a worker, scheduled at `since` (epoch seconds). `start` records the worker.
+    """A task for a worker, scheduled at `since` (epoch seconds).
 
+    `start` gets the worker's name, and adds the event of the task's start to the execution's history.
     `taken` completes when a worker has the task, or when the task is cancelled.
     """
 
@@ -30,7 +40,7 @@ class ActivityTask:
 
 @dataclass(frozen=True)
 class Worker:
-    """A polling worker. `given` is its task, or None after the polling timeout."""
+    """A polling worker. `given` completes with its task, or with None if the cloud is shut down."""
 
     name: str | None
     given: "asyncio.Future[ActivityTask | None]" = field(
@@ -39,7 +49,10 @@ class Worker:
 
 
 class Activities:
-    """All activities. Used in the loop's thread only. `wait` waits for a future or a timeout (`calls.until`)."""
+    """All activities. Only the thread of the engine's event loop may use it.
+
+    `wait` returns when a future is done or a number of seconds has passed (`calls.until`).
+    """
 
     def __init__(
         self,
@@ -50,6 +63,7 @@ class Activities:
         self._journal = journal
         self._clock = clock
         self._wait = wait
+        # By an activity's ARN: the tasks that wait for a worker, and the workers that wait for a task.
         self._tasks: defaultdict[str, list[ActivityTask]] = defaultdict(list)
         self._workers: defaultdict[str, deque[Worker]] = defaultdict(deque)
 
@@ -106,6 +120,7 @@ class Activities:
         try:
             await task.taken
         finally:
+            # If the execution was cancelled while it waited, no worker may get its task.
             if task in self._tasks[arn]:
                 self._tasks[arn].remove(task)
 

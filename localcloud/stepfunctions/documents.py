@@ -1,4 +1,10 @@
-"""JSON documents that are passed between states, with cached values and texts."""
+"""JSON documents that are passed between states, with cached values and texts.
+
+The interpreter needs a state's input and output in two forms: as a value, to evaluate paths, and as text, for the
+history, for calls and for the limit on a payload's size. A `Document` has both, and serialises its value at most once.
+The functions here are the JSON conversions of the whole package, and refuse NaN and the infinities, which Python's
+`json` would accept.
+"""
 
 import json
 from typing import Any, Final
@@ -7,6 +13,7 @@ from localcloud.limits import STATE_PAYLOAD_BYTES
 
 # Values come from JSON, so they cannot contain cycles.
 _COMPACT: Final = json.JSONEncoder(check_circular=False, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+# Escapes all characters outside ASCII. It is only used for a text that UTF-8 cannot encode.
 _ASCII: Final = json.JSONEncoder(ensure_ascii=True, allow_nan=False, separators=(",", ":"))
 
 
@@ -26,6 +33,7 @@ def to_text(value: Any) -> str:
 
 
 def _refuse_constant(name: str) -> None:
+    """Raise `ValueError`. `json.loads` calls this for `NaN`, `Infinity` and `-Infinity`."""
     raise ValueError(f"{name} is not valid JSON")
 
 
@@ -57,6 +65,7 @@ class Document:
     __slots__ = ("_text", "value")
 
     def __init__(self, value: Any, text: str | None = None) -> None:
+        """`text` is the value's JSON if the caller already has it. It is kept as it is, with its spaces."""
         self.value = value
         self._text = text
 
@@ -67,6 +76,7 @@ class Document:
 
     @property
     def text(self) -> str:
+        """Return the JSON text. Raises as `to_text`."""
         if self._text is None:
             self._text = to_text(self.value)
         return self._text
@@ -78,7 +88,8 @@ class Document:
 
 
 def oversized(text: str) -> bool:
-    """Return whether `text` exceeds the maximum payload size. A character has at most four bytes."""
+    """Return whether `text` exceeds the maximum payload size, in bytes of UTF-8."""
+    # A character has at most four bytes, so a short text need not be encoded.
     if len(text) * 4 <= STATE_PAYLOAD_BYTES:
         return False
     return len(text.encode()) > STATE_PAYLOAD_BYTES

@@ -1,4 +1,8 @@
-"""Read the parameters of requests, which were validated against Step Functions' model before."""
+"""Read the parameters of requests to the embedded Step Functions API, for `api.py`.
+
+A `Request` is the JSON body of a call. It has already been validated against the service's API model, so a required
+parameter exists and has the right type. `Refused` becomes an error response with AWS's code and message.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -10,7 +14,9 @@ Request = Mapping[str, Any]
 
 
 def named(request: Request, member: str, kind: str) -> str:
-    """Return the ARN in a parameter, for a resource of this kind (`execution`).
+    """Return the ARN in the parameter `member`, after checking that it names a resource of this `kind`.
+
+    `kind` is the resource type in the ARN, such as `execution`. Whether the resource exists is not checked.
 
     Raises:
         Refused: InvalidArn.
@@ -28,5 +34,5 @@ def named(request: Request, member: str, kind: str) -> str:
 
 
 def page(request: Request) -> int:
-    """Return the maximum number of rows in a page; 0 selects the default."""
+    """Return the most entries that one page of a listing may have. A `maxResults` of 0 or none selects the default."""
     return request.get("maxResults") or DEFAULT_EXECUTIONS_PAGE

@@ -2,7 +2,18 @@
 
 A plain call's result is the service's response. With `.sync`, the call starts a job or an execution, and the task waits
 for its end. With `.waitForTaskToken`, it waits until the token comes back with SendTaskSuccess or SendTaskFailure.
-`attempts` explains how an attempt continues after a restart.
+
+`@plays` registers `_task` with the interpreter (`flow.py`), which calls it for each Task state. `with_tries` applies
+the state's Retry and Catch, and each try is one *attempt*.
+
+- A `Step` is one entered state of an execution, and a `Document` is a JSON value with its text.
+- The step's *lane* has its history events, and saved `notes` about its progress. After a restart of the cloud, an
+  attempt is created again from these, and repeats nothing that they record (`attempts.py`).
+- The base class `Attempt` provides the evaluated `parameters`, the parsed `_resource` with its `pattern`, and
+  `_around`, the engine's services.
+- A `TaskCall` is the call to one service: `perform` makes it in a worker thread, and `answer` and `refused` convert its
+  response or error. `JOBS` has the calls that start a job, whose end `.sync` can wait for.
+- `Waiting` belongs to a task token, and its future `answered` completes when the token comes back.
 """
 
 import asyncio
@@ -33,10 +44,12 @@ _LOG = logging.getLogger(__name__)
 
 @plays(definition.Task)
 async def _task(step: Step[definition.Task]) -> Outcome:
+    """Run a Task state, with its retries and catchers."""
     return await with_tries(step, lambda: _attempt(step))
 
 
 async def _attempt(step: Step[definition.Task]) -> Document:
+    """Run one attempt, add its events to the history, and return the state's output. Raises `StateFailed`."""
     kind: type[Attempt] = ActivityAttempt if step.state.resource.service == ACTIVITY else ServiceAttempt
     attempt = kind(step)
     attempt.add_event_once("Scheduled", **attempt.scheduled())
@@ -63,6 +76,7 @@ class ServiceAttempt(Attempt):
         self.call = self._call()
 
     def _call(self) -> TaskCall:
+        """Return the call for the state's resource: a function, a nested execution, a job, or any other service."""
         if self._resource.service == "lambda":
             return lambda_call(self._step, self.parameters)
         if (self._resource.service, self._resource.action) == ("states", "startExecution"):
@@ -75,7 +89,7 @@ class ServiceAttempt(Attempt):
         """Call the service in the resource's pattern, and return the task's result. Raises as `Attempt.result`."""
         if self._resource.pattern == "waitForTaskToken":
             return await self.answered(self._submit)
-        if self._resource.pattern:
+        if self._resource.pattern:  # `.sync`, in any of its forms
             return await self._job()
         # A call that is repeated after an interruption has a new timeout.
         future = await self._begin()
@@ -96,6 +110,7 @@ class ServiceAttempt(Attempt):
         return future
 
     def _answer(self, future: "asyncio.Future[Any]") -> Document:
+        """Return the result of a finished call, or raise its error as `StateFailed`, for Retry and Catch."""
         try:
             answer = self.call.answer(future.result())
         except ServiceError as error:
@@ -107,6 +122,7 @@ class ServiceAttempt(Attempt):
         except Exception as error:
             _LOG.exception("the call of %s failed outside of the service", self.call.name)
             raise StateFailed(self.call.unreachable, f"{type(error).__name__}: {error}") from error
+        # `checked` fails the state if the result exceeds the maximum payload size.
         return self._step.checked(Document(answer), self.call.name)
 
     async def _submit(self, waiting: Waiting) -> None:
@@ -125,6 +141,7 @@ class ServiceAttempt(Attempt):
         waiting.answered.add_done_callback(done)
         await self.wait(either, waiting)
         if future.done() and not waiting.answered.done():
+            # `_answer` raises if the call has failed, because the token would then never come back.
             self.add_event_once("Submitted", **output_details(self._answer(future)))
 
     async def _job(self) -> Document:
@@ -133,6 +150,7 @@ class ServiceAttempt(Attempt):
         starting: asyncio.Future[Any] | None = None
         stop = self._stop_job
         try:
+            # The note exists if the job was started before a restart. The attempt then only waits for its end.
             if "job" not in lane.notes:
                 starting = await self._begin()
                 await self.wait(starting)
@@ -164,6 +182,7 @@ class ServiceAttempt(Attempt):
         return asyncio.ensure_future(nested_ended(self._step, self._step.lane.notes["job"]))
 
     def _stop_job(self, arn: Any) -> None:
+        """Stop the service's job, or else abort the nested execution with this ARN. A job does not need `arn`."""
         if self._job_kind is not None:
             ServiceJob(self._step, self._job_kind, self.parameters, self.call).stop()
         else:

@@ -1,4 +1,11 @@
-"""The web site: a private bucket behind CloudFront, with the API below `/api/` of the same host."""
+"""The web site: a private bucket behind CloudFront, with the API below `/api/` of the same host.
+
+`stacks/edge.py` creates it, with the `WebSettings` that `application.py` reads from the CDK's *context*, the settings
+given with `-c`. The bucket starts empty: the stack's setup or `edgetrain web publish` uploads the web app.
+
+`acknowledge` records why a resource does not follow one of cdk-nag's rules, which have ids such as `AwsSolutions-S1`.
+The constants named `REASON` and `REASONS` have those explanations.
+"""
 
 import re
 from dataclasses import dataclass
@@ -25,12 +32,14 @@ INDEX: Final = "index.html"
 API_PATHS: Final = "/api/*"
 #: API Gateway's own maximum.
 API_TIMEOUT: Final = Duration.seconds(30)
+#: The parts of an unfinished multipart upload are deleted after this time.
 ABANDONED_UPLOAD: Final = Duration.days(1)
 #: CloudFront caches these errors for ten seconds by default, including the API's.
 UNCACHED_STATUSES: Final = (400, 403, 404, 405, 414, 500, 501, 502, 503, 504)
 # How long browsers remember to use only HTTPS for the site (HSTS).
 TWO_YEARS: Final = Duration.days(730)
 
+#: The values of `web_price_class`. A price class decides which of CloudFront's edge locations serve the site.
 PRICE_CLASSES: Final = {
     "100": cloudfront.PriceClass.PRICE_CLASS_100,
     "200": cloudfront.PriceClass.PRICE_CLASS_200,
@@ -182,6 +191,7 @@ class WebSite(Construct):
         self, settings: WebSettings, api_host: str, headers: cloudfront.ResponseHeadersPolicy
     ) -> cloudfront.Distribution:
         """Create the distribution, which serves the web app from its bucket, and passes `/api/*` on without caching."""
+        # With this, CloudFront signs its requests to the bucket, which can therefore stay private.
         access = cloudfront.S3OriginAccessControl(
             self, "AccessControl", origin_access_control_name=_make_account_wide_name("site")
         )
@@ -223,6 +233,7 @@ class WebSite(Construct):
                     viewer_protocol_policy=cloudfront.ViewerProtocolPolicy.HTTPS_ONLY,
                     allowed_methods=cloudfront.AllowedMethods.ALLOW_ALL,
                     cache_policy=cloudfront.CachePolicy.CACHING_DISABLED,
+                    # All of a request is passed on, including its token, but API Gateway needs its own name as `Host`.
                     origin_request_policy=cloudfront.OriginRequestPolicy.ALL_VIEWER_EXCEPT_HOST_HEADER,
                     response_headers_policy=headers,
                     compress=False,  # CloudFront only compresses responses that it may cache.
@@ -266,9 +277,10 @@ class WebSite(Construct):
 
 
 def _list_bucket_origins(bucket: s3.IBucket) -> list[str]:
+    """Return the web origins of a bucket's presigned URLs, which the content security policy has to allow."""
     return list_bucket_origins(bucket.bucket_name, Aws.REGION)
 
 
 def _make_account_wide_name(what: str) -> str:
-    """Return a name with the stack and the region, for CloudFront's resources, whose names are account-wide."""
+    """Return `STACK-REGION-what`. CloudFront's names must be unique in an account, across all regions."""
     return Fn.join("-", [Aws.STACK_NAME, Aws.REGION, what])

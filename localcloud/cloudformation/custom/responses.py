@@ -1,4 +1,9 @@
-"""Receive the responses of custom resources, at URLs that stand in for S3's presigned ones."""
+"""Receive the responses of custom resources, at URLs that stand in for S3's presigned ones.
+
+A *custom resource* is one that a Lambda function creates, updates and deletes for CloudFormation. The function does not
+return its result, but uploads it to the `ResponseURL` in its request. `handlers.py` gets such a URL from `expect`,
+invokes the function, and calls `wait`. The cloud passes the HTTP requests for `PATHS` to `answer`, in another thread.
+"""
 
 import secrets
 import threading
@@ -10,6 +15,7 @@ from localcloud.cloudformation.errors import Interrupted
 from localcloud.wsgi import Reply, Request
 
 FOLDER: Final = "/_cloudformation/responses/"
+#: The regular expression of the paths that `Responses.answer` serves.
 PATHS: Final = f"{FOLDER}.+"
 
 
@@ -17,9 +23,11 @@ class Responses:
     """The requests that wait for a response, by their URLs. Thread-safe."""
 
     def __init__(self, endpoint: str) -> None:
+        """`endpoint` is the embedded cloud's own URL, with which each response URL begins."""
         self._endpoint = endpoint
         # URL -> its response, or None while that is awaited.
         self._bodies: dict[str, bytes | None] = {}
+        # Guards `_bodies` and `_is_closed`, and is notified whenever a wait may be over.
         self._changed = threading.Condition()
         self._is_closed = False
 
@@ -48,11 +56,15 @@ class Responses:
             return self._bodies[url]
 
     def is_awaited_after(self, url: str, seconds: float) -> bool:
-        """Pause for `seconds` while a URL still needs its response, and return whether it does."""
+        """Wait up to `seconds` for a URL's response, and return whether it is still needed then.
+
+        It is not needed once it has arrived, the block of `expect` has ended, or the cloud is being shut down.
+        """
         with self._changed:
             return not self._changed.wait_for(lambda: not self._is_awaited(url), seconds)
 
     def _is_awaited(self, url: str) -> bool:
+        """Return whether a URL is open and has no response yet. The caller holds the lock."""
         return not self._is_closed and url in self._bodies and self._bodies[url] is None
 
     def put(self, url: str, body: bytes) -> None:
