@@ -2,6 +2,10 @@
 
 A command with many options is decorated with a `Layout`. `edgetrain.cli.groups` calls `print_parameters` for every
 command, and the generated reference of the commands uses `describe_parameter`, too.
+
+A *parameter* is one of Typer's objects for an option or a positional argument, and `context` is Typer's context of the
+command. A *panel* is a framed part of the help with a title, which a parameter names in `rich_help_panel`. Rich draws
+the panels. It is imported on use, because every command imports this module.
 """
 
 import re
@@ -9,6 +13,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple, TypeVar
 
+#: The titles of the help's parts. `OTHER` is the panel of options that name none.
 EXAMPLES: Final = "Examples"
 USUAL: Final = "Usual options"
 OTHER: Final = "Other options"
@@ -43,7 +48,10 @@ class Layout:
         return command
 
     def arranged(self, options: Sequence[Any]) -> list[Any]:
-        """Give Typer's options their panels, and return them in the order of the help."""
+        """Give Typer's options their panels and hide some, in place. Return them in the order of the help.
+
+        The `usual` ones come first. The others follow by topic, and keep their order within a topic.
+        """
         by_name = {option.name: option for option in options}
         for name in self.hidden:
             by_name[name].hidden = True
@@ -60,7 +68,11 @@ def layout_of(function: object) -> Layout | None:
 
 
 class Described(NamedTuple):
-    """An option or an argument as the help and the reference show it. `default` and `variable` may be empty."""
+    """An option or an argument as the help and the reference show it.
+
+    `names` are its spellings with the placeholder of its value, and `about` is its help text. `default` and `variable`,
+    the environment variable that sets it, may be empty.
+    """
 
     names: str
     about: str
@@ -73,6 +85,7 @@ def describe_parameter(parameter: Any, context: Any) -> Described:
     names, text = parameter.get_help_record(context)
     # Typer appends a bracket such as `[env var: NAME; default: 3; x>=1]`. A default in words is in parentheses.
     added = text.removeprefix(parameter.help or "")
+    # Group 1 is a default in parentheses, and group 2 a plain one. The end of the pattern skips a range.
     default = re.search(r"default: (?:\((.*)\)|(.*?))(?:; [^()]*)?\]$", added)
     variable = re.search(r"env var: (\w+)", added)
     return Described(
@@ -88,11 +101,13 @@ def _is_argument(parameter: Any) -> bool:
 
 
 def _name_argument(parameter: Any) -> str:
+    """Return an argument's name as in a line of usage: with `...` if it repeats, and in brackets if it is optional."""
     name = (parameter.metavar or parameter.name.upper()).strip("[].") + ("..." if parameter.nargs == -1 else "")
     return name if parameter.required else f"[{name}]"
 
 
 def _describe_bounds(parameter: Any) -> str:
+    """Return a sentence with the range of a number, with a space before it, or an empty text."""
     # A minimum of 0 or 1 is not worth a sentence, unless there is a maximum too.
     least = parameter.min or 0
     if parameter.max is None:
@@ -109,6 +124,7 @@ def print_parameters(parameters: Sequence[Any], context: Any, layout: Layout | N
         _print_panel(USUAL, ((describe_parameter(by_name[name], context).names, words) for name, words in summary))
     options_title = "Options" if layout is None else OTHER
     panels: dict[str, list[tuple[str, str]]] = {}
+    # Arguments come first. The sort is stable, so the options keep the order that `Layout.arranged` gave them.
     for parameter in sorted(parameters, key=lambda parameter: not _is_argument(parameter)):
         if not parameter.hidden:
             usual = "Arguments" if _is_argument(parameter) else options_title
@@ -118,6 +134,7 @@ def print_parameters(parameters: Sequence[Any], context: Any, layout: Layout | N
 
 
 def _make_row(parameter: Any, context: Any) -> tuple[str, str]:
+    """Return a parameter's two cells in a panel: its names, and its help with notes such as the default."""
     described = describe_parameter(parameter, context)
     notes = []
     if described.variable:
@@ -130,7 +147,7 @@ def _make_row(parameter: Any, context: Any) -> tuple[str, str]:
 
 
 def print_paragraph(text: str) -> None:
-    """Print a text with the margin of a help."""
+    """Print a text without its backticks, with the margin that the rest of a help has."""
     from rich.console import Console
     from rich.padding import Padding
     from rich.text import Text

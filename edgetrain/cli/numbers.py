@@ -1,4 +1,8 @@
-"""Parse the values of options that take a share, a percentage or a version, as people type them."""
+"""Parse the values of options that take a share, a percentage or a version, as people type them.
+
+Commands pass these functions to `typer.Option` as its `parser`. Typer also passes an option's default through the
+parser, which is why two of them accept numbers as well as text. A *share* is a fraction from 0 to 1.
+"""
 
 from typing import Literal
 
@@ -32,7 +36,11 @@ def parse_percent(typed: str | int) -> int:
 
 
 def parse_version(text: str) -> int | Literal["live"]:
-    """Parse a version's number, or the word `live`."""
+    """Parse the number of a model's version, or the word `live` for the task's live version.
+
+    Raises:
+        typer.BadParameter: the value is neither.
+    """
     if text.strip().lower() == "live":
         return "live"
     if not text.strip().isdecimal() or int(text) < 1:

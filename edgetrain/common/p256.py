@@ -1,4 +1,9 @@
-"""Keys on the curve P-256 and their signatures: ECDSA over SHA-256, in DER, as KMS creates them."""
+"""Keys on the curve P-256 and their signatures: ECDSA over SHA-256, in DER, as KMS creates them.
+
+Devices and sites identify themselves to the API with such keys, and devices check the signatures of roll-outs and
+manifests with them. The mask keeper's key is on the same curve. This module wraps the package `cryptography`, so that
+an unusable key always raises `KeyInvalid`. PEM is the text form of a key, and DER the binary one.
+"""
 
 import hashlib
 from typing import Final
@@ -18,7 +23,7 @@ UNREADABLE: Final = (ValueError, TypeError, UnsupportedAlgorithm)
 
 
 def new_key() -> PrivateKey:
-    """Create a key."""
+    """Create a random private key."""
     return ec.generate_private_key(ec.SECP256R1())
 
 
@@ -74,13 +79,13 @@ def read_public_der(der: bytes) -> PublicKey:
 
 
 def fingerprint(key: PublicKey) -> bytes:
-    """Return the SHA-256 of the key's DER encoding, 32 bytes."""
+    """Return the SHA-256 of the key's DER encoding, 32 bytes. A device's id is the beginning of this in hex."""
     der = key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
     return hashlib.sha256(der).digest()
 
 
 def sign(key: PrivateKey, message: bytes) -> bytes:
-    """Sign a message."""
+    """Return the signature of a message, in DER. The message is hashed here, so it must not be a digest."""
     return key.sign(message, ALGORITHM)
 
 
@@ -94,6 +99,7 @@ def is_signed(key: PublicKey, signature: bytes, message: bytes) -> bool:
 
 
 def _on_the_curve(key: object) -> PublicKey:
+    """Return a loaded public key, or raise `KeyInvalid` if it is not one on P-256."""
     if not isinstance(key, PublicKey) or not isinstance(key.curve, ec.SECP256R1):
         raise KeyInvalid("the public key has another type: expected a key on the curve P-256")
     return key

@@ -9,6 +9,9 @@ The caller opens a display, and code deep below it reports to that display witho
 - for reading, `showing_progress` opens it and `track` reports.
 
 A build runs with standard error silenced (`edgetrain.common.quiet`), so the display writes to the real descriptor.
+
+A *build* compiles a task's Keras model into a training program, in the five `PHASES`. A *note* is a line for the user,
+and a parameter `note` is the caller's function that prints one.
 """
 
 import os
@@ -33,11 +36,13 @@ IMPORTING, BUILDING, CONVERTING, CHECKING, FREEZING = PHASES = (
     "checking it against Keras",
     "preparing it for publication",
 )
-#: A shorter build shows nothing.
+#: Work shows no progress during its first seconds.
 QUIET_SECONDS = 5.0
+#: The interval at which a background thread refreshes the display of a build.
 TICK_SECONDS: Final = 0.25
 #: A log gets another line when the work has taken this many times as long as at the last one.
 LINE_FACTOR: Final = 4
+#: The name of that background thread.
 THREAD: Final = "edgetrain-phases"
 #: The attribute that `on_standard_error` sets.
 MARK: Final = "is_on_standard_error"
@@ -58,16 +63,22 @@ class Display:
     """The progress of one build, or of one command's reading."""
 
     def __init__(self, note: Callable[[str], None], task: str, before: "Display | None" = None) -> None:
-        """`before`: the display of an earlier part of this build, which has ended."""
+        """Start the clock. `task` is the name of the task that is built, and is empty for other work.
+
+        `before` is the ended display of an earlier part of this build, whose time is continued.
+        """
         self._note = note
         self._task = printable(task)
         self._began = monotonic()
+        #: One of `PHASES`, or None before the first.
         self.phase: str | None = None
+        #: How long the work had taken when `show` was last called.
         self.seconds: float = 0.0 if before is None else before.seconds
         self._began -= self.seconds
-        #: The time of the last line in a log.
+        #: The value of `seconds` at the last line in a log.
         self.last: float = 0.0 if before is None else before.last
         self._lock = threading.RLock()
+        # The line of progress that is on the terminal now, if any.
         self._drawn = ""
         is_watched = getattr(note, MARK, False) and sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
         # True if one line is redrawn on a terminal, and False if lines are written as to a log.
@@ -89,6 +100,7 @@ class Display:
             text = f"{work}: {seconds:.0f} s, {progress}"
             if self.is_live:
                 with outside() as terminal:
+                    # A terminal that reports no width gets the whole text.
                     width = os.get_terminal_size(terminal).columns or len(text) + 1
                     if text != self._drawn:
                         # The text is cut, because `CLEAR` could not erase a line that has wrapped.
@@ -99,6 +111,11 @@ class Display:
                 self._write_line(keep_code(text, work))
 
     def _write_line(self, text: str) -> None:
+        """Write a line of progress to a log, although a build may have silenced standard error.
+
+        If notes go to the process's own standard error, the line is written to the real descriptor. Otherwise the
+        `note` function gets it, while the silence is interrupted.
+        """
         if getattr(self._note, MARK, False) and sys.stderr is sys.__stderr__:
             with outside() as log:  # `aloud` would also let through what TensorFlow writes in that moment
                 os.write(log, f"{text}\n".encode())
@@ -138,7 +155,7 @@ _CURRENT: Final = _Current()
 
 
 def phase(name: str) -> None:
-    """Begin one of `PHASES`."""
+    """Begin one of `PHASES`. Outside a block of `shown`, this does nothing."""
     if _CURRENT.display is not None:
         _CURRENT.display.phase = name
         _CURRENT.display.tick()  # some phases keep other threads from running
@@ -176,15 +193,17 @@ def shown(
         ended.set()
         thread.join()
         display.clear()
+        # A build in the middle of reading does not count as time of that reading.
         if _CURRENT.reading is not None:
             _CURRENT.reading.leave_out(monotonic() - began)
         _CURRENT.display = None
+        # The next build continues this display's time only if the task's file has begun a phase.
         _CURRENT.before = display if is_continued and display.phase else None
 
 
 @contextmanager
 def showing_progress(note: Callable[[str], None]) -> Iterator[None]:
-    """Let `track` show its progress during the block."""
+    """Let `track` show its progress through `note` during the block. A nested block keeps the outer display."""
     earlier = _CURRENT.reading
     display = _CURRENT.reading = earlier or Display(note, "")
     try:
@@ -208,6 +227,7 @@ def track(work: str, items: Iterable[Item], total: int, count: Callable[[], int]
         for number, item in enumerate(items):
             if display is not None:
                 done = number if count is None else count()
+                # The divisor keeps the share at 100 % or less, and is never 0.
                 display.show(printable(work), f"{100 * done // max(total, done, 1)} %")
             yield item
     finally:

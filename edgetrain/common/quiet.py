@@ -1,7 +1,7 @@
 """Silence TensorFlow, which writes many messages to standard error while it is imported and while it converts.
 
-Some come before its own switches take effect, so `quiet` redirects the process's file descriptor 2 itself. That affects
-all threads. `outside` and `aloud` let our own progress through.
+Some come before its own switches take effect, so `quiet` redirects the process's file descriptor 2 to a temporary file.
+That affects all threads. `phases.py` uses `outside` and `aloud` to show a build's progress all the same.
 """
 
 import os
@@ -18,6 +18,8 @@ STANDARD_ERROR: Final = 2
 
 #: Copies of what standard error was before each block of `quiet`, the outermost first.
 _OUTSIDE: Final[list[int]] = []
+#: Guards `_OUTSIDE` and each change of descriptor 2. `outside` holds it for its whole block, so that no other thread
+#: closes the descriptor that it has yielded.
 _SWITCH: Final = threading.RLock()
 
 
@@ -27,6 +29,7 @@ def quiet() -> Iterator[None]:
 
     If the block raises an error, the end of the suppressed output is added to it as a note.
     """
+    # At this level, TensorFlow's C++ code logs only fatal errors.
     os.environ.setdefault("TF_CPP_MIN_LOG_LEVEL", "3")
     with tempfile.TemporaryFile() as held:
         with _SWITCH:
@@ -54,7 +57,7 @@ def outside() -> Iterator[int]:
 
 @contextmanager
 def aloud() -> Iterator[None]:
-    """Interrupt `quiet` for a moment."""
+    """Send standard error to the real stream during the block, also within a block of `quiet`."""
     with outside() as real:
         before = _redirect(real)
         try:
@@ -64,7 +67,7 @@ def aloud() -> Iterator[None]:
 
 
 def _redirect(descriptor: int) -> int:
-    """Let standard error be this file. Return a copy of what it was."""
+    """Point standard error at the file of this descriptor. Return a new descriptor of its previous file."""
     sys.stderr.flush()
     before = os.dup(STANDARD_ERROR)
     os.dup2(descriptor, STANDARD_ERROR)
@@ -72,6 +75,7 @@ def _redirect(descriptor: int) -> int:
 
 
 def _restore(before: int) -> None:
-    # Both copies are closed: the new one of the replaced file, and `before`, which has served its purpose.
+    """Point standard error back at `before`, a result of `_redirect`, and close that descriptor."""
+    # `_redirect` returns a descriptor of the file that it replaces, which is not needed either.
     os.close(_redirect(before))
     os.close(before)

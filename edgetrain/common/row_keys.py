@@ -1,13 +1,24 @@
-"""Build the keys of the state table's rows. No other module builds one.
+"""Build the keys of the state table's rows. The keys of a new kind of row belong here.
 
 The state table is one DynamoDB table for all kinds of row. A row has a partition key (`PK`) and a sort key (`SK`); a
 constant that is a pair is the whole key of a single row. A query returns a partition in the order of its sort keys as
 text. So numbers are padded with zeros, and are subtracted from a large one if the newest row should come first.
+
+The stores in `edgetrain/server/state/` read and write the rows, and explain them in full. The IAM grants name
+partitions with the same functions, often with `*` as an argument. Stored rows keep their keys, so a change here hides
+them from the code. "Earlier versions" and "earlier releases" both mean earlier releases of Edgetrain.
+
+- An *index* is a partition with extra rows in another order, which the code maintains itself. A row of *progress*
+  records how far the rows from before that index have been added to it.
+- A *check-in* is the row of a device or browser that asks for a task's work.
+- *Counts* are histograms of a model's input and answers. A *source* of counts is a device or the endpoint, and a
+  *judgement* says whether they have drifted. WatchFleet is the function that judges them each minute.
+- An *attempt* is what a schedule does at one due time, such as a retraining.
 """
 
 from typing import Final
 
-# The partition of the runs' own rows.
+# The partition of the runs' own rows; the sort key is the run's id.
 DYNAMO_RUNS: Final = "RUNS"
 #: The partition of the tasks' privacy budgets; the sort key is the task.
 DYNAMO_PRIVACY: Final = "PRIVACY"
@@ -15,14 +26,16 @@ DYNAMO_PRIVACY: Final = "PRIVACY"
 DYNAMO_SEAL: Final = "SEAL"
 # In `dynamo_model`, this and a version's number are the sort key of a row that names the version's run.
 DYNAMO_VERSION: Final = "VERSION#"
-#: The partition of the index of runs, and its row which says that the runs of earlier versions have been added.
+#: The partition of the index of runs, which has each run by id, by number and by time.
 DYNAMO_RUN_INDEX: Final = "RUN-INDEX"
+#: The sort key of the index's row which says that the runs of earlier releases have been added.
 DYNAMO_EARLIER_RUNS: Final = "EARLIER"
+#: The beginning of all sort keys from `dynamo_run_time`.
 DYNAMO_RUN_TIME: Final = "TIME#"
 
 
 def dynamo_run_place(run_id: str) -> str:
-    """Return the sort key of a run's number and comparisons in the index."""
+    """Return the sort key by id in the index. The row has the run's number, and the runs that compared its version."""
     return f"ID#{run_id}"
 
 
@@ -37,7 +50,7 @@ def dynamo_run_number(task: str, number: int) -> str:
 
 
 def dynamo_run_time(seconds: float, run_id: str) -> str:
-    """Return the sort key of a run among those of all tasks in the index. The newest comes first."""
+    """Return the index's sort key of a run that was created at `seconds` since 1970. The newest comes first."""
     return f"{DYNAMO_RUN_TIME}{10**14 - round(seconds * 1000):015d}#{run_id}"
 
 
@@ -73,27 +86,33 @@ def dynamo_open(task: str) -> str:
 
 #: The sort key, in the same partition, under which earlier versions stored the fleet's size. It is not a valid run id.
 DYNAMO_FLEET: Final = "#FLEET"
-#: The partition of the sample of clients that poll the API.
+#: The partition of a sample of the clients that poll the API, from which the API estimates their number.
 DYNAMO_POLLERS: Final = "POLLERS"
 
 
 def dynamo_poller(until: int, name: str) -> str:
-    """Return the sort key of a sampled client. Rows are in the order of their expiry."""
+    """Return the sort key of a sampled client that counts `until` a time in seconds since 1970, in that order."""
     return f"{until:012d}#{name}"
 
 
 def dynamo_round_secrets(task: str, run_id: str) -> str:
-    """Return the partition of the secrets of a run's rounds with devices; the sort key is `OpenRound.place`."""
+    """Return the partition of the secrets from which the ids of a run's tickets are derived.
+
+    The sort key is `OpenRound.place`: the round's number, plus a half for the evaluation of its model.
+    """
     return f"{dynamo_open(task)}#{run_id}"
 
 
 def dynamo_tickets(run_id: str, round_number: int) -> str:
-    """Return the partition of a round's tickets."""
+    """Return the partition of a round's tickets; the sort key is the ticket's id, or from `site_ticket`."""
     return f"TICKETS#{run_id}#{round_number:05d}"
 
 
 def dynamo_private_rounds(task: str) -> str:
-    """Return the partition of the index of a task's private rounds. The grants for check-ins include it."""
+    """Return the partition of the row that records the private rounds of a task's busiest devices.
+
+    It begins like the partition of the check-ins, so that the IAM grants for those include it.
+    """
     return f"{dynamo_check_ins(task)}#PRIVATE"
 
 
@@ -107,7 +126,7 @@ def dynamo_reporters(task: str) -> str:
     return f"REPORTERS#{task}"
 
 
-#: How far the reports that earlier releases stored have been added to these partitions.
+#: The row that says how far the reports of earlier releases have been added to the partitions `dynamo_reporters`.
 DYNAMO_REPORTERS_PROGRESS: Final = ("REPORTERS-PROGRESS", "PROGRESS")
 #: The partition of sites; the sort key is the site's name.
 DYNAMO_SITES: Final = "SITES"
@@ -134,7 +153,7 @@ def dynamo_model(task: str) -> str:
 
 
 def dynamo_feedback(task: str) -> str:
-    """Return the partition of a task's feedback; the sort key is its id."""
+    """Return the partition of a task's feedback, the images that reviewers correct; the sort key is its id."""
     return f"FEEDBACK#{task}"
 
 
@@ -143,31 +162,37 @@ KEEPER_KEY: Final = ("KEY", "P-256")
 
 
 def keeper_round(nonce: str, run_id: str, round_number: int) -> tuple[str, str]:
-    """Return the keeper's row that records the clients for which it has answered a round."""
+    """Return the whole key of the mask keeper's row that records the clients for which it has answered a round.
+
+    `nonce` distinguishes the run from others with the same id.
+    """
     return f"RUN#{run_id}#{nonce}", f"ROUND#{round_number:05d}"
 
 
+#: The partition of the enrolled devices; the sort key is the device's id.
 DYNAMO_DEVICES: Final = "DEVICES"
-#: The devices in the order of their names, and how far those that earlier versions enrolled have been added.
+#: The index of the devices by name (`dynamo_device_name`), and its row of progress.
 DYNAMO_DEVICE_NAMES: Final = "DEVICE-NAMES"
 DYNAMO_NAMES_PROGRESS: Final = ("DEVICE-NAMES-PROGRESS", "PROGRESS")
-#: The same for the names of the devices' fleets. This row of progress covers both indexes, so that only earlier
+#: The index of the devices by the name of their fleet. Its row of progress covers both indexes, so only earlier
 #: releases write `DYNAMO_NAMES_PROGRESS`.
 DYNAMO_FLEET_MEMBERS: Final = "FLEET-MEMBERS"
 DYNAMO_FLEETS_PROGRESS: Final = (DYNAMO_NAMES_PROGRESS[0], "FLEETS")
 # The partition of enrolment codes; the sort key is the code's SHA-256.
 DYNAMO_ENROLMENTS: Final = "ENROLMENTS"
-#: The record of changes through the API, newest first.
+#: The partition of the audit trail of changes through the API, newest first.
 DYNAMO_CHANGES: Final = "CHANGES"
-#: For each name of a device or a site: which of its codes is valid.
+#: The partition that says which enrolment code of a name is valid; the sort key is from `dynamo_newest_code`.
 DYNAMO_NEWEST_CODES: Final = "NEWEST-CODES"
-#: The row of a running `edgetrain doctor --deployed`.
+#: The row that a running `edgetrain doctor --deployed` holds as a lock.
 DYNAMO_DOCTOR: Final = ("DOCTOR", "LEASE")
 #: The row of the last upgrade by `edgetrain up` or `edgetrain deploy`.
 DYNAMO_UPGRADE: Final = ("DEPLOYMENT", "UPGRADE")
+#: The partition of each task's current roll-out; the sort key is the task.
 DYNAMO_ROLLOUTS: Final = "ROLLOUTS"
+#: The partition of the devices' latest reports; the sort key is from `dynamo_report`.
 DYNAMO_REPORTS: Final = "DEVICE-REPORTS"
-#: Counts that WatchFleet has not added yet.
+#: The counts that have arrived, until WatchFleet adds them to their source's row; the sort key is from `dynamo_counts`.
 DYNAMO_COUNTS: Final = "COUNTS"
 #: The last judgement of each source of counts; the sort key is from `dynamo_source`.
 DYNAMO_SOURCES: Final = "SOURCES"
@@ -177,7 +202,9 @@ DYNAMO_DEVICE_FINDINGS: Final = "DEVICE-FINDINGS"
 DYNAMO_WATCH_FLEET: Final = "WATCH-FLEET"
 DYNAMO_ANNOUNCED: Final = (DYNAMO_WATCH_FLEET, "ANNOUNCED")
 DYNAMO_HEALTH_SWEEP: Final = (DYNAMO_WATCH_FLEET, "SWEEP")
-#: The sort keys of these four are from `dynamo_task_entry`.
+#: These four partitions have, in this order: the versions whose sources wait to be judged together; what an operator
+#: should look at; the schedules; and the periods in which a schedule needs a task's devices to be awake. Their sort
+#: keys are from `dynamo_task_entry`.
 DYNAMO_DUE_JUDGEMENTS: Final = "DUE-JUDGEMENTS"
 DYNAMO_ATTENTION: Final = "ATTENTION"
 DYNAMO_SCHEDULES: Final = "SCHEDULES"
@@ -227,7 +254,10 @@ def dynamo_point(at: str, name: str) -> str:
 
 
 def dynamo_device_name(name: str, device: str) -> str:
-    """Return a device's sort key among the names. Revoked devices may share their name with another one."""
+    """Return a device's sort key among the names. Revoked devices may share their name with another one.
+
+    The index of fleets uses the same form, with the fleet's name. `device` is the device's id.
+    """
     return f"{name}#{device}"
 
 
@@ -247,7 +277,10 @@ def dynamo_device_states(device: str) -> str:
 
 
 def dynamo_failures(task: str, sequence: int | str) -> str:
-    """Return the partition of the devices on which the version of one roll-out failed."""
+    """Return the partition of the devices on which the version of one roll-out failed; the sort key is the device's id.
+
+    `sequence` is the number of the signed order that announces the roll-out to devices.
+    """
     return f"ROLLOUT#{task}#{sequence}"
 
 

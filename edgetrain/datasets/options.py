@@ -2,6 +2,13 @@
 
 `option_fields.py` declares the options. The readers depend only on that module, so that this one can call them.
 Each start of the command imports this module, which therefore imports the readers, and with them NumPy, only on use.
+
+Commands and the Python API call `DataOptions.data`. A *source* is where the examples come from: files in a *format*
+such as `csv` or `coco`, a public data set, or a generator. Most formats have an option of the same name for their path.
+The option `files` (`--data`) gives a path without a format, which `detect_format` then finds out. A *kind* of input,
+such as tables or images, reads one or more formats.
+
+`given()` lists the options that are set, and `flag` turns an option's name into its spelling on the command line.
 """
 
 from collections.abc import Callable
@@ -49,10 +56,12 @@ class DataOptions(OptionFields):
         if len(named) > 1:
             raise UsageError(f"{' and '.join(map(flag, named))} cannot be combined: expected only one of them")
 
+        # `described` is what the error below calls the source.
         if isinstance(self, DetectedOptions):
             source = self.format
             described = list_formats()[source].contents
         elif self.files is not None:
+            # The detected options name their format, so this recursion ends after one call.
             return detect_format(self, lambda: None).source()
         elif named:
             source = named[0]
@@ -88,6 +97,8 @@ class DataOptions(OptionFields):
         from edgetrain.datasets.from_options import choose_source, with_test_clients
         from edgetrain.tasks.calls import refuse_own_data
 
+        # A trainer that reads its own files takes no examples from Edgetrain. That differs from `own_data` below: the
+        # examples that come with a task, which a `Split` says how to divide among clients.
         refuse_own_data(task)
         options = detect_format(self, lambda: task)
         if options.source() is None:
@@ -143,13 +154,18 @@ def detect_format(options: DataOptions, task: Callable[[], "Task | None"]) -> Da
 
 
 def _divide_class_folders(options: DataOptions, path: Path, format_name: str) -> DataOptions:
-    """Return the options with a number of `clients`, if `path` has only folders of classes, which name no clients."""
+    """Return the options with a default number of `clients`, if `path` has folders of classes with subfolders.
+
+    Without that number, `CLASS/SUBFOLDER/FILE` would be read as `CLIENT/CLASS/FILE`. The first folders count as classes
+    if each also has files of its own. Nothing changes if the user has given one of `LAYOUT_OPTIONS`.
+    """
     from edgetrain.datasets.class_layout import clients_for_classes
     from edgetrain.datasets.opening import load_source_module
     from edgetrain.inputs.registry import list_readers
 
     kind = list_readers(format_name)[0]
-    # Only a kind's first format can be folders of classes, and its source then has `FILES`.
+    # Only a kind's first format can be folders of classes. The kind's `source.py` then has `FILES`, which says what
+    # files belong in them.
     if LAYOUT_OPTIONS.intersection(options.given()) or format_name != kind.formats[0].name:
         return options
     class_files = getattr(load_source_module(kind), "FILES", None)

@@ -1,6 +1,15 @@
 """`edgetrain devices`: the operator's commands for the fleet. They need permissions in the AWS account.
 
 The commands that run on a device itself are `edgetrain device`, in `device.py`.
+
+Each command calls a method of `Deployment.devices` in the Python API, and prints the result. `edgetrain.cli.groups`
+fills the parameters `deployment` (from `--cloud`, `--stack` and `--data-dir`) and `as_json` (from `--json`). A
+command's docstring is its help text. `console.result` prints to standard output and `console.note` to standard error,
+and `console.emit` prints the JSON document.
+
+A device *enrols* with a code from the operator. A *fleet*, as in `--fleet`, is the group of devices that have enrolled
+under one name with `--count`. A device's *report* on a task says which version it runs, and the task's roll-out decides
+which version is *assigned* to it.
 """
 
 import shlex
@@ -53,6 +62,7 @@ def enrol(
     """Print an enrolment code for one device, or for a fleet. It expires after an hour."""
     from edgetrain.tasks.registry import find_task_file, read_task_name
 
+    # `task` is a name or a path. If it leads to a task's file, the API gets that file.
     task_file = find_task_file(task) if task else None
     enrolment = deployment.devices.enrol(name, count=count, task=task_file or task)
     if as_json:
@@ -78,6 +88,9 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
     if as_json:
         console.emit(listed)
         return
+    # The output has four parts: what needs attention (drift, worse evaluations and failed schedules), the table, the
+    # reasons for the devices' health, and the progress of roll-outs. Texts may quote a device, so `printable` replaces
+    # their control characters, and `split` and `join` keep each on one line.
     for entry in listed.attention:
         version = f", version {entry.version}," if entry.version else ""
         console.result(f"Task {entry.task}{version} needs attention: {' '.join(printable(entry.summary).split())}")
@@ -94,6 +107,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
             state = f"suspended {device.suspended_at}"
         if not device.tasks:
             rows.append((device.name, device.device, state))
+        # A device gets one row for each task. It is absent if a round has waited for it in vain.
         for report in device.tasks:
             health = "absent" if report.is_absent and report.health == "healthy" else report.health
             shown = report.task, report.assigned_version, report.version, health, report.seen_at
@@ -142,6 +156,7 @@ def revoke(
     if as_json:
         console.emit(revoked)
         return
+    # No device is revoked if the name has only a valid code, as a fleet's name has without `--fleet`.
     if not revoked.devices:
         console.result(f"The code of {device} is cancelled. No device was revoked.")
         if revoked.fleet is not None and not fleet:
@@ -198,6 +213,7 @@ def clients(
             client.task,
             client.examples,
             client.seen_at,
+            # Its accepted updates, and the updates that were refused since the last accepted one.
             client.counted,
             client.refused,
             # `suspended_at` is a suspension by an operator, and `set_aside_at` one after too many refused updates.

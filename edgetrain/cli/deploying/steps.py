@@ -2,6 +2,11 @@
 
 Each prints the command with which a user would do the same, and raises `DeploymentFailed` with a message that says what
 has been changed so far. Nothing changes in the account before `bootstrap`.
+
+`edgetrain/cli/commands/deploy.py` makes the `Plan`, which has the stacks and their settings, and then calls the methods
+of `Steps`. *Settings* are the CDK's context values (`-c`). The *doctor* is the set of checks behind `edgetrain doctor`.
+Each check gives a `Finding` with a topic (`what`) and a `level`: `ok`, `warn` or `fail`. `connection.is_local` means
+that the deployment goes to the embedded cloud, and not to AWS.
 """
 
 import shlex
@@ -33,13 +38,17 @@ from edgetrain.storage.executions import StepFunctionsExecutions
 
 #: The application is synthesised once, into this folder. `cdk bootstrap` and `cdk deploy` would each repeat that.
 ASSEMBLY: Final = "cdk.out"
-#: The outputs with the state machines whose executions must not meet new code.
+#: The stack outputs with the ARNs of the state machines for runs and central trainings. A deployment is refused while
+#: one of them has an execution, because it would replace that execution's functions.
 MACHINES: Final = ("StateMachineArn", "CentralTrainingArn")
 
 
 @dataclass(frozen=True)
 class Steps:
-    """Deploys the application in `folder`. `cloud_options` lead other commands to the cloud of `connection`."""
+    """The steps that deploy the CDK application in `folder` to the cloud of `connection`.
+
+    `cloud_options` are the words, such as `--cloud aws`, with which other `edgetrain` commands reach the same cloud.
+    """
 
     connection: Connection
     cloud_options: Sequence[str]
@@ -49,7 +58,7 @@ class Steps:
     def check_requirements(self) -> bool:
         """Run the doctor for this plan, and return whether the account has to be bootstrapped.
 
-        Raise `DeploymentFailed` if it fails.
+        Raise `DeploymentFailed` if a check fails. The account is checked only if this machine has passed.
         """
         _announce("edgetrain", "doctor", "--target", "aws")
         needs_bootstrap = False
@@ -61,7 +70,8 @@ class Steps:
                 if (finding.what, finding.level) == ("bootstrap", "fail"):
                     needs_bootstrap = True
                     continue
-                if finding.release is not None:  # the plan has named it
+                # This finding is about the deployed release. The command has already shown any upgrade in its plan.
+                if finding.release is not None:
                     continue
                 _show_problem(finding)
                 if finding.level == "fail":
@@ -74,6 +84,7 @@ class Steps:
         return needs_bootstrap
 
     def _check_machine(self) -> Iterator[Finding]:
+        """Yield the findings about this machine. If the plan needs Docker and lacks it, yield only that failure."""
         if self.plan.needs_docker and not self.connection.is_local and (docker := machine.docker()).level != "ok":
             yield replace(docker, level="fail")
             return
@@ -84,6 +95,7 @@ class Steps:
             yield machine.bytecode()
 
     def _check_account(self) -> Iterator[Finding]:
+        """Yield the findings about the account: what the plan needs there, and executions in progress."""
         wanted = self.plan.list_needs()
         if self.connection.is_local:
             console.note("SageMaker's quotas are not checked, because the embedded cloud has none.")
@@ -98,6 +110,7 @@ class Steps:
         # In addition to the doctor's checks: no run or training may be in progress while its functions are replaced.
         outputs = read_outputs(self.connection)
         client = self.connection.client("stepfunctions")
+        # An output is missing if its stack is not deployed yet.
         for arn in filter(None, map(outputs.get, MACHINES)):
             if running := StepFunctionsExecutions(client, arn).list_running():
                 names = ", ".join(execution.arn.rpartition(":")[2] for execution in running)
@@ -124,6 +137,8 @@ class Steps:
 
     def keep_settings(self) -> None:
         """Write the settings for a plain `cdk deploy` in the same folder. Raise `DeploymentFailed` if that fails."""
+        # The file has one entry for each deployment. `prefix` begins the names of its stacks, and `target` is the
+        # platform of its functions: `aws`, or `host` for the embedded cloud.
         destination = Destination(
             account=self.connection.account,
             region=str(self.connection.resolve().region),
@@ -152,6 +167,7 @@ class Steps:
         Raise `DeploymentFailed` if that fails, after showing CloudFormation's cause and its remedy.
         """
         stacks = [prefix_of() + stack for stack in self.plan.stacks]
+        # The CDK does not ask about changes to IAM, because the user has already confirmed the plan.
         if self._run_cdk("deploy", *stacks, "--app", ASSEMBLY, "--require-approval", "never"):
             return
         for finding in account.run_check("stacks", self.connection, account.check_stacks):
@@ -171,9 +187,9 @@ class Steps:
             )
 
     def check_result(self) -> None:
-        """Check the deployment, and show only the problems, so that the password stays on the screen.
+        """Run the checks of `edgetrain doctor --deployed`. Raise `DeploymentFailed` if they fail.
 
-        Raises `DeploymentFailed`.
+        Only problems are shown, so that the password that `edgetrain setup` has just printed stays on the screen.
         """
         _announce("edgetrain", "doctor", "--deployed", *self.cloud_options)
         document = examine(self.connection, _show_problem, console.note)
@@ -195,6 +211,7 @@ class Steps:
     def _make_environment(self) -> dict[str, str]:
         """Return the variables that lead the CDK's command line and the application to the cloud of the connection."""
         resolved = self.connection.resolve()
+        # `DEPLOYING_VARIABLE` keeps the synthesis from printing advice on the CDK's commands.
         environment = node_environment() | resolved.environment() | {DEPLOYING_VARIABLE: "yes"}
         if self.connection.is_local:
             environment.setdefault(TARGET_VARIABLE, "host")
@@ -204,6 +221,7 @@ class Steps:
 
 
 def _announce(*words: str) -> None:
+    """Print a command as a user would type it in a shell."""
     console.result(f"\n$ {shlex.join(words)}")
 
 

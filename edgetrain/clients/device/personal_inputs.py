@@ -2,6 +2,12 @@
 
 The choice between the shared and a personal model is fair only on examples that neither has trained on. So
 `divide_examples` keeps those that the device has used in rounds out of the test set.
+
+`Personaliser` is in `personalising.py`. The *shared* model is the version that was rolled out, and a *personal* model
+is trained on the device for its owner only. `data` is the owner's folder of labelled examples, and `spec` is the
+version's `task.json`. A version's `manifest` lists its files, and its `lineage` records how it was made.
+`TrainedExamples` is the device's record of the examples that it has used in rounds, with the time of each one's first
+round.
 """
 
 from collections.abc import Mapping
@@ -22,7 +28,12 @@ from edgetrain.tasks.example_identity import Keys, hash_rows
 
 
 class DividedExamples(NamedTuple):
-    """The arguments of `make_personal_model` that describe a device's examples."""
+    """The arguments of `make_personal_model` that describe a device's examples.
+
+    `training` and `held_out` are each a pair of inputs and labels by name. `has_taken_part` says whether the version
+    may have trained on examples of this device. If so, the held-out examples choose the model, and otherwise a
+    cross-validation on the training examples does.
+    """
 
     training: tuple[Array, Mapping[str, Array]]
     held_out: tuple[Array, Mapping[str, Array]]
@@ -31,6 +42,7 @@ class DividedExamples(NamedTuple):
 
 def find_obstacle(predictor: Predictor) -> str | None:
     """Return why a version's task cannot have personal models, as a sentence for the owner, or None if it can."""
+    # Only a detector has no `spec`.
     if predictor.spec is None:
         return (
             f"task {predictor.interface.task} is a detector, which cannot have a personal model: leave out --personal"
@@ -39,7 +51,11 @@ def find_obstacle(predictor: Predictor) -> str | None:
 
 
 def restore_learner(spec: TaskSpec, manifest: Manifest) -> TaskSpec:
-    """Return a version's task with the learner that solves its last layer, which its `task.json` leaves out."""
+    """Return a version's task with the learner that solves its last layer, which its `task.json` leaves out.
+
+    A *learner* computes a layer from sums over the examples, without gradient steps. The published file omits it so
+    that earlier releases can run the model, and the lineage has it instead. Other tasks are returned unchanged.
+    """
     if SOLVED_LAYER not in manifest.lineage:
         return spec
     return spec.model_copy(update={"learner": LearnerSpec.model_validate(manifest.lineage[SOLVED_LAYER])})
@@ -48,12 +64,17 @@ def restore_learner(spec: TaskSpec, manifest: Manifest) -> TaskSpec:
 def list_training_files(spec: TaskSpec, manifest: Manifest) -> dict[str, FileEntry | None]:
     """Return the entries of the files from which a version is trained further, by name; None for one that it lacks."""
     entries = {entry.name: entry for entry in manifest.files}
+    # A standalone model, such as a forest, has no training program.
     names = [keys.WEIGHTS_FILE] if spec.is_standalone else [keys.WEIGHTS_FILE, keys.PROGRAM_FILE]
     return {name: entries.get(name) for name in names}
 
 
 def identify_labelled(data: DataFolder, spec: TaskSpec) -> Keys:
-    """Return a key for each of the folder's examples, which changes with its input and with its label."""
+    """Return a key for each of the folder's examples, which changes with its input and with its label.
+
+    The keys cover the training and the test examples. `count_changes` compares them with those from which the present
+    personal model was made.
+    """
     read = data.examples(spec)
     label = spec.y[0].name
     parts = (read.x, read.y), (read.test_x, read.test_y)
@@ -76,20 +97,22 @@ def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, 
     """Divide the folder's examples so that the version has not trained on any held-out one.
 
     If it has trained on none of them, only the folder's own test set is held out.
-    Otherwise the test set is that of a round.
+    Otherwise the test set is the one that a round with metrics holds out, less the examples that were trained on.
     """
     whole = data.examples(spec)
     as_new = DividedExamples((as_array(whole.x), whole.y), (as_array(whole.test_x), whole.test_y), has_taken_part=False)
     if not trained.may_have_trained(manifest):
         return as_new
+    # With `least_tests`, a folder without its own test set holds out a part of its examples, as in a round.
     read = data.examples(spec, least_tests=1)
     x = as_array(read.x)
     test_x = as_array(read.test_x)
     is_seen = trained.find_seen(test_x, manifest)
+    # The device has had rounds, but all of them are recorded, and none used an example that is in the folder now.
     if not (trained.has_unknown_past or is_seen.any() or trained.find_seen(x, manifest).any()):
         return as_new
     y = read.y
-    if is_seen.any():  # a round without metrics has trained on them
+    if is_seen.any():  # a round without metrics holds nothing out, so it may have trained on these test examples
         # They join the training examples. If those have weights and the test set has none, each gets the weight 1.
         moved = {SAMPLE_WEIGHT: np.ones((len(test_x), *spec.steps), np.float32), **read.test_y}
         x = np.concatenate([x, test_x[is_seen]])

@@ -3,6 +3,16 @@
 The counts are histograms. When a day ends, they are compared with the version's *reference*, which describes its
 training data, and with the device's own earlier days. If the owner shares counts, they are also cut into *parts* with
 small groups hidden. A part waits here until a report has carried it to the API.
+
+`device.py` calls `Watcher.count` with the counts of its predictions. Before each report to the API, it calls `end_days`
+and `release_part`, and after the API's answer `forget_part`. The statistics are in `edgetrain.federated.fleet.drift`.
+
+- An *answer* is one prediction.
+- A *day* is not a calendar day. It begins with its first answer, and normally lasts `day_seconds`.
+- A `Watch` has one version's counts of `today` and of the `last_day`, its *baseline* (the sum of its first usual days),
+  and the last judgement, `drift`. `advance_watch` adds counts to it, and judges a day that ends.
+- A *fault* is a finding that raises an alarm: input `outside` the training data, a stuck sensor, or a changed unit.
+- `Sharing` is the owner's permission to send parts (`--share-counts`). No count in a part is below its `min_group`.
 """
 
 import secrets
@@ -26,10 +36,11 @@ from edgetrain.federated.fleet.drift import advance_watch, find_outside
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups, trim_counts
 
+#: The interval at which the counts are written to the disk. They are also written before a part is sent.
 STORE_SECONDS: Final = 60
-#: The running version, and the one to which it may return.
+#: Counts are kept for this many versions: the running one, and the one to which the device may return.
 MAX_VERSIONS: Final = 2
-#: Without a network, older parts are dropped.
+#: If more parts wait, as they do without a network, the oldest are dropped.
 MAX_WAITING_PARTS: Final = 14
 # The states of drift that are no cause for a warning.
 USUAL: Final = ("learning", "steady")
@@ -38,13 +49,17 @@ USUAL: Final = ("learning", "steady")
 class VersionCounts(BaseModel):
     """What a device has counted with one version. Its `release` and its `reference` decide the bins."""
 
+    #: The name of the version's folder on the device, which has its number and a hash of its manifest.
     release: str
     reference: Counts | None
     watch: Watch
+    #: The number of all answers of this version.
     answered: int = 0
+    #: The time of the current day's first answer, or None between two days.
     day_began_at: float | None = None
     #: The latest answers, until they are enough to show values far outside. They then join `watch` and `unsent`.
     latest: Counts | None = None
+    #: The counts that are in no part yet. They are collected only if the owner shares counts.
     unsent: Counts | None = None
     #: Whether parts were made since the last one that ended a day.
     has_open_day: bool = False
@@ -56,7 +71,9 @@ class StoredCounts(BaseModel):
     """`counts.json`. `min_group` is that of the owner's choice to share, or None without that choice."""
 
     min_group: int | None = None
+    #: By version number, with the most recently used one last.
     versions: dict[int, VersionCounts] = {}
+    #: The parts that the API has not answered yet, with the oldest first.
     waiting: list[CountsPart] = []
 
 
@@ -73,7 +90,11 @@ class Watcher:
         day_seconds: float = limits.COUNTED_DAY_SECONDS,
         clock: Callable[[], float] = time.time,
     ) -> None:
-        """Without `sharing`, no part is made. What was counted under another choice never leaves."""
+        """Load the stored counts. `say` shows a message to the owner, and `disk` is the access to the file system.
+
+        Without `sharing`, no part is made. If the owner's choice differs from the stored one, the unsent counts and the
+        waiting parts are dropped, so that nothing leaves that was counted under another choice.
+        """
         self._file = folder / "counts.json"
         self._disk = disk
         self._say = say
@@ -84,7 +105,9 @@ class Watcher:
         #: By version: the state and the faults that the owner has last heard of.
         self._told: dict[int, set[str]] = {}
         self._state = self._read()
+        # The last reported reason why the file could not be written.
         self._failure = ""
+        # The JSON that the disk is known to have, so that an unchanged state is not written again.
         self._stored = self._state.model_dump_json()
         self._stored_at = clock()
         if (min_group := sharing.min_group if sharing else None) != self._state.min_group:
@@ -112,8 +135,9 @@ class Watcher:
             tracked.answered += counts.answers
             tracked.latest = latest = add_counts(tracked.latest, counts)
             if latest.answers >= limits.MIN_COUNTED_ANSWERS:
-                # Without a baseline of earlier days, the last day is compared with. Of the two days that end below, the
-                # first has the earlier answers, and the second only the latest.
+                # An early day is made only while the owner has not been told of such input. Without a baseline, the
+                # comparison uses the last day. Of the two days that end below, the first has the earlier answers, and
+                # the second only the latest. If the earlier ones are too few for a day, both are judged together.
                 is_told = "outside" in self._told.get(running.version, ())
                 if not is_told and find_outside(
                     latest, tracked.reference, tracked.watch.baseline or tracked.watch.last_day
@@ -128,7 +152,9 @@ class Watcher:
     def end_days(self, version: int | None, *, has_input_ended: bool = False) -> None:
         """Judge the days that are over.
 
-        A day ends when its time has passed, when another `version` runs, or when a large input has ended.
+        A version's day ends if its time has passed, or if it is not the running `version` (None: none runs). With
+        `has_input_ended`, the device has finished a finite input such as a file, and a day with enough answers ends
+        too.
         """
         with self._lock:
             for number, tracked in self._state.versions.items():
@@ -192,10 +218,12 @@ class Watcher:
             return True
 
     def _store_if_due(self) -> None:
+        """Store the counts if `STORE_SECONDS` have passed, or if the clock was set back by as much."""
         if abs(self._clock() - self._stored_at) >= STORE_SECONDS:
             self.store()
 
     def _read(self) -> StoredCounts:
+        """Return the stored counts, or empty ones if the file is missing or damaged."""
         try:
             return StoredCounts.model_validate_json(self._file.read_bytes())
         except FileNotFoundError:
@@ -214,11 +242,13 @@ class Watcher:
         reference = None if running.predictor.reference is None else running.predictor.reference.counts
         newest = next(reversed(state.versions.values()), None)
         tracked = state.versions.pop(number, None)
+        # The bins also change if the same release has gained or lost its reference.
         if tracked is not None and (tracked.release, tracked.reference is None) != (running.release, reference is None):
             tracked = None
             state.waiting = [part for part in state.waiting if part.version != number]
         if tracked is None:
-            # A new version continues the columns' histories of the version that was used last.
+            # A new version continues the histories of the version that was used last. They record how much each column
+            # moves between answers, from which a stuck sensor or a changed unit is recognised.
             watch = Watch(version=number, histories=newest.watch.histories if newest else {})
             tracked = VersionCounts(release=running.release, reference=reference, watch=watch)
             if left_out := running.predictor.monitor.left_out:
@@ -234,6 +264,7 @@ class Watcher:
         return tracked.day_began_at is not None and abs(self._clock() - tracked.day_began_at) >= self._day_seconds
 
     def _add_latest(self, tracked: VersionCounts) -> None:
+        """Move the `latest` counts into the current day, and into the unsent counts if the owner shares them."""
         if tracked.latest is not None:
             tracked.watch = advance_watch(tracked.watch, tracked.latest, None, ends_day=False)
             if self.sharing is not None:
@@ -260,16 +291,18 @@ class Watcher:
         news = {drift.state, *(one.cause for one in drift.faults or ())}
         if news == self._told.get(version):
             return
+        # Forget the versions whose counts are no longer kept.
         self._told = {number: told for number, told in self._told.items() if number in self._state.versions}
         self._told[version] = news
         if was_unusual or drift.state not in USUAL:
             self._say(f"with version {version}, this device {describe_drift(drift)}")
 
     def _make_part(self, tracked: VersionCounts, *, ends_day: bool) -> None:
-        """Move the unsent counts into a part. Too few stay for the next one."""
+        """Move the unsent counts into a waiting part. If they have too few answers, they stay for the next part."""
         counts = None
         sharing = self.sharing
         if sharing is not None and tracked.unsent is not None and tracked.unsent.answers >= sharing.min_answers:
+            # Merge the groups that are too small to send, and drop the histograms that exceed a part's size limit.
             counts = trim_counts(hide_small_groups(tracked.unsent, sharing.min_group))
             tracked.unsent = None
         # If earlier parts have left a day open, a part is made even without counts, to tell the API that it has ended.
@@ -280,4 +313,5 @@ class Watcher:
 
 
 def _count_today(tracked: VersionCounts) -> int:
+    """Return the number of answers in a version's current day, including the latest ones."""
     return sum(counts.answers for counts in (tracked.watch.today, tracked.latest) if counts is not None)

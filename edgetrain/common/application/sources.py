@@ -1,4 +1,13 @@
-"""Find the source files of a build: files of an application, and of the `edgetrain` package that it uses."""
+"""Find the source files of a build: files of an application, and of the `edgetrain` package that it uses.
+
+An *application* is a folder with Edgetrain's CDK application: a checkout of the repository, or a user's copy from
+`edgetrain app DIR`. The code that builds layers, container images and training programs calls `read_files` with the
+*patterns* in `artifacts.py`. A pattern is a file, a folder or a glob. Patterns and file *names* are relative to the
+repository's root, with forward slashes.
+
+`CHECKOUT` is the folder that contains the imported `edgetrain` package, also if that was installed from a wheel.
+`PACKED` is the folder inside that package in which a wheel carries the application's files.
+"""
 
 import os
 import tomllib
@@ -10,7 +19,8 @@ from edgetrain.common.application.files import CHECKOUT, PACKED
 from edgetrain.errors import BuildFailed
 
 PACKAGE: Final = "edgetrain"
-#: The compiled engines. A build adds the one for its own system and processor.
+#: The folder of the compiled libraries of the training engine in C. A build adds the one for its own system and
+#: processor.
 ENGINES: Final = "edgetrain/models/runtime/native/libraries"
 #: Folders inside packages that are not part of their sources.
 NOT_SOURCES: Final = (ENGINES, PACKED.relative_to(CHECKOUT).as_posix(), "localcloud/tests", "localcloud/examples")
@@ -75,6 +85,7 @@ def _list_files(root: Path, match: Path) -> Iterator[str]:
     """Yield the name of a file, or those of the sources in a folder, relative to `root`."""
     if match.is_file():
         yield match.relative_to(root).as_posix()
+    # For a file, `os.walk` yields nothing. The assignment to `folders[:]` keeps it out of the other folders.
     for parent, folders, files in os.walk(match, followlinks=True):
         folder = Path(parent).relative_to(root).as_posix()
         folders[:] = [name for name in folders if _is_source(folder, name)]
@@ -87,6 +98,7 @@ def _is_source(folder: str, name: str) -> bool:
 
 def _list_package_markers(root: Path, pattern: str) -> Iterator[str]:
     """Yield the `__init__.py` of each package that encloses what a pattern matches."""
+    # The last of the parents is `.`, the root itself.
     for folder in Path(pattern).parents[:-1]:
         marker = folder / "__init__.py"
         if (root / marker).is_file():

@@ -2,6 +2,10 @@
 
 Each pair of sites derives a common seed. One adds its mask and the other subtracts it, so all masks cancel in the sum
 of all sites, and only in that.
+
+These sites are *peers*. A site *pins* a peer by listing its public key in its own policy. `PeerMasks` is part of a
+run's record and of a round's terms, so the operator sees it. `PeerSeeds` is derived at a site
+(`edgetrain/clients/site/peers.py`), and never leaves it.
 """
 
 import hashlib
@@ -18,6 +22,7 @@ from edgetrain.contracts.privacy.masks import Nonce
 #: A public key of X25519: 32 bytes in base64, whose last character has no spare bits.
 PEER_KEY_PATTERN: Final = r"^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$"
 PeerKey = Annotated[str, Field(pattern=PEER_KEY_PATTERN)]
+#: A secret of two sites, from which both derive the same mask: 32 bytes in hex.
 PeerSeed = Annotated[str, Field(pattern=r"^[0-9a-f]{64}$")]
 
 
@@ -39,10 +44,16 @@ class PeerSeeds(Contract):
     """
 
     context: Sha256
+    # The site adds the masks that it shares with peers whose names sort after its own, and subtracts the others.
+    # `repr=False` keeps the secrets out of logs and tracebacks.
     added: tuple[PeerSeed, ...] = Field(repr=False)
     subtracted: tuple[PeerSeed, ...] = Field(repr=False)
 
 
 def group_hash(keys: Mapping[str, str]) -> str:
-    """Return the hash of all sites' names and public keys."""
+    """Return the hash of all sites' public `keys` by name, in any order: the value of `PeerMasks.peers`.
+
+    The server computes it from the keys that the sites have declared. Each site computes it from its pinned keys and
+    its own, and refuses work with another hash.
+    """
     return hashlib.sha256(json.dumps(sorted(keys.items())).encode()).hexdigest()

@@ -2,6 +2,9 @@
 
 A *category* is what the annotation file lists, and a *class* is what the model predicts. Either the categories define
 the classes (`own_classes`), or the task has its own, which are matched by name (`match_categories`).
+
+`AnnotatedFolder` calls both for COCO, Pascal VOC and YOLO. A category's `group` is COCO's supercategory, or None if the
+file names none. An *object* is one annotated box. `remarks` collect what an import leaves out, for its closing notes.
 """
 
 from collections import Counter
@@ -17,10 +20,11 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.coco_file import Category
 from edgetrain.errors import DataFileInvalid
 
-#: Programs' names for a category that is not a class.
+#: The names that annotation tools give to a category that is not a class.
 NOTHING: Final = frozenset({"background", "ignore"})
 NO_CLASS: Final = "Skipped categories without annotations that are not classes"
 
+#: [categories]: the position of each category's class among the classes, or -1 for none.
 Numbers = npt.NDArray[np.int32]
 
 
@@ -30,11 +34,12 @@ def own_classes(
     """Return the names of the classes, in the order of the categories, and each category's class (-1: none).
 
     Some programs list the name of the whole data set, or of the background, as a category.
-    Two categories with the same name are one class.
+    Two categories with the same name are one class. `used` says for each category whether it has any object.
 
     Raises:
         DataFileInvalid: two categories of different groups have the same name.
     """
+    # The supercategories. A category that is its own supercategory does not make it one.
     groups = {category.group for category in categories if category.group != category.name}
     numbers = np.full(len(categories), -1, np.int32)
     classes: dict[str, Category] = {}
@@ -60,8 +65,11 @@ def match_categories(
 ) -> Numbers:
     """Return each category's class in the task, found by name (-1: the task has no such class).
 
+    `names` are the task's classes, and `counts` has each category's number of objects. Names are compared in their
+    `plain` form, which ignores letter case and extra spaces. Objects of other categories are noted as skipped.
+
     Raises:
-        DataFileInvalid: the task has none of them.
+        DataFileInvalid: no object belongs to a class of the task.
     """
     known = Classes(names)
     numbers = [known.number_of(category.name) for category in categories]

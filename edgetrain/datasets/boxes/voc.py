@@ -1,4 +1,12 @@
-"""Read Pascal VOC's format: a folder with an XML file for each image."""
+"""Read Pascal VOC's format: a folder with an XML file for each image.
+
+`datasets/opening.py` creates a `VocFolder` for the option `--voc`, or for a folder in this format. `voc_file.py` parses
+one XML file, and `voc_layout.py` finds its image and its *splits*: training, validation or test. This module joins the
+results into one *subset* for each split, and the base class `AnnotatedFolder` checks the images and assigns clients.
+
+An *object* is an annotated box with its class. A *remark* is a heading, such as the three below, under which an import
+counts the files that it skips or changes. `TextFiles` reads the files in any encoding, and collects the remarks.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -26,6 +34,7 @@ class VocFolder(AnnotatedFolder):
     arguments.
     """
 
+    # The format's name, and this format's wording of the messages of `AnnotatedFolder`.
     kind: ClassVar[str] = "voc"
     no_boxes: ClassVar[str] = "the XML files have no objects with a box: expected <object> with <name> and <bndbox>"
     unlabelled: ClassVar[tuple[str, ...]] = (NOT_ANNOTATED,)
@@ -44,6 +53,7 @@ class VocFolder(AnnotatedFolder):
         read = _read_all(files, texts)
         if not read:
             raise refusal(folder, VOC, "has no Pascal VOC files: expected a folder with an XML file for each image")
+        # `images` maps each XML file that has an image to that image's file.
         images = match_images({file: content.filename for file, content in read.items()}, files, texts)
         if not images:
             raise DataFileInvalid(
@@ -66,9 +76,12 @@ class VocFolder(AnnotatedFolder):
         )
 
     def _check_boxes(self) -> None:
+        """Refuse boxes whose numbers seem to have another meaning than corners in pixels."""
+        # [objects, 4]: x, y, width and height. So the first sum below is (xmax, ymax).
         boxes = self._annotations["box"]
         if (boxes[:, :2] + boxes[:, 2:] <= 1).all():
             raise DataFileInvalid("all corners are at most 1: expected pixels, not fractions of the image")
+        # More than half of the boxes have a negative width or height.
         if 2 * (boxes[:, 2:] < 0).any(1).sum() > len(boxes):
             raise DataFileInvalid(
                 "most boxes have an xmax or ymax below their xmin or ymin: expected corners, not a width and a height"
@@ -76,7 +89,11 @@ class VocFolder(AnnotatedFolder):
 
 
 def _read_all(files: Sequence[Path], texts: TextFiles) -> dict[Path, VocFile]:
-    """Read the XML files. Names that differ only in letter case are one class, in the first spelling."""
+    """Read the XML files among `files`, and skip those of other formats.
+
+    Class names with the same `plain` form, which ignores letter case and extra spaces, are one class. All of them get
+    the spelling that occurs first.
+    """
     read: dict[Path, VocFile] = {}
     spellings: dict[str, str] = {}
     for file in files:

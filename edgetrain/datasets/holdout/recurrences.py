@@ -2,6 +2,9 @@
 
 The same hour of another week may have equal inputs, but it is a new reading. Stored examples have no time, so an import
 finds such inputs while it still has the tables, and leaves them out when it counts copies.
+
+A *copy* is a training example that is also in the test set, which makes a model look better than it is. The import of
+tables (`edgetrain/datasets/tables/rows.py`) calls `add_rows` for each table with times, and `list_inputs` at its end.
 """
 
 from collections.abc import Sequence
@@ -18,23 +21,26 @@ class Recurrences:
     """Collects the rows of tables that have times. Rows with the same time and label are the same reading."""
 
     def __init__(self) -> None:
+        # One array for each table, with a 64-bit hash for each row: of its inputs, and of its label and time. The empty
+        # arrays let `np.concatenate` work if no table is added.
         self._inputs = [np.empty(0, np.uint64)]
         self._readings = [np.empty(0, np.uint64)]
 
     def add_rows(self, x: Array, y: Array, times: Sequence[Cells]) -> None:
-        """Add a table's examples, with the columns that have their time."""
+        """Add a table's inputs `x` and labels `y`. `times` are its columns that together give each row's time."""
         readings = hash_rows(y)
         for number, column in enumerate(times):
+            # `cells` are the column's different values, and `codes` has each row's position among them.
             cells, codes = distinct(column)
             # Python's `hash` differs between processes. That does no harm, because readings are compared only within
-            # this one.
+            # this one. The column's number keeps equal cells of two columns from cancelling in the XOR.
             hashes = np.array([hash(f"{number} {cell!s}") for cell in cells], np.int64)
             readings ^= hashes.view(np.uint64)[codes]
         self._inputs.append(hash_rows(x))
         self._readings.append(readings)
 
     def list_inputs(self) -> Keys:
-        """Return the hashes of the inputs that several readings have."""
+        """Return the hashes (`hash_rows`) of the inputs that occur in at least two different readings."""
         inputs = np.concatenate(self._inputs)
         readings = np.concatenate(self._readings)
         _, firsts, groups = np.unique(inputs, return_index=True, return_inverse=True)

@@ -7,6 +7,15 @@ by the duration.
 
 A *step* is the time from one row to the next, and the *period* is the usual step. A *slow channel* has readings too
 seldom to be interpolated, as a heart rate may have in the log of an accelerometer.
+
+`propose.py` calls this module while it generates a task. A *log* is a table of readings over time, its *clock* is the
+column or columns with the times, and each input column is a *channel*. The *rate* is in rows per second. A model takes
+*windows* of consecutive rows, and a *forecast* predicts a later reading of one column. Its table may have several
+*series*, such as one for each shop, of which each is a log. `Windows` has the settings of the generated task.
+
+A `place` is a column's position in a `Table`. `table.numbers(place)` has the column's `values`, and marks its `gaps`,
+which here are empty cells, and its `words`. `taken` names the columns that have another role than the clock's. `option`
+spells an option as the user would type it, on the command line or in Python.
 """
 
 from collections import Counter, defaultdict
@@ -49,7 +58,7 @@ MAX_LOGS: Final = 5
 MAX_SEARCHED_ROWS: Final = 10_000
 #: The rows of a log that show its rate.
 MAX_MEASURED_ROWS: Final = 2_000_000
-#: About so many rows of a log show whether its dates begin with the day.
+#: About this many rows of a log are examined to see whether its dates begin with the day.
 MAX_ORDER_ROWS: Final = 1000
 #: The share of the earliest times, and of the latest, that does not decide whether numbers are Unix times.
 MAX_STRAY_SHARE: Final = 0.05
@@ -61,12 +70,14 @@ LONG_STEP: Final = 5
 #: Its other steps are lost rows.
 REGULAR = 0.85
 NEAR = 0.02
-#: The fractions by which a forecast's usual steps may differ: as much as months do, or else with much jitter.
+#: The fractions by which a forecast's steps may differ from their median and still count as usual. The first allows for
+#: the lengths of months. The second is tried after it, for clocks with much jitter.
 SERIES_TOLERANCES: Final = (0.1, 1 / 3)
 #: A rate is rounded to a whole number, or to that of a whole number of seconds,
 #: if that changes it by at most this fraction.
 ROUNDING: Final = 0.005
-#: Rows at a lower rate than the others are an archive if they make so many steps, and cover this share of a log's time.
+#: Evenly spaced rows at a lower rate than the others are an *archive* if they make at least this many steps, and cover
+#: this share of a log's time.
 MIN_ARCHIVE_STEPS: Final = 100
 MIN_ARCHIVE_SHARE: Final = 0.4
 
@@ -78,12 +89,13 @@ class Clock:
     column: str | None
     rate: float
     unit: TimeUnit | None = None
+    #: Whether dates have the day before the month; None if that is unknown.
     day_first: bool | None = None
     #: Whether the times are dates or Unix times.
     is_dated: bool = False
     #: The clock's columns, which may be several.
     parts: tuple[str, ...] = ()
-    #: Whether it has periods without a day, or dates in digits.
+    #: Whether its dates are periods without a day, such as months, or consist only of digits.
     has_short_dates: bool = False
     #: Whether a forecast's rows keep no usual step, as when a sensor reports only its changes.
     is_irregular: bool = False
@@ -141,6 +153,8 @@ def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *,
         clock = _measure_clock(log, found, 0, rate, is_series=True)
         if column is None and not clock.is_dated:  # a time of day or a counter does not replace the dates
             refuse_unread_times(log, [*found.names, *taken], has_pace=True)
+        # The times are plain numbers whose unit was only guessed: they are not Unix times, and neither `--rate` nor the
+        # column's name gives it. A window or a horizon in seconds would then rest on that guess.
         if clock.unit and not (clock.is_dated or rate or counts_rows or find_named_unit(found.name)):
             raise DataFileInvalid(
                 f"{log.cell(0, found.places[0])}, which has no unit: expected {option('rate')}, such as 1/15min, "
@@ -172,13 +186,14 @@ def _list_taken_columns(logs: Logs) -> list[str]:
 def _choose_clock(
     log: Table, column: str | None, taken: Collection[str], rate: float | None, *, is_needed: bool
 ) -> ClockColumns | None:
-    """Return the user's `column` or the likeliest clock; None if the rows are counted.
+    """Return the user's `column` or the likeliest clock. None means that the task counts rows, and uses no clock.
 
     Raises:
         DataFileInvalid: a column looks like time and cannot be read, or a clock `is_needed` and no `rate` replaces it.
     """
     found = find_log_clock(log, taken, column)
-    # With a rate, an index of dates that the user has not chosen is left aside, and the rows are counted.
+    # A column without a name is a DataFrame's index. If the user gives a rate and has not chosen that column, it is not
+    # used as the clock.
     if found is not None and (rate is None or column is not None or log.names[found.places[0]]):
         return found
     refuse_unread_times(log, taken, has_pace=rate is not None)
@@ -223,6 +238,7 @@ def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
         # Only a channel that is empty in most rows can be slow.
         if not (sparse := [name for name in gaps if gaps[name].mean() > 1 / 2]):
             continue
+        # `rows` are the positions of the usable rows in the order of time, and `seconds` their times.
         seconds, rows = RowParser(settings, Counter()).order_whole(log)
         for name in sparse:
             channel_steps = measure_steps(seconds[~gaps[name][rows]])
@@ -236,7 +252,12 @@ def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
 
 
 def measure_period(times: Array) -> float:
-    """Return the usual time from one row to the next, in spite of jitter, rounding, late rows and gaps."""
+    """Return the usual time from one row to the next, in spite of jitter, rounding, late rows and gaps.
+
+    `times` are in the order of the rows, and the result has their unit.
+    """
+    # `steps` are positive: if several rows share a rounded time, the next change is divided among them. `changes` are
+    # the raw differences, which may be 0 or negative.
     steps = measure_steps(times)
     changes = np.diff(times)
     usual = float(np.median(steps))
@@ -258,6 +279,7 @@ def _measure_series_period(times: Array) -> float:
 def _find_usual_period(times: Array) -> float | None:
     """Return the step that most readings keep, exactly or with jitter, or None if there is no such step."""
     steps = measure_steps(times)
+    # Each step's relative distance from the median. `lower` makes the median a step that really occurs.
     distances = np.abs(steps / np.quantile(steps, 1 / 2, method="lower") - 1)
     for tolerance in SERIES_TOLERANCES:
         if (is_usual := distances < tolerance).mean() > 1 / 2:
@@ -268,9 +290,11 @@ def _find_usual_period(times: Array) -> float | None:
 def _find_archive_rate(seconds: Array, period: float) -> float | None:
     """Return the rate of even rows that are further apart than the usual `period`, if they cover much of a log's time.
 
-    A step counts only if the next one is as long, so that the nights between dense days are no rate.
+    A step counts only if the next one is as long, so that the nights between days of dense rows do not count.
     """
     steps = np.diff(seconds)
+    # The steps that nearly equal their successor, and are clearly longer than the period. Below, `usual` is their
+    # median, and `near` are those close to it.
     even = np.sort(steps[:-1][(np.abs(np.diff(steps)) < NEAR * steps[:-1]) & (steps[:-1] > UNUSUAL * period)])
     if len(even) < MIN_ARCHIVE_STEPS:
         return None
@@ -293,6 +317,7 @@ def _select_readings(log: Table, taken: Collection[str]) -> Table:
     """Return the rows of the fastest sensor, if each of several writes rows of its own; otherwise all rows."""
     top = log.rows(slice(MAX_SEARCHED_ROWS))
     others = {*map(log.find, taken), *list_named_clocks(log, ())}
+    # For each column that may be a channel, the share of the first rows in which it has a number.
     shares = {at: np.isfinite(top.numbers(at).values).mean() for at in range(len(log.names)) if at not in others}
     # If a column has numbers in nearly all rows, the sensors share their rows. Otherwise the fullest column is the
     # fastest sensor's.
@@ -316,6 +341,8 @@ def _measure_clock(
     Raises:
         DataFileInvalid: the times cannot be read, come in bursts, or are rounded too much.
     """
+    # First read the times. `log` has the clock in one column, and a `Notation` says whether that has numbers or text
+    # such as dates. `times` are in seconds, unless they are plain numbers, whose `unit` is found below.
     log, place = found.join(written)
     if Notation.detect(log, place) is None and (words := log.numbers(place).words).any():
         raise DataFileInvalid(f"{log.cell(int(words.argmax()), place)}: expected numbers, or {EXPECTED_TIMES}")
@@ -338,6 +365,7 @@ def _measure_clock(
     is_dated = notation.has_dates(np.sort(times)[strays : len(times) - strays])
     measure = _measure_series_period if is_series else measure_period
     if is_series:
+        # Dates are sorted too. Other clocks may restart, so they lose only the times that repeat the previous row's.
         times = np.unique(times) if is_dated else times[np.diff(times, prepend=np.nan) != 0]
     # A tick is the step between two different times. It is longer than the period if the times are rounded.
     ticks = np.diff(np.unique(times))
@@ -348,7 +376,8 @@ def _measure_clock(
         period = period * SECONDS[unit or "s"]
         _refuse_bursts(log, found, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
         # Rounded times are accepted if the tick is too short to hide a gap (`MAX_TICK`), lasts only a few rows, or is
-        # at most a window.
+        # at most a window. Up to `MAX_COPIES` equal rows with one time count as one row that was written again, and
+        # `UNUSUAL` adds a margin.
         if tick <= max(MAX_TICK, UNUSUAL * MAX_COPIES * period, window):
             clock = Clock(name, _round_rate(1 / period), unit, day_first, is_dated, found.names, found.has_short_dates)
             if not is_series:
@@ -367,7 +396,11 @@ def _advise_ignoring(clock: ClockColumns) -> str:
 
 
 def _refuse_bursts(log: Table, clock: ClockColumns, steps: Array, longest: float, window: float) -> None:
-    """Refuse a clock that spends most of its time in short pauses, each longer than `longest` seconds."""
+    """Refuse a clock that spends most of its time in short pauses, each longer than `longest` seconds.
+
+    Such times show when batches of rows were received, and not when they were measured. `steps` are in seconds. Steps
+    of a `window` or more are ordinary gaps, and do not count. With a `window` of 0, nothing is refused.
+    """
     short = steps[steps < window]
     if short[short > longest].sum() > short.sum() / 2:
         columns = " and ".join(map(log.describe_column, clock.places))
@@ -385,11 +418,12 @@ def _guess_unit(log: Table, place: int, middle: float, period: float, window: fl
     """
     if rate is not None:
         return choose_unit(period, rate, None)
+    # The rows that a window would have, if the times were in each unit.
     lengths = {unit: round(window / period / SECONDS[unit]) for unit in USUAL_UNITS}
     fitting = [unit for unit in lengths if limits.MIN_WINDOW_SAMPLES <= lengths[unit] <= limits.MAX_WINDOW_SAMPLES]
     # The last of `USUAL_UNITS` is days, in which Unix times are not written.
     since_1970 = [unit for unit in USUAL_UNITS[:-1] if UNIX_TIMES[0] < middle * SECONDS[unit] < UNIX_TIMES[1]]
-    if not window:  # it counts rows, so any unit will do
+    if not window:  # no window is given in seconds, so its length cannot show the unit
         return since_1970[0] if since_1970 else "s"
     # A time since booting may look like one since 1970, but then its rows would be many windows apart.
     if units := [unit for unit in since_1970 if lengths[unit]] or fitting:
@@ -402,6 +436,7 @@ def _guess_unit(log: Table, place: int, middle: float, period: float, window: fl
 
 
 def _round_rate(rate: float) -> float:
+    """Return a measured rate without the small errors of measuring, as 50 for 49.98."""
     # The nearest whole number of rows in a second, or for slow logs of seconds between rows. If that is not close
     # enough, the rate keeps four digits.
     whole = float(round(rate)) if rate > 1 else 1 / round(1 / rate)

@@ -2,6 +2,11 @@
 
 The function's package is only its small folder in `lambdas/`; the logic comes from the layers. Its role has the grants
 that the function declares, and the rights to write its own log and its traces.
+
+A *state* is a step of a state machine, and a *route* is an operation of the API. An `Access`
+(`edgetrain.common.grants`) declares which objects and rows a function may use, and `build_statements` turns it into IAM
+statements. cdk-nag checks the templates against AWS's security rules, and the `acknowledge` functions record why one of
+its findings, such as a wildcard in a resource, is accepted.
 """
 
 from collections.abc import Mapping, Sequence
@@ -30,9 +35,11 @@ from edgetrain.deployment.packaging.archive import zip_folder
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
 
+#: The entry point in each folder: the function `handler` in `handler.py`.
 HANDLER: Final = "handler.handler"
 LOG_RETENTION: Final = logs.RetentionDays.ONE_MONTH
 
+#: The reason that cdk-nag gets for a runtime that is not Lambda's newest.
 RUNTIME_REASON: Final = (
     "python3.13 is the newest runtime that all our wheels support; target `host` deploys this machine's Python "
     "to the embedded cloud and never to AWS"
@@ -46,6 +53,8 @@ def to_folder_name(name: str) -> str:
 
 def find_handler_folder(lambdas: Path, kind: str, name: str) -> Path:
     """Return the folder with the code of a state or a route: in one of the groups in `lambdas`, or directly in it.
+
+    A *group* is a subfolder such as `lambdas/federated/`. `kind` is the word for the function in error messages.
 
     Raises:
         UsageError: there is none, or more than one.
@@ -64,7 +73,10 @@ def find_handler_folder(lambdas: Path, kind: str, name: str) -> Path:
 
 
 class LeastPrivilegeFunction(Construct):
-    """The function of a state or a route. Its code is in `lambdas/<group>/<to_folder_name(name)>/`."""
+    """The function of a state or a route. Its code is in `lambdas/<group>/<to_folder_name(name)>/`.
+
+    Callers use its `function` and its `role`. It also keeps the `name` and the `timeout` that it was given.
+    """
 
     def __init__(
         self,
@@ -166,7 +178,7 @@ class LeastPrivilegeFunction(Construct):
                 "POWERTOOLS_SERVICE_NAME": folder.name,
             },
         )
-        # cdk-nag checks the templates against AWS's rules. This accepts its finding that the runtime is not the newest.
+        # This is cdk-nag's rule that the runtime should be the newest.
         acknowledge(self.function, {"AwsSolutions-L1": RUNTIME_REASON})
 
     def _create_role(
@@ -178,6 +190,7 @@ class LeastPrivilegeFunction(Construct):
         is_traced: bool,
     ) -> iam.Role:
         """Create the function's role with `grants`, and with the rights for its log, its traces and its VPC."""
+        # Lambda uses the function's role to create its network interfaces in the VPC.
         in_vpc = [] if network is None else [iam.PolicyStatement(actions=[*FUNCTION_VPC_ACTIONS], resources=["*"])]
         role = iam.Role(
             self,

@@ -1,4 +1,13 @@
-"""Steps of `edgetrain demo central`: train, serve, roll out, correct detections, retrain, update over the air."""
+"""Steps of `edgetrain demo central`: train, serve, roll out, correct detections, retrain, update over the air.
+
+The command in `edgetrain/cli/demos/central.py` calls `demonstrate`. The first version learns to detect digits in
+generated scenes by day. The device's camera shows scenes at night, on which that version makes mistakes. A scripted
+reviewer corrects some of the images that the device uploads, and the second version is trained with them.
+
+A *sight* is a generated camera image together with its true boxes (`night_scenes.py`). `Device` runs the real device
+program as a child process, and its `look` returns the running version and the detections by image name. `say` prints a
+line below the title of the current step.
+"""
 
 import shutil
 from contextlib import ExitStack
@@ -32,18 +41,29 @@ from edgetrain.tasks.registry import get_task
 
 #: The stacks of the demo; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainFederated", "EdgetrainCentral", "EdgetrainEdge")
+#: The name of the device, and of its folder.
 NAME: Final = "porch"
 #: Numbers of images: sent by the device, corrected by the reviewer, and used for the scores before and after.
 FIRST_LOOK = 80
 CORRECTED = 60
 MEASURED = 100
+#: The number of images in the picture that compares the detections before and after.
 SHOWN: Final = 5
-#: How far a new version may score below the live one on the other cameras' images.
+#: How far a new version may score below the live one on the other cameras' images, and still replace it.
 MARGIN: Final = 0.05
 
 
 def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDocument:
-    """Run all steps. All processes end with it, also after an error."""
+    """Run all steps, and return both trainings' results with the device's AP50 before and after the retraining.
+
+    The embedded cloud is stopped at the end, also after an error.
+
+    Args:
+        out: The folder for the cloud's data, the device's files and the picture.
+        scenes: The number of generated images that are imported.
+        epochs: The epochs of each training.
+        batch_size: The images in a training step.
+    """
     steps = Steps(8)
     machine = Device(out / NAME)
     settings = {"epochs": epochs, "batch_size": batch_size}
@@ -61,6 +81,7 @@ def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDoc
         with steps.step("Enrol a device, and roll the version out to it") as say:
             _enrol(connection, machine, read_outputs(connection)["ApiUrl"])
             _roll_out(connection, first, say)
+        # The two sets do not overlap, so the scores are measured on images that no version has trained on.
         seen = sights(0, FIRST_LOOK)
         measured = sights(FIRST_LOOK, MEASURED)
         with steps.step("Detect objects on the device, which has a night camera, and upload the images") as say:
@@ -73,6 +94,7 @@ def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDoc
             corrected = review(connect_feedback(connection), wrong, CORRECTED)
             say(f"{corrected} images are accepted with the correct boxes")
         with steps.step("Retrain the first version with the accepted images") as say:
+            # `min_feedback` adds the accepted images to the training, and requires at least this many new ones.
             second = _train(connection, {**settings, "base_version": first.version, "min_feedback": 1}, say)
             _roll_out(connection, second, say)
         with steps.step("Update the device over the air, and detect objects again") as say:
@@ -109,11 +131,14 @@ def _train(connection: Connection, training_input: dict[str, Any], say: Say) -> 
 
 
 def _enrol(connection: Connection, machine: Device, url: str) -> None:
+    """Create an enrolment code as the operator would, and let the device use it at the API's `url`."""
     publisher, devices = connect_publisher(connection)
+    # The publisher has the key that signs roll-outs. `devices` are the fleet's rows in the state table.
     machine.join(url, enrol(devices, publisher, NAME, url, datetime.now(UTC)).code)
 
 
 def _roll_out(connection: Connection, training: TrainingDocument, say: Say) -> None:
+    """Assign the version of a finished training to 100 percent of the devices, without stages."""
     deployed = connect(connection)
     publisher, devices = connect_publisher(connection)
     rollouts = Rollouts(devices, deployed.models, publisher, partial(datetime.now, UTC))
