@@ -9,6 +9,13 @@ each kind:
 
 Neither this module nor any `spec.py` imports NumPy. A kind's other modules are imported when they are needed, because
 endpoints, devices and the user's machine have different packages.
+
+A *format* is how files store examples, such as `csv`, and a `FileFormat` describes one. *Data options* are the options
+of `edgetrain data import`, with underscores. An *instance* is one input in a request for predictions. A *feature* here
+is the name of an ability that a client has to declare before it gets such work
+(`edgetrain.federated.protocol.features`). An *owner* runs a site or a device, and sets its *policy*.
+
+The docstrings of the methods of `InputSettings` are published with its subclasses in docs/reference/python.md.
 """
 
 import math
@@ -46,12 +53,13 @@ class InputSettings(Contract):
     kind: ClassVar[str]
     #: Whether examples come from long recordings, in which neighbours resemble each other.
     is_series: ClassVar[bool] = False
-    #: Whether data with enough clients get a verdict for new clients by default
+    #: Whether an import with enough clients by default tests the model on clients that it has not trained on
     #: (`edgetrain.datasets.holdout.new_clients`).
     tests_new_clients: ClassVar[bool] = False
 
     def count_repeats(self) -> float:
         """Return how many training examples are made from the same data."""
+        # Overlapping windows of a recording are the usual cause of a number above 1.
         return 1
 
     def count_copies(self) -> int:
@@ -152,6 +160,7 @@ class InputSettings(Contract):
 
     def name_summed_answers(self) -> list[str] | None:
         """Return the naive answers whose errors owners send as sums; None for all of them."""
+        # These are keys of `compute_naive_answers`.
         return None
 
     def estimate_times(self, _x: "Array", /) -> list[float] | None:
@@ -160,6 +169,7 @@ class InputSettings(Contract):
 
     def list_refusals(self, _old: Self, /) -> list[str]:
         """Return why files that earlier settings could read would be refused now, as phrases that follow "it"."""
+        # `edgetrain.models.evaluation.interface_changes` calls this on a new version's settings, with the old one's.
         return []
 
 
@@ -171,7 +181,7 @@ class FileFormat:
         name: its data option, and its `format` in a site's policy. Several kinds may read the same one.
         contents: what messages call such data.
         options: the data options that can be combined with it.
-        policy_settings: the same for a site's policy, besides the choice of the test set.
+        policy_settings: the settings that a site's policy may give with it, in addition to the choice of the test set.
         expected: what its path has to be, unless that is always a folder.
         stored_as: the `kind` of its `ClientSource`, unless that is `name`.
         names_clients: whether it always divides the examples among clients, so that no site or device can have it.
@@ -193,11 +203,12 @@ class InputKind:
     Attributes:
         settings: the class with which a task declares it.
         formats: the files from which it is trained.
-        chosen_by: the data options that each choose it for a new task, if an earlier kind reads the same format.
+        chosen_by: the data options that each choose it for a new task, if a kind before it in `registry.py` reads the
+            same format.
         proposes: whether an import generates a task from its first format.
-        is_baseline: whether clients of every version read it. Others need the feature `input_NAME`.
-        endings: of its files, in lower case with the dot.
-        media_types: of its files in a request.
+        is_baseline: whether clients of every release read it. Others need the feature `input_NAME`.
+        endings: the endings of its files' names, in lower case with the dot.
+        media_types: the media types of its files in a request.
         noun: what messages say that a model takes.
         counted: what its reader counts when it leaves something out.
         instance: how messages describe one instance of a request.
@@ -206,7 +217,7 @@ class InputKind:
         can_be_followed: whether it has a `follow.py`, with which a device answers streams and growing files.
         has_recordings: whether predictions read its files with `encode_file`, and not with an `Encoder` of its own.
         has_silence: whether its models give all classes the same probability to say that there was nothing to classify.
-        has_summaries: whether it has a `summaries.py`.
+        has_summaries: whether it has a `summaries.py`, which reduces an example to numbers that are watched for drift.
         features: all that `list_features` of its settings can return.
     """
 
@@ -260,7 +271,7 @@ class InputKind:
         return cast("Summarize", module.summarize)
 
     def load_module(self, name: str) -> Any:
-        """Import a module of its folder."""
+        """Import and return the module `name` in the package that defines its `settings`."""
         return import_module(f"{self.settings.__module__.rpartition('.')[0]}.{name}")
 
     def get_format(self, name: str) -> FileFormat:

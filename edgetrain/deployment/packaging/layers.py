@@ -1,6 +1,6 @@
 """Build the functions' layers, each as a zip file in a cache whose keys depend on the sources.
 
-- `dependencies` is for every handler. It has no boto3, which Lambda's runtime includes.
+- `dependencies` is for every handler: NumPy, pydantic, safetensors and Powertools. Lambda's runtime brings boto3.
 - `runtime` has LiteRT and COCO's metrics, for training and evaluation.
 - `pictures` has Pillow.
 - `signatures` has cryptography, for devices' keys and tokens.
@@ -11,6 +11,9 @@
 All except `code` are made by unpacking the wheels of a lock file in `requirements/`. Lambda limits the total size of a
 function's layers, so files that no import needs are dropped; the lists below name them. Each layer gets the bytecode of
 its modules.
+
+The CDK application and the constructs call `build_layers` while they are synthesised. A *target* is the functions'
+platform: `aws`, or `host` for the embedded cloud on this machine. In the patterns below, `*` also matches slashes.
 """
 
 import hashlib
@@ -43,6 +46,7 @@ IMAGE_FORMATS: Final = (
     *("PIL/_avif.*", "PIL/_webp.*"),
     *("pillow.libs/libavif-*", "pillow.libs/libwebpdemux-*", "pillow.libs/libwebpmux-*"),
 )
+#: The folders in `aws_lambda_powertools/utilities` that no function imports.
 UNUSED_POWERTOOLS: Final = (
     *("auth_alpha", "batch", "circuit_breaker", "data_classes", "data_masking", "feature_flags"),
     *("idempotency", "kafka", "parser", "streaming"),
@@ -87,15 +91,17 @@ RUNTIME_PARTS: Final = (
 #: The privacy accounting, and the part of NumPy that SciPy loads and `dependencies` lacks.
 ACCOUNTING_PARTS: Final = (
     *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "mpmath/*", "scipy/*", "tree/*", "wrapt/*"),
+    # The first pattern takes the metadata of all packages except NumPy, which `dependencies` has.
     *("[!n]*.dist-info/*", "numpy/f2py/*"),
 )
-#: Layer -> its parts, if it does not have whole wheels. Each part has to exist.
+#: Layer -> the patterns of its files, if it does not have whole wheels. Each pattern has to match a file.
 PARTS: Final = {"runtime": RUNTIME_PARTS, "accounting": ACCOUNTING_PARTS}
-#: Layer -> files that it has, too, if the target's wheels have them.
-#: On macOS, SciPy's libraries are inside the package.
+#: Layer -> further patterns of its files, which need not match. They are kept even if `DROPPED` has the same pattern.
+#: On macOS, SciPy's libraries are inside the package, so there is no `scipy.libs`.
 SPARED: Final = {"accounting": ("scipy.libs/*",), "site": IMAGE_FORMATS}
-#: Layers of wheels -> True if the wheels' own requirements are locked with them. (LiteRT's are for its tools,
-#: and dp-accounting's are listed individually. So are those of `site`, where other layers have NumPy and cffi.)
+#: The layers of wheels -> whether `requirements/lock.py` also locks the packages that these wheels require. LiteRT
+#: needs those only for its tools. For `accounting` and `site`, the needed ones are listed individually, because other
+#: layers already have NumPy and cffi.
 WHEEL_LAYERS: Final = {
     "dependencies": True,
     "runtime": False,
@@ -200,11 +206,15 @@ def _code_layer(application: Path, target: Target, cache: Path) -> Path:
 
 
 def _write_layer(entries: Mapping[str, bytes], target: Target, archive: Path) -> None:
-    """Write a layer with its bytecode. One that stays on this machine gets the quickest compression."""
+    """Write a layer's zip file from `entries`, its files by path, and add their bytecode.
+
+    A layer for `host` is never sent to AWS, so it gets the quickest compression, level 1.
+    """
     write_zip(with_bytecode(entries, find_compiler(target.python)), archive, 1 if target.name == "host" else None)
 
 
 def _files(folder: Path) -> Mapping[str, Path]:
+    """Return all files below a folder, by their relative paths."""
     return {path.relative_to(folder).as_posix(): path for path in folder.rglob("*") if path.is_file()}
 
 
@@ -212,7 +222,7 @@ def _key(content: bytes, target: Target) -> str:
     """Return a hash of everything that determines a layer.
 
     That is `content` (its lock file, or the digest of its sources), the target, the version of the Python that compiles
-    it, and the source files of this package.
+    it, and the source files in this folder, so that a change of the lists above builds the layers again.
     """
     machine = sysconfig.get_platform() if target.name == "host" else ""
     compiler = find_compiler(target.python)

@@ -4,6 +4,17 @@ An epsilon is true only if nothing else about the clients' data gets out. So eac
 *conditions*, one each for the task's values, the metrics, the base version and the published counts. A condition holds,
 is broken, or is unknown, and has a sentence for the user. Versions from earlier releases recorded less, so theirs are
 derived from their data.
+
+The commands, the API and the reports show these sentences with an epsilon. There are two kinds of epsilon:
+
+- An epsilon *per client* (a run's `privacy`) protects all of one client's data. The run's `origins` say whether the
+  task's values and the metrics are `public` or have `noise`.
+- An epsilon *per example* (`example_privacy`) comes from DP-SGD at each client. Its *uses* are the charges to the
+  privacy budget that the model depends on.
+
+The *task's values* are its classes, its columns with their means and deviations, and its first weights. A version's
+*lineage* is the part of its manifest that records how it was made. `index` describes an imported data set. A condition
+`is_surprising` if it holds, but not in the way that a user would expect.
 """
 
 from collections.abc import Iterable
@@ -29,6 +40,7 @@ from edgetrain.federated.privacy.origins import (
     read_version_privacy,
 )
 
+#: For an epsilon per client: the sentence for each origin of the metrics. None means that they are left out.
 METRICS: Final = {
     "public": "The metrics are from a test set that belongs to no client.",
     "noise": (
@@ -40,10 +52,12 @@ METRICS: Final = {
         "a metric with noise needs more imported clients or a larger epsilon, and for an error --max-error."
     ),
 }
+#: The same for the origin of the task's values.
 TASK: Final = {
     "public": "The task's classes, columns and first weights are public, according to its author.",
     "noise": "The task's means and deviations have noise that epsilon includes; its classes and columns are public.",
 }
+#: The next four sentences are for an epsilon per example.
 EXAMPLE_TASK: Final = (
     "The task's classes, columns and first weights are public according to its author, or their noise is charged."
 )
@@ -53,7 +67,7 @@ NOISY_METRICS: Final = (
     "Other test examples are not protected."
 )
 EXAMPLE_COUNTS: Final = "Which clients take part, and how many examples each has, is not protected."
-#: Of a trainer that does its own DP-SGD.
+#: The phrase and the additional condition for a task whose own training code (its trainer) does the DP-SGD.
 AS_DECLARED: Final = "as declared by the trainer's code"
 DECLARED: Final = PrivacyCondition(
     name="noise",
@@ -66,7 +80,7 @@ DECLARED: Final = PrivacyCondition(
 
 
 def describe_example_epsilon(epsilon: float | None, delta: float, *, is_declared: bool = False) -> str:
-    """Describe an epsilon per example."""
+    """Describe an epsilon per example. `is_declared` means that a trainer's own code claims it."""
     if epsilon is None:
         return "no epsilon per example"
     guarantee = f"epsilon {epsilon:.3g} per example at delta {delta:g}"
@@ -76,7 +90,7 @@ def describe_example_epsilon(epsilon: float | None, delta: float, *, is_declared
 
 
 def describe_privacy_loss(loss: PrivacyLoss) -> str:
-    """Describe an epsilon per client, with that against an observer who knows the cohorts."""
+    """Describe an epsilon per client, and the one that holds against an observer who knows each round's clients."""
     return (
         f"epsilon {loss.epsilon:.3g} at delta {loss.delta:g} ({loss.cohort_epsilon:.3g} for those who know "
         "who was drawn)"
@@ -128,9 +142,9 @@ def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]
 
 
 def _list_legacy_conditions(index: DataIndex | None, base_version: int | None) -> tuple[PrivacyCondition, ...]:
-    """Return the conditions of an epsilon that an earlier version of Edgetrain has recorded.
+    """Return the conditions of an epsilon that an earlier release has recorded without its origins.
 
-    `index` is that of the data, if known.
+    `index` describes the run's data. Without it, the conditions of the task and of the metrics stay unknown.
     """
     task = PrivacyCondition(
         name="task", state="unknown", why="Its classes, means and variances may come from the clients' data."
@@ -139,6 +153,7 @@ def _list_legacy_conditions(index: DataIndex | None, base_version: int | None) -
     if index is not None:
         if has_clients_classes(index):
             task = PrivacyCondition(name="task", state="broken", why="Its classes were found in the clients' data.")
+        # Only from these kinds of data could those releases take a task's classes or columns.
         elif index.source.get("kind") not in MAY_DEFINE_A_TASK:
             task = PrivacyCondition(name="task", state="holds", why=TASK["public"])
         if has_public_test(index):
@@ -164,6 +179,7 @@ def list_version_conditions(manifest: Manifest, index: DataIndex | None = None) 
         )
     if (privacy := read_version_privacy(manifest)) is not None:
         return _list_client_conditions(privacy.origins)
+    # A private version of an earlier release has an epsilon in its lineage, but no origins.
     return _list_legacy_conditions(index, manifest.lineage.get("base_version")) if "epsilon" in manifest.lineage else ()
 
 
@@ -172,16 +188,19 @@ def list_run_conditions(
 ) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of a private run's epsilon.
 
-    `model` is that of any of its rounds, and `index` that of its data, if known.
+    `model` is the privacy record of any of its rounds' models, and `index` describes its data. Each is None if unknown.
     """
     if run.example_uses is not None:
+        # `noisy` lists the sites that add noise to their metrics.
         has_noise = bool(run.site_needs and run.site_needs.noisy)
         return _list_example_conditions(run.example_uses, has_noise=has_noise, is_declared=run.trainer is not None)
     if run.origins is None:
         return _list_legacy_conditions(index, run.input.base_version)
+    # A run may have planned a metric with noise, and then had too few clients for it. Its charge to the privacy budget,
+    # `share`, shows that.
     return _list_client_conditions(run.origins if model is None else drop_unmeasured_metrics(run.origins, model.share))
 
 
 def list_caveats(conditions: Iterable[PrivacyCondition]) -> list[str]:
-    """Return the reasons of the conditions that a user would not expect."""
+    """Return the sentences of the conditions that are broken, unknown or surprising."""
     return [condition.why for condition in conditions if condition.state != "holds" or condition.is_surprising]

@@ -2,6 +2,10 @@
 
 Reddi, Charles, Zaheer, Garrett, Rush, Konečný, Kumar, McMahan:
 "Adaptive Federated Optimization" (ICLR 2021), algorithm 2.
+
+The server treats the round's mean update as a negative gradient, and takes a step of an adaptive optimiser with it.
+g_t is the global model of round t, w_k are client k's trained weights, and n_k is its weight in the mean, normally its
+number of examples. eta is `server_learning_rate`, and tau keeps the divisor away from 0.
 With the mean delta D_t = sum_k (n_k / M) (w_k - g_t), M = sum_k n_k, and all operations element by element:
 
     m_t = beta_1 m_(t-1) + (1 - beta_1) D_t,   m_0 = 0
@@ -28,7 +32,11 @@ from edgetrain.federated.strategies.base import State, Sums
 
 @dataclass(frozen=True)
 class Adaptive(ABC):
-    """The state consists of `v`, the second moment of the deltas, and, if `beta_1` is not 0, `m`, the first moment."""
+    """The state consists of `v`, the second moment of the deltas, and, if `beta_1` is not 0, `m`, the first moment.
+
+    Each optimiser is a subclass that defines `second_moment`. CloseRound calls `apply` for one part of a tensor at a
+    time: `params` is that part of the global model, and the state's arrays have its shape.
+    """
 
     server_learning_rate: float
     beta_1: float
@@ -44,7 +52,10 @@ class Adaptive(ABC):
         return {"m": np.zeros(params.shape), "v": v} if self.beta_1 else {"v": v}
 
     def apply(self, params: npt.NDArray[np.float32], state: State, sums: Sums) -> tuple[npt.NDArray[np.float32], State]:
-        """Return `float32(g + eta m / (sqrt(v) + tau))`, computed in float64 and rounded once."""
+        """Return the next model, `float32(g + eta m / (sqrt(v) + tau))`, and the next state.
+
+        The model is computed in float64, and converted to float32 only at the end. `sums.mean()` is D_t.
+        """
         delta = sums.mean()
         v = self.second_moment(state["v"], delta * delta)
         next_state = {"v": v}

@@ -3,6 +3,10 @@
 Users save the same data in many shapes, so any shape is accepted that has only one meaning. Errors begin with `where`,
 which names the file or client, and name the first wrong sample. Labels other than one class for each example are
 converted in `label_arrays.py`.
+
+Imports of `.npz` files, a task's own `load`, and predictions all check their arrays here. A *sample* is one of the n
+examples. `describe_fault` joins `where` and a fault into a sentence that a caller can reword with a better name. The
+letters of `dtype.kind` are NumPy's: `f` float, `i` and `u` integers, `b` Boolean, `U` text, and `S` bytes.
 """
 
 from collections.abc import Collection, Sequence
@@ -24,6 +28,7 @@ FloatArray = npt.NDArray[np.float32]
 IntArray = npt.NDArray[np.int32]
 #: float32 represents all whole numbers up to here.
 EXACT: Final = 2**24
+#: The end of an error about labels with too many axes or columns.
 FOR_STEPS: Final = (
     "; for a class for each step or pixel, the task has to declare their shape (docs/tasks.md#kinds-of-tasks)"
 )
@@ -159,12 +164,14 @@ def _shaped(where: str, x: Array, shape: tuple[int, ...]) -> FloatArray:
     # numbers.
     sides_found, wanted = ([side for side in sides if side != 1] for sides in (x.shape[1:], shape))
     if sides_found not in (wanted, [size]):
+        # A side is the length of an axis. The same sides in another order suggest channels first instead of last.
         other = sorted(sides_found) == sorted(wanted)
         hint = ", the same sides in another order (numpy.moveaxis)" if other else ""
         fault = f": x has the shape {list(x.shape)}: expected {[len(x), *shape]}{hint}"
         raise DataFileInvalid(describe_fault(where, fault))
     with np.errstate(over="ignore"):  # values too large for float32 become infinite and are found later
         values = x.astype(np.float32, copy=False)
+    # Large integers may be ids, which rounding would merge. They are refused if they do not survive a round trip.
     if x.dtype.kind in "iu" and x.size and max(int(x.max()), -int(x.min())) > EXACT:
         with np.errstate(invalid="ignore"):
             rounded = np.argwhere(values.astype(x.dtype) != x)
@@ -179,7 +186,7 @@ def _shaped(where: str, x: Array, shape: tuple[int, ...]) -> FloatArray:
 
 
 def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
-    """Return the samples' classes."""
+    """Return each sample's class as a number from 0, [n]. `y` has numbers or names in one column, or is one-hot."""
     if y.ndim > 2:
         raise DataFileInvalid(f"{where}: y is {y.dtype} {list(y.shape)}: expected one class for each sample{FOR_STEPS}")
     if y.ndim == 2 and y.shape[1] != 1:
@@ -188,6 +195,7 @@ def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
     if written.dtype.kind == "S":
         written = np.char.decode(written, "utf-8", "replace")
     classes = Classes(labels)
+    # `wrong` is the first sample whose label is no class, or None.
     numbers, wrong = classes.numbers_of(written)
     if wrong is not None:
         label = written[wrong].item()
@@ -196,6 +204,7 @@ def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
             # A label just beyond the last class suggests that the user has counted from 1.
             from_one = " (classes are numbered from 0)" if label == len(labels) else ""
             refusal = f"has label {label}: expected 0 to {len(labels) - 1}{from_one}"
+            # A refused label within the range of the classes has to be a fraction.
             if 0 < label < len(labels) - 1:
                 refusal = f"has label {label:g}: expected a whole number{advise_on_fraction(label)}"
         raise DataFileInvalid(f"{where}, sample {wrong} {refusal}")
@@ -203,7 +212,7 @@ def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
 
 
 def name_labels(y: Array, labels: Sequence[str]) -> Array:
-    """Return each sample's label as text, for `Classes.find_new`.
+    """Return each sample's label as text, so that `Classes.find_new` can find classes that the task lacks.
 
     The result is empty unless `y` clearly has one class for each sample. A number beyond the task's `labels` becomes
     its own name. Numbers are read only if 0 occurs among them, because they might otherwise count from 1.
@@ -212,6 +221,7 @@ def name_labels(y: Array, labels: Sequence[str]) -> Array:
     if y.ndim == 2 and y.shape[1] > len(labels) and y.dtype.kind in "fiub" and ((y != 0).sum(1) == 1).all():
         names: Array = np.take([*labels, *map(str, range(len(labels), y.shape[1]))], y.argmax(1))
         return names
+    # The second case is one value for each sample: a name, or a whole number.
     if y.ndim and 0 < len(y) == y.size:
         if y.dtype.kind in "US":
             return (np.char.decode(y, "utf-8", "replace") if y.dtype.kind == "S" else y).reshape(-1)
@@ -229,6 +239,7 @@ def _from_one_hot(where: str, y: Array, labels: Sequence[str]) -> IntArray:
             f"or {len(labels)} columns{FOR_STEPS}"
         )
     ones = (y == 1) if y.dtype.kind != "b" else y
+    # A row is wrong unless it has exactly one 1, and nothing else but zeros.
     wrong = np.flatnonzero((ones.sum(axis=1) != 1) | (ones != (y != 0)).any(axis=1))
     if len(wrong):
         row = y[wrong[0]].tolist()

@@ -2,6 +2,11 @@
 
 Such an exported model has one named input for each column, and encodes numbers and categories itself. `list_inputs`
 describes these inputs, and `split_by_column` makes them from stored examples.
+
+`edgetrain/tasks/export/tables/` builds and checks that model, here also called the *graph*, and `edgetrain/sdk/models/`
+describes and feeds it. In a stored example, the encoded columns follow each other in one vector (`columns.py`): a
+`Number` is one value, a `Category` is one-hot, and dates and free text have several values. A *gap* is a missing cell.
+A column with `gaps` ends in one more value, which is 1 for a gap.
 """
 
 from collections.abc import Collection
@@ -16,9 +21,9 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Number
 from edgetrain.inputs.tables.matching import find_columns
 
-#: The producer's name in such a model's file.
+#: The value of ONNX's `producer_name` in such a model's file.
 COLUMNS_PRODUCER: Final = "edgetrain-columns"
-#: Stands for any category that a task does not know.
+#: The text that `split_by_column` gives a category that the task does not know, whose own text is not stored.
 UNKNOWN_TEXT: Final = "(unknown)"
 
 
@@ -38,14 +43,14 @@ class ColumnInput:
 
     @property
     def dtype(self) -> str:
-        """The input's type in NumPy. Numbers have the type in which predictions read them."""
+        """The input's type in NumPy. Numbers are float64, as predictions read them, and categories are strings."""
         if self.is_encoded:
             return "float32"
         return "float64" if isinstance(self.column, Number) else "object"
 
     @property
     def shape(self) -> tuple[int, ...]:
-        """The shape of one row."""
+        """The input's shape for one row of the table, without the batch axis."""
         return (self.width,) if self.is_encoded else ()
 
 
@@ -69,6 +74,7 @@ def list_inputs(columns: Columns) -> list[ColumnInput]:
         name = find_free_name(column.name, taken) if column.name in seen else column.name
         taken.add(name)
         seen.add(name)
+        # `scales` has an entry for each of the column's values, and `gaps` is a bool that adds the mark of gaps.
         width = len(column.scales) + column.gaps
         inputs.append(ColumnInput(column, name, begin, width))
         begin += width
@@ -76,7 +82,7 @@ def list_inputs(columns: Columns) -> list[ColumnInput]:
 
 
 def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
-    """Return the graph's inputs that stand for the encoded examples `x`.
+    """Return the graph's inputs by name that stand for the encoded examples `x`, [rows, numbers].
 
     Numbers get NaN for gaps, categories become their texts, and dates and free text stay encoded.
     """

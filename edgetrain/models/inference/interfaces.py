@@ -2,6 +2,12 @@
 
 The API shows the interface to callers, and the predictor checks their input against it.
 This module does not import NumPy.
+
+An *instance* is one input in a request for predictions. A `spec` is a version's `task.json`, or the `detector.json` of
+a detector. Its `preprocessing` has entries such as the columns of a table, and the range of the inputs. `spec.kind` is
+what the model learns, whereas a *kind of input* (`edgetrain.inputs.base`) is what it takes, such as tables or sound.
+`steps` is the shape of an example's time steps or pixels, if each gets its own answer. `heads` are the outputs of a
+model that has several. A *trainer* is a task's own training code, whose versions are served as ONNX models.
 """
 
 import json
@@ -23,7 +29,8 @@ from edgetrain.inputs.declarations import (
 from edgetrain.inputs.images.spec import IMAGES, WHITE, Images
 from edgetrain.models.inference.versions import read_attached_onnx
 
-#: Upper bounds on the JSON bytes of one number, of an answer's field names, and of a window's place.
+#: Upper bounds on the JSON bytes of one number, of an answer's field names, and of the *span* that says where in a log
+#: or a sound the answered window is.
 NUMBER_BYTES = 18
 FIELD_BYTES = 48
 SPAN_BYTES = 120
@@ -41,6 +48,7 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
     entries = [] if table is None else column_entries(table)
     kind = find_kind(spec)
     declared = find_settings(spec)
+    # A task without an `input_kind` gets the default settings of its kind of input.
     settings = declared or kind.settings()
     # Predicted numbers without names are called by their positions.
     labels = spec.labels or tuple(map(str, range(spec.y[0].size if spec.kind == "regression" else 0)))
@@ -93,9 +101,9 @@ def describe_onnx_interface(spec: TaskSpec, onnx: OnnxSpec) -> ModelInterface:
 
 
 def list_ignored_columns(spec: TaskSpec | DetectorSpec) -> tuple[str, ...]:
-    """Return the columns that a task leaves out on purpose.
+    """Return the columns of the tables that a task leaves out on purpose.
 
-    They are not in its interface, which earlier devices read.
+    They are not a field of `ModelInterface`, because devices with earlier releases have to be able to read that record.
     """
     table = None if isinstance(spec, DetectorSpec) else spec.preprocessing.get(TABLE_COLUMNS)
     return () if table is None else tuple(table.get(IGNORED, ()))
@@ -107,9 +115,9 @@ def answer_fits(interface: ModelInterface) -> bool:
 
 
 def _find_ink_levels(spec: TaskSpec) -> tuple[float, float] | None:
-    """Return the pixel values of paper and ink for the task `digits`.
+    """Return the pixel values of paper and ink for the task `digits`, with which it also takes an image of one digit.
 
-    Other tasks get None: their characters have margins.
+    Other tasks get None, because their characters have margins.
     """
     known = spec.preprocessing
     if spec.task == "digits" and {"background", "ink"} <= known.keys():
@@ -118,7 +126,7 @@ def _find_ink_levels(spec: TaskSpec) -> tuple[float, float] | None:
 
 
 def _describe_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) -> ModelInterface:
-    """Return the interface of a detector that takes images of this shape."""
+    """Return the interface of a detector that takes images of this shape: (height, width, channels)."""
     return ModelInterface(
         task=spec.task,
         title=spec.title,
@@ -174,6 +182,7 @@ def _count_answer_bytes(labels: Sequence[str], steps: Sequence[int]) -> int:
     """Return the most bytes of one answer in JSON."""
     # Each name is followed by two characters, such as a colon and a space.
     name_bytes = [len(json.dumps(label)) + 2 for label in labels]
-    # A step has a number for each label, and names what was chosen: one class, or without steps up to all labels.
+    # Each step has a number for each label, and the name of one chosen class. An answer without steps counts as one
+    # step, and may name all labels as chosen. The sum below adds all names once more.
     step_bytes = NUMBER_BYTES * len(name_bytes) + (max(name_bytes, default=0) if steps else sum(name_bytes))
     return FIELD_BYTES + sum(name_bytes) + math.prod(steps) * step_bytes

@@ -2,6 +2,10 @@
 
 Features are the output of a model's frozen layers (`features.py`). The cache has a subfolder for each set of frozen
 layers. All subfolders share one size limit, and the least recently used files are deleted first.
+
+`features.py` is the only caller, and passes the features as bytes. A file is `CACHE/HASH_OF_LAYERS/KEY`, where the
+`key` is an example's hash. It has a CRC-32 and then the features, and its modification time is the time of its last
+use. Processes share the folder without a lock.
 """
 
 import hashlib
@@ -15,10 +19,11 @@ from typing import Final, Self
 from edgetrain.common.scratch_folders import is_scratch
 from edgetrain.common.whole_files import replace_file
 
+#: The size of the CRC-32 at the start of each file.
 CHECKSUM_BYTES: Final = 4
 #: A process measures the cache again whenever it has added this fraction of its size, because others write to it, too.
 MEASURED_SHARE: Final = 1 / 256
-#: Fraction of the disk's space that the cache may take, of what other files leave.
+#: The cache takes at most this fraction of the space that other files leave on the disk.
 DISK_SHARE: Final = 0.5
 
 
@@ -29,13 +34,14 @@ class SavedFeatures:
     """
 
     def __init__(self, folder: Path, most_bytes: int) -> None:
-        """Use `folder`, which together with the folders beside it takes at most `most_bytes`."""
+        """Use `folder`, which together with the cache's other subfolders takes at most `most_bytes`."""
         self._folder = folder
         self._most_bytes = most_bytes
         # `open` has just touched the folder, so this is the current time by the same clock as the files' times.
         self._opened = folder.stat().st_mtime_ns
         # The bytes that may still be written before the cache is measured again.
         self._room = 0
+        # Once a write has found no room or has failed, this object writes nothing more.
         self._is_full = False
 
     @classmethod
@@ -96,6 +102,8 @@ class SavedFeatures:
                 status = file.stat()
                 files.append((status.st_mtime_ns, status.st_size, file))
         total = sum(size for _, size, _ in files)
+        # The space that other files leave is the free space plus the cache's own. `room` is negative if the cache is
+        # over its limit.
         room = min(self._most_bytes, int(DISK_SHARE * (total + shutil.disk_usage(self._folder).free))) - total
         for used, size, file in sorted(files):
             if room >= wanted or used >= self._opened:

@@ -9,6 +9,12 @@ four ways:
 - Otherwise, the program trains once from the global model.
 
 The difference is then clipped if the run is private, checked against the round's bounds, and encoded.
+
+`spec` is the task's `task.json`. The `assignment` has the client's name and the round's `terms`, and `delta` is the
+difference by tensor name. A *trainer* is a task's own training code, which takes the place of a compiled program.
+`terms.privacy` is differential privacy for whole clients, whereas `example_privacy` is DP-SGD. *Auxiliary tensors*
+travel with the weights, as SCAFFOLD's control variates do, and `spec.exchanged` returns a spec that lists them too.
+*Statistics* are the moving means and variances of normalisation layers. A *draw* is a use of the random generator.
 """
 
 import glob
@@ -50,9 +56,11 @@ from edgetrain.models.runtime.scaled_training import compute_scaled_change
 from edgetrain.models.runtime.steps import Correction, Rows
 from edgetrain.models.runtime.training_program import Outcome, TrainingProgram
 
+#: A model's weights, or their changes, by name.
 Tensors = Mapping[str, npt.NDArray[np.float32]]
 MAX_FLOAT: Final = float(np.finfo(np.float32).max)
-#: For a training that draws nothing: seeding a generator takes a small client as long as learning from 30 examples.
+#: The generator that a training gets if it draws nothing. It saves seeding a new one, which takes a small client as
+#: long as learning from 30 examples.
 _UNUSED_DRAWS: Final = np.random.default_rng(0)
 
 
@@ -60,7 +68,8 @@ _UNUSED_DRAWS: Final = np.random.default_rng(0)
 class TrainedUpdate:
     """The update's file, and the loss on the client's own examples, which a private run does not receive.
 
-    `state` stays with the client, which continues with it if the update counts.
+    `state` is what the strategy keeps at the client between rounds. The client continues with it if the update counts.
+    `file` may still share its memory with the trained arrays, whereas `body` never does.
     """
 
     file: Body
@@ -131,6 +140,7 @@ def make_update(
         UpdateLate: the deadline passed first.
         UpdateRefused: the aggregator would refuse the update, so it need not be sent.
     """
+    # `as_trained` drops the learner if this run trains its layer with DP-SGD instead.
     if program.spec.as_trained(assignment.terms.settings).learner is not None:
         return _make_sums_update(program, base, x, y, assignment, data_id, lambda: clock() > deadline)
     client = assignment.client
@@ -146,7 +156,10 @@ def make_update(
             raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
 
     def run(start: Tensors, settings: ClientSettings, adam: Adam | None, correction: Correction | None) -> Outcome:
-        """Train once from `start`."""
+        """Train once from `start`. A strategy's client side gets this function, and may call it several times.
+
+        `adam` is an optimiser with its state, and `correction` is a term that the strategy adds to each gradient.
+        """
         nonlocal examples, rng
         settings = own_choices.changed(settings)
         if rng is None and _needs_draws(program.spec, settings):
@@ -184,6 +197,7 @@ def make_update(
     _check_auxiliary(program.spec, terms, base)
     if terms.settings.scaling is not None:
         settings = own_choices.changed(terms.settings)
+        # The `weights` of this outcome are already the difference to the global model.
         change = compute_scaled_change(program, base, x, y, settings, terms.round, deadline=deadline, clock=clock)
         refuse_if_late(change)
         for sentence in change.notes:
@@ -228,6 +242,7 @@ def _make_sums_update(
         raise DataInvalid("task.json has a learner: expected a round that names it, and no trainer")
     if terms.privacy is not None or terms.settings.example_privacy is not None:
         raise DataInvalid("the round has differential privacy, which does not cover a learner's sums")
+    # The result is None if `is_late` has stopped the work.
     summed = sum_examples(
         program, base, as_array(x), y, Step(terms.round, terms.seed), data_id=data_id, is_late=is_late
     )
@@ -240,7 +255,7 @@ def _make_sums_update(
 
 
 def _describe_unchanged_weights(start: Tensors, trained: Tensors) -> tuple[str, ...]:
-    """Return a note about the weights that a trainer has left as they were, unless it has left all."""
+    """Return a note about the weights that a trainer has not changed; nothing if it has changed all or none."""
     names = [name for name, values in trained.items() if np.array_equal(values, start[name])]
     if len(names) in (0, len(trained)):
         return ()
@@ -254,9 +269,9 @@ def _describe_unchanged_weights(start: Tensors, trained: Tensors) -> tuple[str, 
 
 
 def sample_for(terms: RoundTerms, examples: int) -> Rows | None:
-    """Return a random sample of a client's rows if it has more `examples` than the round accepts, or else None.
+    """Return the sorted positions of a random sample, if a client has more `examples` than the round accepts.
 
-    Each round draws another sample.
+    None means that it trains on all. Each round draws another sample.
     """
     if examples <= terms.max_examples:
         return None
@@ -277,9 +292,13 @@ def empty_update(spec: TaskSpec, assignment: Assignment, state: ClientState | No
 def _encode_update(
     spec: TaskSpec, assignment: Assignment, delta: dict[str, npt.NDArray[np.float32]], examples: int, loss: float | None
 ) -> TrainedUpdate:
-    """Protect, check and encode the difference to the global model. The update may share its memory."""
+    """Turn the difference to the global model into the update's file, which may share the memory of `delta`.
+
+    In a private run, the difference is first clipped and gets its noise. The round's format adds any masks.
+    """
     client = assignment.client
     terms = assignment.terms
+    # A client that has to hide its number of examples reports 1.
     reported_examples = assignment.get_reported_examples(examples)
     # Moving means and variances that stay with the client keep their place in the update, as zeros.
     local_statistics = list_local_statistics(spec, terms.norm_statistics)
@@ -302,7 +321,9 @@ def _check_auxiliary(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:
     Raises:
         DataInvalid: it has others, or the round is private: its noise would not cover these tensors.
     """
+    # `AUXILIARY` is a separator that occurs only in the names of such tensors.
     shapes = {name: values.shape for name, values in base.items() if AUXILIARY in name}
+    # `exchanged` lists the auxiliary tensors after the model's own weights.
     expected_shapes = {
         tensor.name: tensor.shape for tensor in spec.exchanged(terms.settings).weights[len(spec.weights) :]
     }
@@ -316,12 +337,13 @@ def _check_auxiliary(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:
 
 
 def _check_bounds(spec: TaskSpec, terms: RoundTerms, client: str, delta: Tensors, examples: int) -> None:
-    """Check the bounds that the aggregator checks again, so that a client notices first."""
+    """Raise `UpdateRefused` if a value or the norm is too large. The aggregator would refuse the update for that."""
     statistics = spec.exchanged(terms.settings).statistics
     advice = spec.rate_advice
     bounds = {name: compute_value_bound(name, statistics, terms.number_format, examples) for name in delta}
     if beyond := [name for name, part in delta.items() if not is_within_bound(part, bounds[name])]:
-        # The worst one, so that the limit which the message proposes suffices for all.
+        # Report the tensor that exceeds its bound by the largest factor, so that the limit which the message proposes
+        # suffices for all. `check_values` raises for it.
         name = beyond[int(np.argmax([float(np.abs(delta[name]).max()) / bounds[name] for name in beyond]))]
         check_values(name, delta[name], bounds[name], is_statistic=name in statistics, client=client, advice=advice)
     if terms.max_update_norm is not None:

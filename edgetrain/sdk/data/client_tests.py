@@ -2,6 +2,12 @@
 
 Evaluation on clients and personal models need examples that stay with a client and are not trained on. Data sets are
 immutable, so the result is a new data set, made from the current one.
+
+That command and `Deployment.hold_out` call `hold_out`, and a simulation calls `hold_out_for_own_models` before its
+rounds. A `Federation` has the stores of a deployment or a simulation; its `data` is DataBucket. A `DataIndex` describes
+one data set: `clients` are the clients' training files, `client_tests` their own test sets, and `source` records how it
+was made. A *pointer* names the task's current data set. A *caveat* is a sentence that is shown with the results on a
+data set. *Copies* are examples with the same input, which must not be split between training and test.
 """
 
 from collections.abc import Callable, Mapping
@@ -30,20 +36,21 @@ from edgetrain.server.validation.client_settings import settings_of_run
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.tasks.example_identity import Keys, RowIdentifier
 
-#: Of a client's examples, for measuring its own model in a simulation.
+#: The share of its examples that a client holds out in a simulation, to choose or measure its own model. The sentences
+#: of `hold_out_for_own_models` call it a tenth.
 OWN_MODELS_SHARE: Final = 0.1
 
 
 @dataclass(frozen=True)
 class _Parts:
-    """A client's encoded training and test examples. The test set may be empty."""
+    """A client's examples as two safetensors files: `kept` for training, and `tested`, which may have none."""
 
     client: str
     kept: bytes
     kept_examples: int
     tested: bytes
     tested_examples: int
-    #: Number of training examples by label; empty for data sets of earlier versions.
+    #: Number of training examples by label; empty for data sets of earlier releases.
     counts: Counts
     #: Number of test examples on which an earlier model has trained.
     trained: int
@@ -70,14 +77,16 @@ def hold_out(
         # "held_out" marks a data set that this function has made. Otherwise the test sets come from the import.
         remedy += " first" if "held_out" in index.source else " with --test-share"
         raise UsageError(f"{len(index.client_tests)} clients of task {task!r} already have a test set: {remedy}")
-    parts = []
     # First divide each client's examples in memory, because the new id is a hash of the parts. Then store them.
+    parts = []
+    # The record of the examples that the task's earlier runs and trainings have used.
     known = update_history(federation, task).known
     examples = count_examples(index)
     for number, member in enumerate(index.clients):
         if progress is not None:
             progress(number, len(index.clients))
         tensors = _tensors(federation, member)
+        # For each example: whether a model has trained on it, and a hash that its copies share.
         trained = find_trained(known, tensors["x"], examples)
         identities = RowIdentifier().identify(tensors["x"], tensors[Y], examples).keys
         chosen = _choose_tests(identities, trained, share, np.random.default_rng([seed, number]))
@@ -109,7 +118,8 @@ def hold_out(
 def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]) -> str | None:
     """Give the clients test sets if the run is personalised and they have none.
 
-    Returns a sentence about that, or None.
+    A run is personalised if clients choose a model after its last round (`personal`), or keep their own during the
+    rounds, by Ditto, a user's strategy or local layers. Returns a sentence for the user, or None.
     """
     wanted = parse_input(run_input)
     index = read_index(federation.data, run_input["task"])
@@ -140,6 +150,7 @@ def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]
 
 
 def _tensors(federation: Federation, member: ClientData) -> dict[str, Array]:
+    """Read a client's stored examples by tensor name. Raise `DataInvalid` if they do not match the index."""
     body = federation.data.get(member.key)
     if compute_sha256(body) != member.sha256:
         raise DataInvalid(f"{member.key}: the stored object does not match the SHA-256 {member.sha256} in the index")
@@ -147,7 +158,10 @@ def _tensors(federation: Federation, member: ClientData) -> dict[str, Array]:
 
 
 def _choose_tests(identities: Keys, trained: Array, share: float, rng: np.random.Generator) -> Array:
-    """Return which examples are held out: at most the share, untrained ones first, and each with all its copies."""
+    """Return a mask of the held-out examples: at most the share, untrained ones first, and each with all its copies.
+
+    `identities` has a hash for each example, which copies share. `trained` marks those that a model has trained on.
+    """
     # Shuffle, and move the trained examples to the end. Groups of copies are then taken in the order of their first
     # members, for as long as they fit into the share.
     order = rng.permutation(len(identities))
@@ -160,7 +174,7 @@ def _choose_tests(identities: Keys, trained: Array, share: float, rng: np.random
 def _split_examples(
     tensors: dict[str, Array], trained: Array, chosen: Array, member: ClientData, encoding: Encoding | None
 ) -> _Parts:
-    """Split a client's examples, and keep their order in both parts."""
+    """Split a client's examples by the mask `chosen` of the test set, and keep their order in both parts."""
     count = int(chosen.sum())
     kept, tested = (
         weights.encode({name: values[rows] for name, values in tensors.items()}) for rows in (~chosen, chosen)

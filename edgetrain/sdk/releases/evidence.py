@@ -2,6 +2,11 @@
 
 Later releases record their number in a stack's output. Earlier ones did not, and are recognised by texts that first
 appeared in their CloudFormation templates.
+
+`reading.py` fetches the output or the templates, and calls the functions here, which do no I/O except for reading the
+upgrade's steps from the manual. The doctor and the commands that upgrade use the result. Its `oldest` and `newest`
+bound the releases that the deployment can have. `installed` is the release of this package, and `steps` are what an
+operator has to do or know for the upgrade (docs/upgrading.md).
 """
 
 from typing import Final
@@ -11,8 +16,8 @@ from edgetrain.contracts.upgrades import Upgrade
 from edgetrain.sdk.documents import DeployedRelease
 from edgetrain.sdk.releases.steps import list_steps, parse_release
 
-#: The releases that recorded no number -> texts that first appeared in their templates for storage and rounds,
-#: with any settings.
+#: The releases that recorded no number, oldest first -> their *marks*: texts that first appeared in their templates for
+#: storage and rounds, and that are there with any settings.
 MARKS: Final = {
     "0.1": ("SealRound",),
     "0.2": ("NoiseRoleArn",),
@@ -49,7 +54,10 @@ def identify_by_record(release: str, upgrade: Upgrade | None) -> DeployedRelease
 
 
 def identify_by_templates(templates: str) -> DeployedRelease:
-    """Describe a deployment without a record. Templates that were edited, or are empty, give a range of releases."""
+    """Describe a deployment that has not recorded its release, from the text of its templates.
+
+    Templates that were edited, or are empty, give a range of releases.
+    """
     releases = list(MARKS)
     marked = [release for release in releases if all(mark in templates for mark in MARKS[release])]
     # A release has the marks of all earlier ones. `oldest` is the last one up to which none is missing, and `newest`

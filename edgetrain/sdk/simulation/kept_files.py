@@ -4,6 +4,12 @@ With `save=`, the folder gets only the model and its report. With `folder=`, it 
 `data`, `runs` and `models` are then the run's buckets. The folder is claimed before the rounds, so that a problem with
 it shows before the work. A marker file shows that a simulation has not ended, and allows the next one to delete its
 records.
+
+`simulate.py` calls `claim_folder`, `preparing.py` sets the marker if records are kept, and `finishing.py` calls
+`save_results` and removes the marker. *Records* are the objects that a deployment would keep in its buckets. To *stage*
+a model is to write its files into an empty folder, from which they are then moved or converted. A `ModelSource` is a
+model that can stage itself, and its `clients` are the personal models that are saved with it. A *trainer* is a task's
+own training code, which may have an `export` function.
 """
 
 import fcntl
@@ -44,14 +50,14 @@ from edgetrain.tasks.base import Task
 
 #: The large files that the folders of personal models do not repeat.
 ONLY_SHARED: Final = (keys.PROGRAM_FILE, keys.ARCHITECTURE_FILE)
-#: While this file is in a folder with a run's records, its simulation has not ended.
-#: Earlier releases list their results in it.
+#: The marker: while this file is in a folder with a run's records, its simulation has not ended. In a marker of an
+#: earlier release, the lines after the first list the results that were already saved.
 UNFINISHED_FILE: Final = "unfinished.txt"
 UNFINISHED_TEXT: Final = (
     "This simulation has not ended. The next one in this folder deletes data/, runs/ and models/, and replaces:\n"
 )
 BUCKETS: Final = ("data", "runs", "models")
-#: A simulation warns before it keeps more.
+#: A simulation warns if `estimate_kept_bytes` says that its records will be larger.
 MAX_SILENT_BYTES: Final = 200_000_000
 
 
@@ -59,8 +65,8 @@ MAX_SILENT_BYTES: Final = 200_000_000
 class ClaimedFolder:
     """A folder that only this simulation uses.
 
-    `is_new`: it was created for the simulation.
-    `replaced` are the entries that an unfinished simulation has saved in it.
+    `is_new` says that it was created for the simulation. `replaced` are the names of the files and subfolders that an
+    earlier, unfinished simulation has saved in it, and that `save_results` removes.
     """
 
     path: Path
@@ -89,8 +95,8 @@ def claim_folder(folder: Path, *, keeps_records: bool = False) -> Iterator[Claim
     The records of an unfinished simulation are deleted. Its model stays until `save_results` replaces it.
 
     Raises:
-        UsageError: it cannot be written, is in use, or has files in the way:
-            any other, if the simulation `keeps_records`.
+        UsageError: it cannot be written, is in use, or has files in the way. If the simulation `keeps_records`, every
+            file is in the way, except those of an unfinished simulation.
     """
     with explain_write_errors(folder):
         if folder.is_file():
@@ -122,7 +128,10 @@ def claim_folder(folder: Path, *, keeps_records: bool = False) -> Iterator[Claim
 
 @contextmanager
 def explain_record_errors(folder: Path, *, is_temporary: bool) -> Iterator[None]:
-    """Turn a failure to write a run's records below a folder into a `UsageError` with a remedy."""
+    """Turn a failure to write a run's records below a folder into a `UsageError` with a remedy.
+
+    `is_temporary` means that the folder is a temporary one, and not the user's. Errors about other paths pass through.
+    """
     try:
         yield
     except OSError as error:
@@ -143,6 +152,7 @@ def _clear_unfinished(folder: Path) -> tuple[str, ...]:
     # The marker's lines after the first name entries that the unfinished simulation has saved. Without a marker, no
     # file is its own, so the folder has to be empty.
     own = {UNFINISHED_FILE, *BUCKETS, *text.splitlines()[1:]} if text else set()
+    # A saved model has a hidden record of its files' checksums. Those that are unchanged may be replaced, too.
     recorded = {RECORD_FILE, *find_own_files(folder)} if text else set()
     if any(Path(name).parts[0] not in own and name not in recorded for name in list_files(folder)):
         raise _refuse_used(folder)
@@ -172,7 +182,10 @@ def _refuse_used(folder: Path) -> UsageError:
 
 
 def _is_locked(handle: int) -> bool:
-    """Lock a folder, or return True if another process has. Some network file systems lock no folders."""
+    """Try to lock an open folder, and return True if another simulation holds the lock.
+
+    Some network file systems cannot lock folders. The result is then False, and the simulation runs without a lock.
+    """
     try:
         fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError as error:
@@ -189,9 +202,10 @@ def open_simulation(
     personal_models: PersonalModels,
     note: Callable[[str], None],
 ) -> ModelSource:
-    """Return a simulation's version for the exporter.
+    """Return a simulation's version, with its clients' personal models, in the form in which it is saved or exported.
 
-    Its files are in memory, because the simulation's buckets are temporary.
+    Its files are read into memory, because the simulation's buckets may be temporary. `models` is its ModelsBucket,
+    `manifest` lists the version's files, and `note` gets messages for the user.
     """
     files = {entry.name: models.get(entry.key) for entry in manifest.files}
     if (architecture := find_architecture(models, manifest)) is not None:
@@ -201,6 +215,7 @@ def open_simulation(
         stage_files(folder, files.items(), manifest)
 
     def stage_with_named_files(folder: Path) -> None:
+        """Stage the shared model with the table of the clients' choices, and the files that a trainer names."""
         stage(folder)
         if (choices := personal_models.format_choices()) is not None:
             write_files(folder, {CHOICES_FILE: choices})
@@ -267,6 +282,7 @@ def estimate_kept_bytes(run: CheckedRun) -> int:
     update = spec.parameters * (1 if run_input.update_format == "int8" else 4)
     if run_input.secure_aggregation:
         update = spec.parameters * 8
+    # `-(-a // b)` divides and rounds up, which gives the number of tiles.
     sums = 8 * spec.parameters * -(-run_input.clients_per_round // run_input.updates_per_tile)
     examples = sum(member.num_examples for member in (*run.index.clients, *run.index.client_tests))
     # The bytes of all examples are estimated by those of the test set.

@@ -5,6 +5,12 @@ then edited in place, so that the user's own changes stay. The edited text is ex
 the file.
 
 A task *from public values* was written without looking at private data, so it takes only values that the user names.
+
+`edgetrain tasks update` calls the same function. A *generated* task is a file that Edgetrain has written from data. A
+`Growth` has the new `classes` with their numbers of examples, the new `categories` by column, the new `columns`, and
+the task's columns that are `gone` from the data. Its `left_out` and `unclear` are new columns that do not become
+inputs, and `incomplete` are those that only some tables have. `describe_growth` lists these in words, and is empty if
+nothing has changed. `TaskData` is a task with its data, and `TaskFile` edits the text of its file.
 """
 
 import os
@@ -88,8 +94,10 @@ def update_task(
         >>> print(edgetrain.update_task("soil", data="stations").diff)  # doctest: +SKIP
     """
     note = choose_reporter(progress).note
+    # Loading and building a task's model may seed the global random generators, which belong to the caller.
     with random_state_kept():
         loaded = get_task_lazily(format_task_argument(task), note)
+        # `data` may be files or DataFrames. Paths end up in `options`, and DataFrames in `frames`.
         given = gather_arguments(
             task=loaded,
             data=data,
@@ -163,6 +171,7 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
             "expected data with --csv, --images, --audio or --npz, or only --classes, --categories, "
             "--bounds and --text-column"
         )
+    # These options say how the windows of a recording are cut, which is fixed when the task is generated.
     if fixed := [name for name in ("window", "hop", "ahead") if name in options.given()]:
         note(f"An update does not apply {' or '.join(map(flag, fixed))}: the task keeps its `input_kind`.")
     in_data = data.find_growth() if has_data else Growth()
@@ -193,6 +202,7 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
         note(data.advise(in_data))
     for name, reason in growth.left_out.items():
         note(f"The column {name} is left out, because {explain_left_out(name, reason)}.")
+    # A network, and not a learner such as trees, gets its first column of free text.
     if (
         task_columns
         and not task_columns.text_inputs
@@ -221,6 +231,7 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
     public = parse_public_values(options)
     task_columns = columns_of(task)
     classes = parse_classes(options)
+    # The columns that the options describe: numbers by `--bounds`, categories, and free text.
     described = list_public_columns(public) if public else [*map(Text, list_text_columns(options))]
     if described and task_columns is None:
         raise UsageError(
@@ -254,6 +265,7 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
         note(f"These columns keep their scales, whatever their --bounds: {listed(scaled)}.")
     if classes and task.kind == "regression":
         raise UsageError(f"task {task.name} predicts numbers: expected no --classes")
+    # The named classes that the task lacks, each with its number of examples in the data, or 0.
     named = {name: growth.classes.get(name, 0) for name in _list_new(classes, task.labels)}
     return replace(
         growth,
@@ -271,6 +283,7 @@ def _list_new(names: Sequence[str], known: Sequence[str]) -> list[str]:
 
 
 def _edit_source(source: TaskFile, data: TaskData, growth: Growth) -> None:
+    """Edit the file's text in memory: add the growth, new words for missing values, and what later imports check."""
     options = data.options
     ignored = list_texts(data.options.ignore_column)
     source.grow(data.task, growth)
@@ -288,13 +301,14 @@ def _edit_source(source: TaskFile, data: TaskData, growth: Growth) -> None:
 
 
 def _check_edited(source: TaskFile, file: Path, task: Task, growth: Growth) -> None:
-    """Execute the edited text next to the file, whose modules it may import.
+    """Execute the edited text as a temporary file next to the original, so that it finds the same modules to import.
 
-    Raise `TaskInvalid` unless it is the grown task.
+    Raise `TaskInvalid` unless its task has the new classes after the old ones, and an output for each class.
     """
     try:
         with explain_write_errors(file), lock_folder(file.parent):
-            for left in file.parent.glob(f"{TRIAL_PREFIX}*.py"):  # by a process that was killed
+            # Under the lock, no other update has a trial file. So any that exists is from a process that was killed.
+            for left in file.parent.glob(f"{TRIAL_PREFIX}*.py"):
                 left.unlink()
             with tempfile.NamedTemporaryFile(dir=file.parent, prefix=TRIAL_PREFIX, suffix=".py") as trial:
                 trial.write(source.encode())

@@ -1,4 +1,12 @@
-"""`Deployment.users`: people who sign in to the web app, and machine users with tokens for the API."""
+"""`Deployment.users`: people who sign in to the web app, and machine users with tokens for the API.
+
+`Deployment` creates `Users`, which `edgetrain users` calls too. The methods only convert their arguments:
+`accounts.py`, `tokens.py` and `changes.py` do the work, and are imported on use. People are users of the deployment's
+Cognito user pool, and a role is one of its groups. A machine user is an app client of that pool.
+
+`word_for_python` rewords errors for a Python caller, so that they name keywords and not the options of commands. The
+public docstrings are published in docs/reference/python.md.
+"""
 
 from collections.abc import Collection, Sequence
 from functools import cached_property
@@ -136,6 +144,7 @@ class Users:
         from edgetrain.storage.rows import TableRows
 
         session = self._session
+        # The changes are rows of the state table, which the stack's outputs call the ledger table.
         rows = TableRows(session.connection.client("dynamodb"), session.federation.outputs.ledger_table)
         return read_changes(ChangeStore(rows), last)
 
@@ -150,6 +159,7 @@ class Users:
 
     @cached_property
     def _sign_in(self) -> "SignIn":
+        """The access to the user pool and to the API's authoriser, which is connected at its first use."""
         from edgetrain.sdk.users.sign_in import connect_sign_in
 
         return connect_sign_in(self._session.connection)

@@ -2,6 +2,9 @@
 
 These classes only hold data. `reading.py` fills them from a run's stored records, and `redaction.py` removes what a
 private run must not show. So the code in `server/reports/` is made of pure functions of a `RunFacts`.
+
+A round is *closed* once its next global model is computed, and *evaluated* once that model is measured. The
+`open_round` is the one in progress. A `Refusal` says why a client's update did not count.
 """
 
 from collections.abc import Mapping
@@ -58,6 +61,7 @@ class CountedRound:
     #: The number of its devices that also measure. A device sends as many tallies as it has rounds: it sends none in
     #: the run's first round, but one in the final evaluation.
     tallies: int = 0
+    #: The processor architecture and the memory sizes of the functions, on which their price depends.
     architecture: Architecture = "x86_64"
     memory: FunctionMemory = field(default_factory=FunctionMemory)
 
@@ -69,7 +73,7 @@ class CountedRound:
 
 @dataclass(frozen=True, kw_only=True)
 class RoundFacts(CountedRound, RoundSummary):
-    """A closed round with its work and its learning rates."""
+    """A closed round with its work, its results (`RoundSummary`), and the clients' and the server's learning rate."""
 
     client_rate: float
     server_rate: float
@@ -79,7 +83,10 @@ class RoundFacts(CountedRound, RoundSummary):
 
 @dataclass
 class Participation:
-    """One client's participation in all rounds."""
+    """One client's totals over all rounds.
+
+    `drawn` counts the rounds for which it was selected. `examples` and `seconds` are sums over its accepted updates.
+    """
 
     drawn: int = 0
     accepted: int = 0
@@ -102,10 +109,11 @@ class TicketOutcomes:
     late: int = 0
     retried: int = 0
     caught_up: int = 0
+    #: The clients that were late in any round so far.
     _slow: set[str] = field(default_factory=set, repr=False)
 
     def add(self, sealed: SealedRound) -> None:
-        """Add the next round."""
+        """Add a round's tickets. Rounds have to be added in their order."""
         caught_up = sum(receipt.client in self._slow for receipt in sealed.accepted)
         self.given += sealed.tickets
         self.lost += sealed.lost
@@ -121,6 +129,10 @@ class RunFacts:
 
     `status` may differ from that of the `row`, because only Step Functions knows that a run was stopped. `head_sha256`
     is the checksum of the last round's `closed.json`.
+
+    `row` is the run's row in the state table, `record` its `run.json`, `spec` its task's `task.json`, and `data` the
+    index of its data set. `rounds` are the closed ones, and `participation` is by client. `manifest_key` locates the
+    published version, if there is one. `conditions` say what a private run's epsilon covers.
     """
 
     row: RunRow
@@ -153,6 +165,7 @@ class RunFacts:
     @property
     def model_bytes(self) -> int:
         """Return the size of the numbers in a global model or an update."""
+        # `record.client` has the settings of local training. With them, a strategy may add tensors to the weights.
         return self.spec.exchanged(self.record.client).model_bytes
 
     @property
@@ -162,6 +175,7 @@ class RunFacts:
 
     @property
     def is_private(self) -> bool:
+        """Return whether the run has differential privacy for whole clients. DP-SGD alone does not count."""
         return self.record.input.privacy is not None
 
     @property
@@ -184,6 +198,7 @@ class RunFacts:
             return None
         quality = None if self.quality is None else self.quality.quality
         last = self.last
+        # Unlike the property `is_private`, this includes privacy for single examples.
         is_private = self.record.is_protected
         learner = None if self.record.learner is None else self.record.method
         verdict = verdict_of(
@@ -195,6 +210,8 @@ class RunFacts:
             learner=learner,
             task=self.record.task,
         )
+        # The earlier rounds add remarks, such as that one was clearly better. `can_choose` is whether the advice may
+        # suggest `--keep best`.
         history = [round_.metrics for round_ in self.rounds[: last.number]]
         can_choose = may_keep_best(self.record, self.data, self.spec)
         return add_history(

@@ -1,4 +1,17 @@
-"""Give a schedule's version the same fate on the API as on the devices, by following the row of the task's roll-out."""
+"""Keep the API in step with the devices for a version that a schedule has released, by following its roll-out.
+
+RunSchedules (`run_schedules.py`) calls the two public functions each minute for the schedules that retrain, and stores
+what they return. An *attempt* is a schedule's work for one due time. The schedule's *release* is the ended attempt
+whose version is still followed. Its `outcome` says where that version is:
+
+- `in_stages`: a growing share of the devices gets it. It is promoted once it has passed all stages.
+- `promoted`: the API serves it.
+- `withdrawn`: the roll-out has *rejected* it, by a halt after failures or by an operator's rollback. If the schedule
+  has promoted it, the API returns to the release's `live_version`, the one that was live before.
+
+A promotion is an execution of the state machine `Promotion`, and `services.promotions.named` finds one by its name.
+Nothing here waits for it: a function returns the release unchanged, and is called again a minute later.
+"""
 
 from datetime import datetime
 
@@ -13,9 +26,10 @@ from edgetrain.server.state.rejections import warn_if_still_served
 def pause_after_rejection(
     stores: RetrainingStores, schedule: TaskSchedule, rollout: Rollout | None, now: datetime
 ) -> TaskSchedule:
-    """Return the schedule, paused once for each halt or rollback since it was set.
+    """Return the schedule, paused if the task's roll-out has halted or was rolled back since the schedule was set.
 
-    The reason follows what the API serves.
+    Each rejection pauses it only once (`paused_by_rollout`), so that an operator can resume it. While the pause lasts,
+    its reason is renewed, because it warns for as long as the API still serves the rejected version.
     """
     if rollout is None or rollout.rejected_version is None:
         return schedule
@@ -24,6 +38,7 @@ def pause_after_rejection(
         if datetime.fromisoformat(rollout.changed_at) < datetime.fromisoformat(schedule.set_at).replace(microsecond=0):
             return schedule
         pause = {"is_paused": True, "paused_at": format_time(now), "paused_by_rollout": rollout.number}
+        # `asked_at` is a requested extra attempt, which the pause cancels.
         schedule = schedule.model_copy(update={**pause, "asked_at": None, "is_paused_by_operator": False})
     if not schedule.is_paused or schedule.is_paused_by_operator:
         return schedule
@@ -32,7 +47,11 @@ def pause_after_rejection(
 
 
 def follow_release(services: EdgeServices, release: Attempt, rollout: Rollout | None) -> Attempt | None:
-    """Return the attempt of a schedule's latest release after its next step; None once it is withdrawn everywhere."""
+    """Take the next step for a schedule's release, and return its attempt as it then is.
+
+    None means that it is withdrawn, and that nothing is left to undo. `rollout` is the task's current one, which may be
+    for another version by now.
+    """
     if release.outcome == "withdrawn":
         return _undo_promotion(services, release)
     # A promotion that has begun is followed to its end, so that it can be undone.
@@ -44,6 +63,7 @@ def follow_release(services: EdgeServices, release: Attempt, rollout: Rollout | 
         return release
     if rollout is None or rollout.ordered.version != release.version:
         return end_overtaken(release, "another version was rolled out during its stages")
+    # Its stages are still running.
     if rollout.is_staged:
         return release
     # A person has replaced the stages by a roll-out that does not give the version to all devices.
@@ -54,14 +74,21 @@ def follow_release(services: EdgeServices, release: Attempt, rollout: Rollout | 
 
 
 def _promote(services: EdgeServices, release: Attempt) -> Attempt:
-    """Take a step of the promotion. `promote_version` marks success by the phase `rolling_out`, which is over here."""
+    """Start the promotion of a release, or look at its result. After a success, the release ends as `promoted`.
+
+    `promote_version` reports success by moving the attempt to the phase `rolling_out`, which a release has behind it.
+    """
     stepped = promote_version(services, release, release.version or 0)
     return stepped.end("promoted") if stepped.phase == "rolling_out" else stepped
 
 
 def _undo_promotion(services: EdgeServices, release: Attempt) -> Attempt | None:
-    """Return the API to the version that the schedule has replaced, unless a person has promoted one since."""
+    """Return the API to the version that the schedule has replaced, unless a person has promoted one since.
+
+    The result is None if that is done or not needed, the unchanged release while it is in progress, or a failed one.
+    """
     pointer = read_served_pointer(services.stores.models, release.task)
+    # The pointer names the version that the API serves. `has_written` is whether this release's promotion set it.
     if release.live_version is None or not release.has_written(pointer):
         return None
     name = f"{release.id}-return"
@@ -78,6 +105,7 @@ def _undo_promotion(services: EdgeServices, release: Attempt) -> Attempt | None:
 
 
 def _describe_rejection(rollout: Rollout) -> str:
+    """Return the reason for a pause or a withdrawal, as a clause without a full stop."""
     if rollout.state != "HALTED":
         return f"version {rollout.rejected_version} was rolled back"
     reason = f": {rollout.halt_reason.removesuffix('.')}" if rollout.halt_reason else ""
