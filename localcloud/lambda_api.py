@@ -1,4 +1,10 @@
-"""Lambda's API: the executor implements Invoke, moto the control plane. Settings that moto loses are kept here."""
+"""Lambda's API: the executor implements Invoke, moto the control plane. Settings that moto loses are kept here.
+
+`localcloud/cloud.py` routes each request for Lambda to `LambdaApi.answer`. moto is the library that imitates AWS's APIs
+in memory. It stores the functions, and `latest_function` returns its record of one. The *control plane* is all
+operations that create, change or describe functions. The *executor* (`localcloud/functions/`) runs their code in
+processes. The dates in the paths below are the versions of Lambda's REST API.
+"""
 
 import base64
 import hashlib
@@ -18,10 +24,12 @@ from localcloud.wsgi import Application, Reply, Request, call
 INVOKE: Final = re.compile(r"/2015-03-31/functions/(?P<function>.+)/invocations/?")
 #: Paths with a function's configuration in the request or the response.
 FUNCTION: Final = re.compile(r"/2015-03-31/functions(?:/(?P<function>[^/]+)(?:/(?:configuration|code|versions))?)?/?")
+#: The path of AddPermission.
 POLICY: Final = re.compile(r"/2015-03-31/functions/[^/]+/policy/?")
 #: AddPermission accepts an account's id, and stores the ARN of its root. moto would store the id.
 ACCOUNT_AS_PRINCIPAL: Final = re.compile(rb'"Principal"\s*:\s*"(\d{12})"')
 ROOT_AS_PRINCIPAL: Final = rf'"Principal": "arn:{PARTITION}:iam::\1:root"'.encode()
+#: The paths of GetAccountSettings and PutFunctionConcurrency.
 ACCOUNT_SETTINGS: Final = re.compile(r"/2016-08-19/account-settings/?")
 RESERVATION: Final = re.compile(r"/2017-10-31/functions/(?P<function>[^/]+)/concurrency/?")
 #: Lambda's default quotas for an account.
@@ -30,8 +38,10 @@ ZIPPED_BYTES: Final = 50 * limits.MIB
 #: Settings that moto ignores, in CreateFunction and in UpdateFunctionConfiguration.
 FORGOTTEN: Final = ("LoggingConfig", "DeadLetterConfig")
 FORGOTTEN_ON_UPDATE: Final = ("TracingConfig", "LoggingConfig", "DeadLetterConfig", "EphemeralStorage", "KMSKeyArn")
+#: The `LoggingConfig` that is reported for a function that has set none, apart from its log group.
 DEFAULT_LOGGING: Final = {"LogFormat": "Text"}
-#: One for the process, like moto's records of the functions.
+#: Imitates functions that Lambda has made inactive after weeks without a call. There is one for the process, like
+#: moto's records of the functions.
 INACTIVE: Final = InactiveFunctions()
 
 
@@ -42,7 +52,7 @@ class Invoker(Protocol):
 
 
 class LambdaApi:
-    """Answers requests to Lambda. `concurrency` is that of the executor."""
+    """Answers requests to Lambda. `concurrency` is the executor's account of the quota of concurrent executions."""
 
     def __init__(self, moto: Application, executor: Invoker, concurrency: Concurrency | None = None) -> None:
         self._moto = moto
@@ -50,6 +60,7 @@ class LambdaApi:
         self._concurrency = concurrency or Concurrency(reserved=reserved_concurrency)
 
     def answer(self, request: Request) -> Reply:
+        """Answer Invoke and GetAccountSettings here. Pass all other requests to moto, with corrections for some."""
         invoked = INVOKE.fullmatch(request.path)
         if invoked is not None and request.method == "POST":
             return self._invoke(request, invoked["function"])
@@ -67,6 +78,7 @@ class LambdaApi:
         return self._complete(request, body, reply) if reply.succeeded else reply
 
     def _invoke(self, request: Request, function: str) -> Reply:
+        """Answer Invoke. `function` is a name or an ARN, and a `Qualifier` adds a version or an alias to it."""
         payload = request.body()
         kind = request.header("x-amz-invocation-type") or "RequestResponse"
         if qualifier := request.query.get("Qualifier"):
@@ -85,6 +97,7 @@ class LambdaApi:
 
     def _reserve(self, request: Request, function: str, body: bytes) -> Reply:
         """Answer PutFunctionConcurrency, within the account's quota."""
+        # `function` may be an ARN, which ends in the name. If it is unknown, moto answers the request.
         record = latest_function(function.rpartition(":")[2])
         try:
             wanted = int(json.loads(body)["ReservedConcurrentExecutions"])
@@ -99,7 +112,7 @@ class LambdaApi:
         return call(self._moto, request.environ)
 
     def _complete(self, request: Request, body: bytes, reply: Reply) -> Reply:
-        """Save the settings that moto ignores, and add them to its responses."""
+        """Save the settings that moto has ignored in the request's `body`, and add the saved ones to its `reply`."""
         try:
             answer = json.loads(b"".join(reply.body))
             parameters = json.loads(body) if body else {}
@@ -118,7 +131,11 @@ class LambdaApi:
 
 
 def remember(name: str, parameters: Mapping[str, Any], forgotten: tuple[str, ...]) -> None:
-    """Store settings in moto's record of the function."""
+    """Store those of a request's `parameters` that are named in `forgotten` in moto's record of the function.
+
+    Tracing, storage and the log group go into moto's own attributes. The settings other than tracing and storage are
+    kept in the added attribute `localcloud_settings`, from which `_settings` reads them.
+    """
     function = latest_function(name)
     if function is None:
         return
@@ -133,6 +150,7 @@ def remember(name: str, parameters: Mapping[str, Any], forgotten: tuple[str, ...
 
 
 def _settings(name: str) -> dict[str, Any]:
+    """Return the fields to add to moto's description of a function: the saved settings, its revision and its state."""
     function = latest_function(name)
     kept: dict[str, Any] = dict(getattr(function, "localcloud_settings", {}))
     group = getattr(function, "logs_group_name", f"/aws/lambda/{name}")
@@ -147,6 +165,7 @@ def reserved_concurrency() -> int:
 
 
 def _functions() -> list[Any]:
+    """Return moto's records of the functions in the cloud's account and region."""
     from localcloud.moto_internals import lambda_backends
 
     return list(lambda_backends[ACCOUNT][REGION].list_functions())
@@ -171,7 +190,7 @@ def _account_settings(concurrency: Concurrency) -> dict[str, Any]:
 
 
 def revision_of(function: Any) -> str:
-    """Return an id that changes with the code or the configuration."""
+    """Return an id in the form of a UUID that changes with the code or the configuration in moto's record."""
     # The time is blanked, so an update that changes nothing keeps the revision, and with it the warm processes.
     settings = {**function.get_configuration(), "LastModified": "", "Log": function.logs_group_name}
     digest = hashlib.sha256(json.dumps(settings, sort_keys=True, default=str).encode()).hexdigest()

@@ -1,4 +1,11 @@
-"""Write the channels of a job on this machine, as `training_jobs.channels` reads them."""
+"""Write the channels of a job on this machine, as `training_jobs.channels` reads them.
+
+`local.py` calls `write_channels` for `edgetrain train --local`. A *channel* is a folder into which SageMaker would
+download one input of a training job, and `JobFolders` has their paths. A `ClientSource` reads the user's data, and
+yields *parts*: one client's examples for one `split`, whose name is also that of its channel. A central training pools
+the clients, so all parts of a split go into one folder. A detector's parts have `pictures`, which are images with their
+boxes.
+"""
 
 import shutil
 from pathlib import Path
@@ -60,6 +67,7 @@ class _ChannelWriter:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
+        # The entries of the COCO file, which stay compressed in memory until `finish`.
         self._images = PackedList()
         self._annotations = PackedList()
         self._image_count = 0
@@ -79,6 +87,7 @@ class _ChannelWriter:
         for image in part.pictures:
             body = image.read()
             self._image_count += 1
+            # The files are numbered, because images of different clients may have the same name.
             name = f"{self._image_count}.{'png' if media_type(body) == PNG else 'jpg'}"
             (self._folder / IMAGES / name).write_bytes(body)
             self._images.add({**image.entry, "file_name": name, "original_name": image.entry["file_name"]})
@@ -86,7 +95,7 @@ class _ChannelWriter:
                 self._annotations.add(annotation)
 
     def finish(self, labels: tuple[str, ...]) -> None:
-        """Write the COCO file, if images were added."""
+        """Write the COCO file with the classes `labels`, if images were added."""
         if not self._image_count:
             return
         self._images.close()

@@ -4,6 +4,10 @@
 `python -m tools.letters_backbone`, and has this project's licence.
 """
 
+# A task's file calls these functions while it builds its model, and adds the layers that learn. The docstrings are
+# published in docs/reference/python.md. Keras and the modules that build the networks are imported on use, so that
+# importing this module does not load TensorFlow.
+
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -16,9 +20,11 @@ if TYPE_CHECKING:
 
     from edgetrain.inputs import Windows
 
+#: The constants below belong to `letters`. This is the height and width of its images, in pixels.
 SIDE: Final = 28
-#: Filters of its convolutions; the first two are followed by pooling, and the last one has stride 2.
+#: The filters of its four convolutions. The first two are followed by pooling, and the last one has stride 2.
 FILTERS: Final = (16, 32, 64, 64)
+#: Its trained weights, which are part of the package.
 FILE: Final = Path(__file__).with_name("pretrained") / "letters.safetensors"
 
 
@@ -42,6 +48,7 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
     model = Sequential(
         [
             layers.Input((SIDE, SIDE, 1)),
+            # 1 - x, so that paper becomes 0 and ink 1.
             layers.Rescaling(-1.0, 1.0, name="ink"),
             members[0],
             layers.MaxPooling2D(name="pool1"),
@@ -49,6 +56,7 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
             layers.MaxPooling2D(name="pool2"),
             members[2],
             last,
+            # The side has gone from 28 to 14, 7 and 3, so this gives 3 x 3 x 64 = 576 features.
             layers.Flatten(name="features"),
         ],
         name="letters",
@@ -56,6 +64,7 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
     if pretrained:
         stored = weights.decode(FILE.read_bytes())
         for variable in model.variables:
+            # The file names each variable by its path within the model, such as `conv1/kernel`.
             variable.assign(stored[variable.path.removeprefix("letters/")])
         model.trainable = False
     return model

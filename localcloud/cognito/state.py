@@ -1,4 +1,13 @@
-"""The state of the sign-in endpoints, in memory: sessions, codes and unfinished sign-ins."""
+"""The state of the sign-in endpoints, in memory: sessions, codes and unfinished sign-ins.
+
+The embedded cloud imitates Cognito's sign-in page and OAuth's authorization code flow. `login.py` checks a password,
+keeps a `Step` if the user has more to enter, and then creates a `Session` and a `Code`. `exchange.py` trades the code
+for tokens. All of this state is lost when the cloud ends.
+
+A `Vault` keeps each value under a random name until it expires. That name is the secret that the client presents: the
+code, the session's cookie, or the refresh token. A `Grant` is a user's permission for one client to act for them. `sub`
+is a user's id, and `auth_time` is the time of the sign-in, in seconds since 1970.
+"""
 
 import time
 from dataclasses import dataclass, field
@@ -51,8 +60,9 @@ class SignInState:
     codes: Vault[Code] = field(init=False)
     sessions: Vault[Session] = field(init=False)
     steps: Vault[Step] = field(init=False)
+    #: The grant behind each refresh token.
     refreshes: Vault[Grant] = field(init=False)
-    #: `origin_jti` of revoked sign-ins.
+    #: The sign-ins whose refresh token was revoked, by the claim `origin_jti` that all tokens of a sign-in share.
     revoked: set[str] = field(default_factory=set)
 
     def __post_init__(self) -> None:
@@ -62,7 +72,7 @@ class SignInState:
         self.refreshes = Vault(self.clock, REFRESH_SECONDS)
 
     def sign_out(self, pool_id: str, sub: str) -> None:
-        """End all sessions of a user, and revoke the refresh tokens."""
+        """Drop a user's sessions, unused codes and refresh tokens. This does not add to `revoked`."""
         self.sessions.drop(lambda session: (session.pool_id, session.sub) == (pool_id, sub))
         self.codes.drop(lambda code: (code.grant.pool_id, code.grant.sub) == (pool_id, sub))
         self.refreshes.drop(lambda grant: (grant.pool_id, grant.sub) == (pool_id, sub))

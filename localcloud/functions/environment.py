@@ -1,4 +1,8 @@
-"""The environment variables of a function process: Lambda's, the function's own, and the cloud's endpoint."""
+"""The environment variables of a function process: Lambda's, the function's own, and the cloud's endpoint.
+
+The embedded cloud runs each instance of a Lambda function as a process on this machine, and `process.py` calls
+`environment` when it starts one. The `Runtime` is the virtual environment that stands for Lambda's managed Python.
+"""
 
 import os
 import sysconfig
@@ -31,7 +35,10 @@ def environment(
     """Return all variables of a function process. The cloud's own environment is not passed on.
 
     `task`, `opt` and `scratch` correspond to /var/task, /opt and /tmp in Lambda.
-    As in Lambda, a function can override some variables, and cannot set reserved ones.
+    `runtime_api` is the host and port from which the process fetches its invocations. `endpoint_url` is the embedded
+    cloud's, to which boto3 then sends all calls with the `credentials` of the function's role.
+
+    Later entries win. So, as in Lambda, a function can override some variables, and cannot set reserved ones.
     """
     return {
         **_defaults(runtime, task, opt),
@@ -57,13 +64,14 @@ def _defaults(runtime: Runtime, task: Path, opt: Path) -> dict[str, str]:
 
 
 def _local_variables(configuration: FunctionConfiguration, scratch: Path, endpoint_url: str) -> dict[str, str]:
-    """Return variables that Lambda does not need, because its machines are sized to the function."""
+    """Return the variables that only the embedded cloud sets: its endpoint, and a function's share of this machine."""
     # On AWS, 1,769 MB of memory correspond to one vCPU, and numerical libraries see no more cores than that.
     # Two processes with one thread each are faster than one with two threads, so the number is rounded down.
     threads = max(1, min(configuration.memory_mb // limits.LAMBDA_VCPU_MB, os.cpu_count() or 1))
     return {
         "AWS_ENDPOINT_URL": endpoint_url,
         "TMPDIR": str(scratch),
+        # `bootstrap.py` reads this variable, and imitates the size limit of /tmp.
         STORAGE_MB: str(configuration.storage_mb),
         **dict.fromkeys(THREAD_VARIABLES, str(threads)),
     }

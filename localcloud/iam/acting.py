@@ -3,6 +3,10 @@
 A service sometimes calls another one on behalf of a role, for example when CloudFormation creates a bucket. It wraps
 the call in `acting_as`. `Loopback` attaches that identity to its requests, so IAM checks them as on AWS. Without an
 identity, the cloud acts as the administrator.
+
+`Loopback` (`localcloud/loopback.py`) makes the boto3 clients with which the cloud calls its own services, in the same
+thread. The *guard* (`authoriser.py`) checks each request before a service gets it, and stores an `Authorised` in the
+request's WSGI environment. A *principal* is an IAM identity, and a `Need` is one action on one resource.
 """
 
 from collections.abc import Iterator
@@ -16,9 +20,9 @@ from localcloud.iam.needs import Need
 from localcloud.iam.principals import Principal
 from localcloud.wsgi import Request
 
-#: Key of `Authorised` in a request's environment.
+#: The key of `Authorised` in a request's WSGI environment.
 AUTHORISED: Final = "localcloud.authorised"
-#: Key of the caller in the environment of the cloud's internal requests.
+#: The key under which `Loopback` puts the `Caller` into the WSGI environment of the cloud's internal requests.
 CALLER: Final = "localcloud.caller"
 
 
@@ -32,7 +36,10 @@ class Caller:
 
 
 class Authorised(Protocol):
-    """A request with a known caller. Permissions that turn out to be needed later are checked here."""
+    """What the guard knows of a request that it has admitted.
+
+    A service calls `denial` for a permission that turns out to be needed only while it handles the request.
+    """
 
     @property
     def caller(self) -> Caller: ...
@@ -58,7 +65,7 @@ def acting() -> Caller | None:
 
 @contextmanager
 def acting_as(caller: Caller | None) -> Iterator[None]:
-    """Call services as somebody else in this thread."""
+    """Make this thread's calls to services during the block as `caller`, or as the cloud itself for None."""
     token = _CALLER.set(caller)
     try:
         yield

@@ -1,7 +1,11 @@
 """WatchFleet: the function that runs each minute, judges the counts of devices and endpoints, and advances roll-outs.
 
-It can neither sign nor read a model. `create_tick` adds its grants on the state table, which are declared in
-`edgetrain.server.operations.grants`.
+It can neither sign a roll-out nor read a model's weights. `create_tick` adds its grants on the state table, which are
+declared in `edgetrain.server.operations.grants`.
+
+`stacks/edge.py` calls `create_fleet_watch`, and the function's logic is in `edgetrain.server.operations.watch_fleet`.
+*Counts* are histograms of a model's input and answers. A *tick* is a function that an EventBridge rule calls each
+minute.
 """
 
 from pathlib import Path
@@ -17,6 +21,8 @@ from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
 
+#: What it reads in ModelsBucket: the histograms that were published with each version, the pointer to each task's live
+#: version, and the versions' manifests.
 ACCESS: Final = Access(
     models=Objects(reads=(patterns.VERSION_REFERENCES, patterns.SERVED, patterns.MANIFESTS)),
 )
@@ -25,7 +31,7 @@ ACCESS: Final = Access(
 def create_fleet_watch(
     scope: Construct, *, storage: Storage, target: Target, layers: Layers, lambdas: Path
 ) -> LeastPrivilegeFunction:
-    """Create the function WatchFleet with its rule."""
+    """Create the function WatchFleet with its EventBridge rule. `lambdas` is the folder with the handlers' code."""
     names = {"MODELS_BUCKET": storage.models.bucket_name, "LEDGER_TABLE": storage.state_table.table_name}
     return create_tick(
         scope,

@@ -9,6 +9,12 @@ Each call, a *tick*, does these jobs, each within its allowance of time:
 5. It publishes the metrics that the alarms watch.
 
 All state is in the state table, so the next tick continues whatever is left.
+
+*Counts* are histograms of a model's input and answers. A *source*, which is a device or the endpoint, sends them in
+*parts*, which wait in the state table. Each source has a `WatchRow` for each version, with its counts by day. A
+version's *reference* has the counts that were published with it, and *drift* is a change in the counts. An `Attention`,
+or *entry*, is the row of something that an operator should look at. `measures` collects the metrics for CloudWatch, and
+`failures.collect` keeps an error of its block until the end of the tick.
 """
 
 import logging
@@ -41,15 +47,17 @@ JUDGEMENTS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, now: datetime) -> None:
     """Do a minute's work. It is safe to repeat, also concurrently.
 
-    One task's error is raised after the work for all others.
+    An error does not stop the other work. The first one is raised at the end.
     """
     monitoring = devices.monitoring
     failures = Failures()
     signals = Signals(devices, models, measures, now)
+    # Both lists are read once in a tick, when they are first needed.
     list_rollouts = cache(devices.rollouts)
     list_attention = cache(monitoring.list_attention)
     with failures.collect("reading counts"):
         if (oldest := _add_waiting_parts(devices, models, failures)) is not None:
+            # The metric is the age in seconds of the oldest part that is still waiting.
             measures.add("WatchFleetBacklog", max((now - datetime.fromisoformat(oldest)).total_seconds(), 0))
     with failures.collect("adding the reports of earlier releases"):
         devices.task_devices.catch_up()
@@ -59,6 +67,7 @@ def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, n
         with failures.collect(f"judging version {due.version} of task {due.task}"):
             signals.judge(due)
     with failures.collect("checking the devices' health"):
+        # True means that it may have changed the entries, which are then read again.
         if sweep_health(devices, list_rollouts(), list_attention(), measures, now):
             list_attention.cache_clear()
     _feed_alarms(signals, list_attention(), failures)
@@ -70,6 +79,7 @@ def _feed_alarms(signals: Signals, entries: Iterable[Attention], failures: Failu
     monitoring = signals.devices.monitoring
     alarming = []
     for attention in entries:
+        # `review` clears an entry whose version no longer runs. If it fails, the entry still counts.
         is_kept = True
         with failures.collect(f"reviewing task {attention.task}"):
             is_kept = signals.review(attention)
@@ -77,6 +87,8 @@ def _feed_alarms(signals: Signals, entries: Iterable[Attention], failures: Failu
             alarming.append(attention)
     if alarming:
         signals.measures.add("WatchFleetAlarming", len(alarming))
+    # Each text identifies a finding for as long as it lasts. An entry without causes is identified by its start.
+    # `record` stores the texts, and returns how many the last tick did not have.
     causes = [f"{one.task} {one.kind} {one.version} {cause}" for one in alarming for cause in one.causes or [one.since]]
     news = monitoring.findings.record(causes)
     if alarming:  # a zero ends the alarm for new findings at once, where a missing value would not
@@ -129,11 +141,13 @@ def _store_part(
     task = received.task
     version = received.part.version
     source = received.source
+    # During a staged roll-out, a device's answers are also summed for the current stage, which began at this time.
     began_at = None
     if source != ENDPOINT and rollout is not None and rollout.stages is not None and rollout.is_staged:
         began_at = rollout.stages.began_at
 
     def add(known: WatchRow | None) -> WatchRow:
+        # A source's first row for a version takes over the columns' histories from the row of its last judged version.
         known = known or start_row(received, monitoring.find_latest_watch(task, source))
         return add_part(known, received, reference, began_at)
 

@@ -1,4 +1,14 @@
-"""Publish a version that has the weights of another one, and other thresholds (ADR 53)."""
+"""Publish a version that has the weights of another one, and other thresholds (ADR 53).
+
+A classifier answers the class with the largest probability / threshold, so a lower threshold finds more of a rare
+class. Versions never change, so other thresholds need a new one. PublishModel calls `publish_with_thresholds` after a
+run without rounds has measured them, and `edgetrain/sdk/models/choosing_thresholds.py` calls it if they cannot be
+measured.
+
+A version's `Manifest` lists its files and its metrics, and its *lineage* is a dictionary that records how it was made.
+The imported constants in capitals, except `SHORT_METRICS`, are keys of that dictionary. A version's *reference* has the
+histograms of input and answers with which monitoring compares its use. `models` is ModelsBucket.
+"""
 
 import hashlib
 from collections.abc import Mapping
@@ -26,16 +36,17 @@ from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, 
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, copy_verified, find_record, parse_record, read_verified, write_record
 
-#: The metrics that follow from the probabilities alone.
+#: The metrics that depend only on the probabilities, and so stay true with other thresholds.
 UNCHANGED_METRICS: Final = frozenset({"loss", "auc", "micro_auc", "pr_auc"})
-#: The entries of a lineage that describe the thresholds of a version, and what they have found.
+#: The entries of a lineage that are not copied, because they describe the old thresholds and the results with them.
 REPLACED_ENTRIES: Final = frozenset({ASSESSMENT, PROBABILITIES, THRESHOLDS, TASK_THRESHOLDS, MEASURED_IN})
 
 
 @dataclass(frozen=True)
 class Measurement:
     """What a run without rounds has measured with the new thresholds.
-    `dataset_id` is set if it has used an imported test set.
+
+    `reported` has its metrics and their assessment. `dataset_id` is set if it has used an imported test set.
     """
 
     run_id: str
@@ -74,7 +85,7 @@ def publish_with_thresholds(
             are kept.
     """
     version = state_table.claim_version(base.task, owner)
-    # A training job's archive has the earlier thresholds and their results.
+    # A training job's archive is left out, because it has the earlier thresholds and their results.
     kept = (entry for entry in base.files if entry.name != keys.ARCHIVE_FILE)
     files = tuple(_store_file(models, entry, keys.model_file(base.task, version, entry.name), spec) for entry in kept)
     access = find_record(models, keys.model_file(base.task, base.version, keys.ACCESS_FILE), VersionAccess)
@@ -114,7 +125,10 @@ def drop_answer_counts(reference: Reference) -> Reference:
 
 
 def _store_file(models: ObjectStore, entry: FileEntry, key: str, spec: TaskSpec) -> FileEntry:
-    """Store one file of the earlier version at the new `key`, and return its entry."""
+    """Store one file of the earlier version at the new `key`, and return its entry for the manifest.
+
+    `task.json` gets the new thresholds, and the reference loses its answers. Any other file is copied.
+    """
     if entry.name == keys.SPEC_FILE:
         body = (set_thresholds(spec, spec.thresholds).model_dump_json(indent=2) + "\n").encode()
     elif entry.name == keys.REFERENCE_FILE:

@@ -3,6 +3,15 @@
 Pretrained kernels are rounded when they are loaded, but the converter stores them as float32. Here each kernel that
 float16 or int8 holds exactly is stored in that type, and an operator DEQUANTIZE restores it. Programs that release 0.5
 could build get only the shrinking that it had, so that they keep their ids.
+
+The compiler calls `shrink_file` on training programs and on the models that it freezes for publication. A *kernel* is a
+layer's array of weights. A program's id is a hash of its bytes, and sites approve a program by such a hash.
+
+A LiteRT file is a FlatBuffer, which `schema.ModelT` unpacks into objects that can be changed. A model has `subgraphs`,
+each with its `tensors` and `operators`. An operator names its inputs and outputs by their `place`, their index in
+`graph.tensors`, and its type by an index in `model.operatorCodes`. A tensor's `buffer` is an index in `model.buffers`.
+That buffer has the bytes of a constant, and no data for a tensor that is computed. A buffer is *large* from `MIN_BYTES`
+on.
 """
 
 from collections.abc import Callable
@@ -19,6 +28,7 @@ from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
 CONVOLUTIONS: Final = (schema.BuiltinOperator.CONV_2D, schema.BuiltinOperator.DEPTHWISE_CONV_2D)
 #: Dense layers and attention become products of matrices, and in a frozen model so do some convolutions.
 WITH_KERNELS: Final = (*CONVOLUTIONS, schema.BuiltinOperator.FULLY_CONNECTED, schema.BuiltinOperator.BATCH_MATMUL)
+#: The operators with two operands, of which one may be a single number.
 BROADCASTING: Final = tuple(getattr(schema.BuiltinOperator, name) for name in ("ADD", "SUB", "MUL", "DIV"))
 #: The first versions of the operator DEQUANTIZE that read float16, and int8 with a scale for each channel.
 HALF_VERSION = 3
@@ -38,7 +48,8 @@ def is_program_of_0_5(spec: TaskSpec, *models: Any) -> bool:
 def shrink_file(file: bytes, *, keeps_bytes: bool = False) -> bytes:
     """Return a smaller file that computes the same.
 
-    If it `keeps_bytes`, only convolutions shrink, as in release 0.5.
+    With `keeps_bytes`, only the kernels of convolutions shrink, so that the file has the same bytes as in release 0.5.
+    Otherwise those of all `WITH_KERNELS` do, and so does a constant that is the second operand of an addition.
     """
     if keeps_bytes:
         return halve_kernels(file, CONVOLUTIONS)
@@ -67,6 +78,7 @@ def halve_kernels(file: bytes, operators: tuple[int, ...] = WITH_KERNELS, *, tri
             if _fits(model.buffers[graph.tensors[place].buffer].data)
         ]
         buffers |= {graph.tensors[place].buffer for place in kernels}
+        # These are the new DEQUANTIZE operators. They go first, because operators run in the order of the list.
         readers = [_narrow_tensor(model, graph, place, dequantize, tries_int8=tries_int8) for place in kernels]
         graph.operators = [*readers, *graph.operators]
         if any(graph.tensors[reader.inputs[0]].type == schema.TensorType.INT8 for reader in readers):
@@ -81,9 +93,9 @@ def halve_kernels(file: bytes, operators: tuple[int, ...] = WITH_KERNELS, *, tri
 
 
 def _replace_uniform_constants(file: bytes) -> bytes:
-    """Replace operands that repeat one number by that number.
+    """Replace each large constant operand that repeats one number by that single number, which is then broadcast.
 
-    The converter gives those of a GELU the size of its input.
+    The converter makes such constants for a GELU, in the size of its input.
     """
     if not _has_buffer(file, _is_uniform):
         return file
@@ -108,7 +120,7 @@ def _replace_uniform_constants(file: bytes) -> bytes:
 
 
 def _can_broadcast(model: Any, graph: Any, operator: Any, side: int) -> bool:
-    """Return whether an operator's result keeps its shape if this input becomes one number."""
+    """Return whether an operator's result keeps its shape if its input at position `side` becomes one number."""
     if operator_of(model, operator) not in BROADCASTING:
         return False
     other = graph.tensors[operator.inputs[1 - side]]
@@ -124,7 +136,7 @@ def _is_uniform(data: Any) -> bool:
 
 
 def _has_buffer(file: bytes, is_wanted: Callable[[Any], bool]) -> bool:
-    """Return whether a file has such a large buffer, without unpacking it, which may take a second."""
+    """Return whether a large buffer of a file `is_wanted`. This avoids unpacking the file, which may take a second."""
     packed = schema.Model.GetRootAs(file, 0)
     blocks = (packed.Buffers(place) for place in range(packed.BuffersLength()))
     return any(block.DataLength() >= MIN_BYTES and is_wanted(block.DataAsNumpy()) for block in blocks)
@@ -153,7 +165,7 @@ def _kernels(model: Any, graph: Any, operators: tuple[int, ...]) -> list[int]:
 
 
 def _fits(data: Any) -> bool:
-    """Return whether a buffer has a large constant whose numbers are all float16."""
+    """Return whether a buffer has a large float32 constant whose numbers float16 holds exactly, and not only zeros."""
     return data is not None and len(data) % 4 == 0 and fits_half(np.frombuffer(data, "<f4"))
 
 
@@ -168,6 +180,8 @@ def _narrow_tensor(model: Any, graph: Any, place: int, code: int, *, tries_int8:
     operator = schema.OperatorT()
     values = np.frombuffer(model.buffers[tensor.buffer].data, "<f4")
     is_large = values.size >= MIN_INT8_WEIGHTS and len(tensor.shape) > 1
+    # The first axis is that of the output channels. Each weight is an int8 level times its channel's step, and `grid`
+    # is None if the weights do not have that form.
     if tries_int8 and is_large and (grid := split_into_levels(values.reshape(tensor.shape[0], -1))):
         levels, steps = grid
         buffer.data = levels.reshape(-1).view(np.uint8)
@@ -182,7 +196,8 @@ def _narrow_tensor(model: Any, graph: Any, place: int, code: int, *, tries_int8:
     narrow.buffer = len(model.buffers)
     narrow.name = f"half{place}".encode()
     model.buffers.append(buffer)
-    tensor.buffer = 0  # by convention the empty one
+    # The original tensor is now computed, as the output of DEQUANTIZE. By convention, buffer 0 is the empty one.
+    tensor.buffer = 0
     operator.opcodeIndex = code
     operator.inputs = [len(graph.tensors)]
     operator.outputs = [place]

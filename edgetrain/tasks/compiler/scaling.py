@@ -3,6 +3,12 @@
 Such a run first estimates the centre and the scale of each number, and trains on standardised examples. It then *folds*
 these estimates into the first and the last Dense layer, so that the published model takes the original examples. If a
 model does not allow that, its task gets no scaling rounds.
+
+`preparing.py` calls `check_scaling` when it builds a task without a learner. `spec.run_defaults.dp_sgd` has the task's
+default settings for DP-SGD, and its `scaling_rounds` is the number of first rounds that only estimate. `spec.seen`
+describes the input of the layers that learn: the frozen layers' output, or else the example. The `layout` lists the
+`places` of the scaled numbers in that input, and the `means` and `deviations` by which the model itself normalises
+them.
 """
 
 from collections.abc import Mapping
@@ -17,6 +23,7 @@ from edgetrain.federated.scaling.layout import find_layout
 from edgetrain.federated.scaling.scaler import Scaler
 from edgetrain.tasks.compiler.variables import program_variables
 
+#: The number of random examples in the trial of `_keeps_answers`.
 EXAMPLES: Final = 8
 #: The largest difference between the answers, relative to their spread.
 #: A model that does not fit differs by about all of it.
@@ -31,7 +38,7 @@ UNSCALABLE: Final = (
 def check_scaling(spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[str]]:
     """Remove the scaling rounds from the `dp_sgd` of `spec` if its model cannot use them.
 
-    `head` is the model behind its frozen layers.
+    `head` is the part of the Keras model that follows its frozen layers.
 
     Returns:
         The spec, and a remark for the user if there are numbers that cannot be scaled.
@@ -48,8 +55,9 @@ def check_scaling(spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[str]]:
 
 
 def _has_dense_ends(spec: TaskSpec) -> bool:
-    """Return whether the first weights, and for numbers also the last, have the shapes of a dense layer with a bias."""
+    """Return whether the first weights, and in a regression also the last, are shaped as a Dense layer with a bias."""
     shapes = [tensor.shape for tensor in spec.weights]
+    # Models with moving statistics, as of BatchNormalization, or with constraints on their weights are ruled out.
     if len(shapes) < 2 or spec.statistics or spec.constrained or spec.kind == "detection":
         return False
     # The first two weights have to be a kernel [inputs, units] and a bias [units]; the last two a kernel [units,
@@ -60,9 +68,14 @@ def _has_dense_ends(spec: TaskSpec) -> bool:
 
 
 def _keeps_answers(spec: TaskSpec, head: Any) -> bool:
-    """Return whether folded weights answer random examples as the unfolded ones answer their standardised form."""
+    """Return whether folding works for this model, in a trial with a random estimate, weights and examples.
+
+    The folded weights have to give the same answers for the original examples as the unfolded ones give for the
+    standardised examples. The shapes alone do not prove that, because other layers may come before the first Dense one.
+    """
     rng = np.random.default_rng(0)
     layout = find_layout(spec)
+    # The estimate's rows are the centres, the scales and the least variances, with a column for each scaled number.
     estimate = rng.uniform(0.5, 2, (SCALING_ROWS, layout.size))
     scaler = Scaler(spec, Scaling(rounds=1, size=layout.size, label=spec.label_scale), estimate)
     trained = {one.name: rng.normal(size=one.shape).astype(np.float32) / one.shape[0] ** 0.5 for one in spec.weights}
@@ -78,6 +91,7 @@ def _keeps_answers(spec: TaskSpec, head: Any) -> bool:
 
 
 def _infer(head: Any, weights: Mapping[str, Array], x: Array) -> Array:
+    """Return the model's answers for `x` with these weights, by their names in the program. It does not change."""
     names = {id(variable): name for name, variable in program_variables(head).items()}
     values = [np.asarray(weights[names[id(variable)]], np.float32) for variable in head.trainable_variables]
     return np.asarray(head.stateless_call(values, head.non_trainable_variables, x, training=False)[0])

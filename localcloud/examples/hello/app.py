@@ -1,4 +1,9 @@
-"""A guest book: a state machine greets people, a table counts the greetings, and an HTTP API returns the counts."""
+"""A guest book: a state machine greets people, a table counts the greetings, and an HTTP API returns the counts.
+
+This is an ordinary CDK application that imports nothing of Edgetrain or of the embedded cloud. It shows that the
+embedded cloud runs other projects too, and README.md in this folder says how to try it. The state machine takes an
+input such as `{"names": ["Ada"]}`, and `GET /greetings/Ada` then returns how often Ada was greeted.
+"""
 
 import sys
 from pathlib import Path
@@ -49,7 +54,7 @@ class HelloStack(cdk.Stack):
         cdk.CfnOutput(self, "StateMachineArn", value=machine.state_machine_arn)
 
     def _function(self, name: str, table: dynamodb.Table) -> lambda_.Function:
-        """Create a function from the folder `functions/<name>`, without any permissions."""
+        """Create a function from the folder `functions/<name>`, without any access to the table."""
         return lambda_.Function(
             self,
             name.capitalize(),
@@ -62,6 +67,7 @@ class HelloStack(cdk.Stack):
 
     def _greet_everybody(self, greet: lambda_.Function) -> sfn.Map:
         """Call `greet` for each of the input's `names`, and return a list of the responses."""
+        # A Map state runs once for each name. `$$.Map.Item.Value` is the current one, so `greet` gets `{"name": ...}`.
         everybody = sfn.Map(
             self,
             "Everybody",

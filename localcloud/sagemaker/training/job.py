@@ -2,6 +2,11 @@
 
 The job's `Record` is immutable. Every change replaces it under a lock, saves it, and wakes the job's thread. That is
 how the thread learns that the job has to stop, or that the cloud ends.
+
+The embedded cloud imitates SageMaker's training jobs. `jobs.py` answers the API and creates each `Job`, and `life.py`
+runs it. The `plan` is the parsed request, and `metrics` collects the values that the job's program prints. A *secondary
+status* is SageMaker's detailed status, such as Downloading, Training or Uploading. A record's `ending` is set once the
+job was asked to stop or has reached a time limit, and names the status in which it will end.
 """
 
 import threading
@@ -32,7 +37,10 @@ class Job:
     # --- changes
 
     def change(self, change: Callable[[Record, float], Record]) -> Record:
-        """Replace the record by `change(record, time)`. The time is in epoch seconds."""
+        """Replace the record by `change(record, time)`, and return the result. The time is in epoch seconds.
+
+        If `change` returns the same object, nothing is saved and no thread is woken.
+        """
         with self._changed:
             new = change(self._record, self._clock())
             if new is not self._record:
@@ -42,7 +50,10 @@ class Job:
             return new
 
     def enter(self, status: str, message: str) -> None:
-        """Enter another secondary status. A job that is being stopped only proceeds to its upload."""
+        """Enter another secondary status, and record the latest metrics.
+
+        A job that is being stopped keeps its status, except that it may still proceed to its upload.
+        """
 
         def entered(record: Record, now: float) -> Record:
             stays = record.ending is not None and status != "Uploading"
@@ -51,7 +62,7 @@ class Job:
         self.change(entered)
 
     def end(self, failure: str | None) -> None:
-        """End the job, as successful or with a failure reason."""
+        """End the job: as failed if there is a `failure` reason, otherwise by its `ending`, or else as completed."""
         self.change(lambda record, now: record.at_its_end(failure, now))
 
     def leave(self) -> None:
@@ -63,7 +74,7 @@ class Job:
     # --- waiting
 
     def notify(self) -> None:
-        """Wake up waiting threads after a change."""
+        """Wake up waiting threads after an event outside the record, such as the end of the job's process."""
         with self._changed:
             self._changed.notify_all()
 
@@ -80,6 +91,7 @@ class Job:
     def limit(self) -> tuple[float, str]:
         """Return the seconds until the next time limit, and the way in which the job then ends."""
         now = self._clock()
+        # MaxRuntimeInSeconds counts only the time on instances. MaxWaitTimeInSeconds counts from the job's creation.
         limits = [(self.plan.most_running - self._record.seconds_at_work(now), "MaxRuntimeExceeded")]
         if self.plan.most_waiting is not None:
             limits.append((self._record.created + self.plan.most_waiting - now, "MaxWaitTimeExceeded"))

@@ -3,6 +3,12 @@
 It starts nothing if the data have not changed, if a budget is spent, or if a person has to act first. Otherwise it gets
 its input, and reserves its estimated dollars and its epsilon. Nothing here writes: `run_schedules.py` stores the
 planned attempt.
+
+An *attempt* is a schedule's work for one due time. `attempt.replace` returns a changed copy, and `attempt.end` a copy
+that has ended with an outcome and its reason. The *live* version is the promoted one, or else the last that a roll-out
+has brought to all devices. An `entry` is a schedule with the dollars and the epsilon that it has spent. `given` is the
+input that will be started, as JSON, and `run` is its parsed form. A run's `place` is where its version will be compared
+with the live one: on `devices`, at `sites`, in the `cloud`, or nowhere (None).
 """
 
 import hashlib
@@ -51,7 +57,7 @@ def plan_attempt(
 ) -> Attempt:
     """Return the attempt with its input and what it reserves, or ended if it starts nothing.
 
-    `instance_type` is the deployment's, for a central training.
+    `instance_type` is the deployment's default for a central training, and None for a federated run.
 
     Raises:
         PermanentError: the task, its data or the input cannot be used.
@@ -65,6 +71,7 @@ def plan_attempt(
     if schedule.purpose == "evaluate":
         return _plan_evaluation(stores, entry, attempt)
     rollout = None if schedule.rollout is None else stores.devices.rollout(schedule.task)
+    # This schedule rolls its versions out, and all devices already have a later version than the live one.
     if rollout is not None and (running := rollout.settled_version or 0) > (attempt.live_version or 0):
         return attempt.end(
             "needs_person",
@@ -76,8 +83,9 @@ def plan_attempt(
     # The totals name two earlier attempts: the last one with a version, and the last one with the price of a round.
     earlier = stores.schedules.ended.read(schedule.task, (schedule_totals.trained, schedule_totals.priced))
     last = next((one for one in earlier if one.version is not None), None)
+    # The same data are not trained on again, unless their version has lost against one that is no longer live.
     if last is not None and last.outcome == "worse" and attempt.live_version not in (last.live_version, last.version):
-        last = None  # it has lost to a version that is no longer live
+        last = None
     if last is not None and attempt.data_state is not None and last.data_state == attempt.data_state:
         return attempt.end("nothing_new", f"data, task and options are those that trained version {last.version}")
     if instance_type is not None:
@@ -91,6 +99,7 @@ def _hash_data(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attemp
     If it equals that of the last trained version, there is nothing new. It is None if a change could go unnoticed,
     because only the data's owners or StartTraining would know of it.
     """
+    # Sites keep their data to themselves, and only StartTraining counts the new feedback.
     if schedule.input.get("sites") or schedule.input.get("min_feedback"):
         return None
     changes = []
@@ -117,9 +126,15 @@ def _is_only_rolled_out(stores: RetrainingStores, attempt: Attempt) -> bool:
 
 
 def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, alike: Sequence[Attempt]) -> Attempt:
-    """Plan a federated run. `alike` are the earlier attempts with the same options."""
+    """Plan a federated run.
+
+    `alike` are earlier attempts since the schedule was last set, which therefore had the same options. The price of a
+    round in one of them replaces the estimate.
+    """
     index = find_index(stores.data, attempt.task) or DataIndex.without_data(attempt.task)
     spec = read_program(stores.models, index)[1]
+    # The run normally starts from the live version, and `remark` says why if it does not. If only the task's devices
+    # could train, they become its cohort.
     given, remark = choose_base(stores.models, entry.schedule.input, attempt.live_version, spec)
     given = add_task_devices(stores, given, datetime.fromisoformat(attempt.due_at).timestamp())
     # The id ends in eight hexadecimal digits. So each attempt has its own seed, and the same one if it is planned
@@ -146,8 +161,9 @@ def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, 
     needed = fixed_dollars + round_dollars * (run.rounds if epsilon else 1)
     if (why := budgets.explain_spent_budget(entry, needed, epsilon)) is not None:
         return attempt.end("budget_spent", why)
-    # Sites' budgets are checked for all rounds only if a run cannot end early.
-    # Their training costs the operator nothing.
+    # The run gets the rest of the budget as its own limit, at which it ends early. A private run with sites gets none:
+    # their privacy budgets are checked for all rounds only if a run cannot end early, and their training costs the
+    # operator nothing.
     if not (run.sites and epsilon):
         given["budget_dollars"] = min(
             run.budget_dollars or limits.MAX_BUDGET_DOLLARS, budgets.compute_dollars_left(entry) - fixed_dollars
@@ -158,6 +174,7 @@ def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, 
 
 
 def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt) -> Attempt:
+    """Plan a run without rounds that measures a version. Nothing is trained, so the attempt begins at `comparing`."""
     named = entry.schedule.input.get("base_version", "live")
     version = attempt.live_version if named == "live" else named
     if version is None:
@@ -167,6 +184,7 @@ def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: At
     given.pop("accept_interface_change", None)  # release 0.7 stored it, although an evaluation refuses it
     given = add_task_devices(stores, given, due_at)
     run = parse_input(given)
+    # A version with differential privacy may be measured automatically only on some test sets.
     if is_private(manifest := read_manifest(stores.models, attempt.task, version)):
         index = find_index(stores.data, attempt.task) or DataIndex.without_data(attempt.task)
         if (why := explain_unmeasurable(manifest, run, index, stores.sites.site)) is not None:
@@ -178,12 +196,14 @@ def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: At
 
 
 def _plan_training(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, instance_type: str) -> Attempt:
+    """Plan a central training, with a time limit that the rest of the budget pays for."""
     if _is_only_rolled_out(stores, attempt):
         return attempt.end(
             "needs_person",
             f"devices run version {attempt.live_version}, but a central training compares only with a promoted "
             f"version: run `edgetrain models promote {attempt.task} --version {attempt.live_version}`",
         )
+    # By default, a schedule's new version may not be worse than the live one by any margin.
     given, remark = choose_base(stores.models, {"margin": 0, **entry.schedule.input}, attempt.live_version)
     training = parse_as(TrainingInput, given)
     dollars_per_second = budgets.price_job(training.instance_type or instance_type, 1)
