@@ -1,4 +1,11 @@
-"""The options that a device's commands share, and the terms of training that follow from them."""
+"""The options that `edgetrain device train` and `edgetrain device run` share, and the limits that they set on training.
+
+Each `Annotated` alias is a Typer option, which `commands/device.py` and `commands/device_run.py` use as the type of a
+parameter. Both commands collect the owner's limits in `Permissions`, and pass them to `choose_terms`.
+
+*Terms* here are what the device's owner allows, not the terms of a round. A *policy* is a file with such limits, in the
+same format as a site's (docs/site_policy.md).
+"""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, NamedTuple
@@ -92,7 +99,7 @@ NoMetrics = Annotated[
 
 
 class Permissions(NamedTuple):
-    """The options that say what the device's owner allows."""
+    """The options that say what the device's owner allows. The alias of the same name above has each one's help."""
 
     policy: Path | None
     mask_keeper: str | None
@@ -118,13 +125,17 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
         The folder with the examples, and the terms.
 
     Raises:
-        UsageError: the folder is missing, or a setting that belongs in the policy is given as an option.
+        UsageError: an option is invalid, the folder is missing, or a setting that belongs in the policy is given as an
+            option.
+        SiteInvalid: the policy is invalid, lacks the task, or does not agree with `data`.
     """
     from edgetrain.clients.device.allowed_code import identify_code
     from edgetrain.clients.device.terms import terms_of_options
 
     policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent = allowed
+    # Each of `codes` has the hash of an allowed file, which is not executed here.
     codes = [identify_code(file_or_hash) for file_or_hash in allow_code or ()]
+    # This call also validates the options. With a policy, its result is not used.
     terms = terms_of_options(
         task,
         mask_keeper=mask_keeper,
@@ -133,6 +144,7 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
         codes=tuple(code.sha256 for code in codes),
         no_metrics=no_metrics,
         test_recent=test_recent,
+        # `may_read`: the file may be a trainer that reads the data folder itself, instead of getting arrays.
         takes_arrays=not any(code.may_read for code in codes),
     )
     if policy is not None:

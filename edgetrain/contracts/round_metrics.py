@@ -1,8 +1,16 @@
 """The metrics of a round's model.
 
-EvaluateModel measures it on the imported test set, and writes `evaluated.json` (`EvaluatedRound`). Sites and devices
-measure it on their own test examples when they get it for the next round, or in a final evaluation. Their results come
-later, so they have their own record, `reported.json` (`ReportedRound`).
+EvaluateModel measures the model on the imported test set, and writes `evaluated.json` (`EvaluatedRound`). Sites and
+devices measure it on their own test examples when they get it for the next round, or in the *final evaluation* after
+the last round. Their results come later, so they have their own record, `reported.json` (`ReportedRound`).
+
+A version's *lineage* is the dictionary in its manifest that says how it was made. A run with `keep` set to `best`
+publishes the round with the best score on validation examples. With `patience`, it also stops after that many rounds
+without a better score. In a *personalised* run, each client also has its own model. A detector reports the boxes whose
+score reaches `min_score`, and counts those below `doubt_score` as doubtful, and thus worth labelling.
+
+`optional` and `exclude_if` leave a field out of the JSON while it has its default, because earlier releases refuse
+fields that they do not know.
 """
 
 from collections.abc import Mapping
@@ -18,8 +26,8 @@ from edgetrain.contracts.rounds import ClosedRound, ModelPointer, PricedFunction
 
 #: The most clients, and the most reasons, that a remark lists.
 MAX_LISTED: Final = 5
-#: The entries of a version's lineage with the score that has chosen its round,
-#: and with the patience that has stopped its run.
+#: Two keys of a version's lineage. The first holds the name of the metric by which the best round was chosen, and the
+#: second the run's `patience`, if that has stopped the run.
 CHOSEN_BY: Final = "chosen_by"
 STOPPED_BY_PATIENCE: Final = "stopped_by_patience"
 
@@ -42,9 +50,11 @@ class MetricSpread(Contract):
     clients: int = Field(ge=1)
     mean: float = Field(description="Mean with equal weights for all clients.")
     weighted_mean: float = Field(description="Mean with equal weights for all examples.")
+    # The 10th, 50th and 90th percentiles of the clients' values.
     p10: float
     p50: float
     p90: float
+    # The lowest value or the highest, whichever is worse for this metric.
     worst: float
     worst_client: Identifier
     undefined: int = Field(
@@ -90,21 +100,21 @@ class RoundChoice(NamedTuple):
     round: int
     rounds: int
     metric: str | None
-    #: Set if it has stopped the run early.
+    #: The run's `patience`, if that has stopped the run early.
     patience: int | None = None
 
     @classmethod
     def from_lineage(cls, lineage: Mapping[str, Any], rounds: int) -> Self | None:
-        """Return the choice that has made a version, whose run has finished `rounds` rounds.
+        """Read the choice from the lineage of a version, whose run has finished `rounds` rounds.
 
-        None: it has published the last one.
+        Returns None if the run has simply published its last round.
         """
         if lineage.get("keep") != "best":
             return None
         return cls(lineage["round"], rounds, lineage.get(CHOSEN_BY), lineage.get(STOPPED_BY_PATIENCE))
 
     def to_lineage(self) -> dict[str, Any]:
-        """Return the entries of the version's lineage, besides its `round`."""
+        """Return the entries that record this choice in a version's lineage. The caller adds `round`."""
         stop = {} if self.patience is None else {STOPPED_BY_PATIENCE: self.patience}
         return {"keep": "best", CHOSEN_BY: self.metric, **stop}
 
@@ -119,11 +129,14 @@ class EvaluatedRound(Contract):
 
     closed: ClosedRound
     metrics: dict[str, float]
+    # In seconds since 1970.
     evaluated_at: float
     clients: tuple[ClientEvaluation, ...] = ()
+    # By metric: how `clients` differ with the global model, and with their personal models.
     spread: dict[str, MetricSpread] = Field(default_factory=dict)
     personal_spread: dict[str, MetricSpread] = Field(default_factory=dict, exclude_if=lambda spread: not spread)
     cost: RoundCost | None = None
+    # The moving means and variances of the model's normalisation layers.
     statistics: ModelPointer | None = Field(default=None, exclude_if=lambda pointer: pointer is None)
     min_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
     doubt_score: float | None = optional()
@@ -153,7 +166,7 @@ class ReportedRound(Contract):
     sites: tuple[Identifier, ...]
     devices: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda devices: not devices)
     left_out: dict[Identifier, str] = Field(default_factory=dict, exclude_if=lambda reasons: not reasons)
-    #: The names of some devices that have not come to a final evaluation.
+    #: The names of some of the devices that were absent from a final evaluation.
     missing_devices: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
     why: str | None = optional()
     deviation: float | None = optional(
@@ -166,11 +179,13 @@ class ReportedRound(Contract):
     doubt_score: float | None = optional()
     findings: Findings | None = optional("What the score threshold of a run's last detector gives.")
     assessment: Assessment | None = optional("What the tallies show about a run's last model, if it is no detector.")
+    # Sentences on why the figures may not hold for new examples.
     caveats: Caveats = ()
     omissions: Omissions | None = optional("What sites or devices have left out. Missing if that is unknown.")
 
     def remarks(self) -> list[str]:
         """Return a line for each reason why clients were left out of the metrics, and one if there are no metrics."""
+        # Reason -> the clients that were left out for it.
         clients: dict[str, list[str]] = {}
         for client, reason in self.left_out.items():
             clients.setdefault(reason, []).append(client)

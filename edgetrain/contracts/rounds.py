@@ -8,6 +8,10 @@
 
 Each file is written only once, so a step that runs twice continues with the first result. `round_metrics.py` has the
 records of measuring the model.
+
+The steps are in `edgetrain/server/rounds/`. In these records, `key` and `version_id` locate an object and its version
+in S3, and fields that end in `_at` are seconds since 1970. `optional` and `exclude_if` omit a field from the JSON while
+it has its default, because earlier releases refuse fields that they do not know.
 """
 
 from typing import Final, Literal, Self
@@ -24,6 +28,7 @@ from edgetrain.contracts.sites.answers import SiteOutcome
 from edgetrain.contracts.tunable import OwnFigures
 from edgetrain.errors import UpdateRefused
 
+#: The length to which a refusal's message is cut.
 REFUSAL_CHARACTERS: Final = 1000
 #: The kind of client that trained: a Lambda function, an enrolled device, a person's browser, or a site.
 ClientKind = Literal["lambda", "device", "browser", "site"]
@@ -40,9 +45,12 @@ class NumberFormat(Contract):
     `masked_bytes` is present only if updates are masked.
     """
 
+    # The sums cannot overflow with up to `cohort_size` updates, each from at most `max_examples` examples and with no
+    # number beyond +-`max_abs_delta` (`edgetrain.federated.sums.number_format`).
     cohort_size: int = Field(ge=1, le=limits.MAX_COHORT)
     max_abs_delta: float
     max_examples: int
+    # Numbers are multiplied by 2^fraction_bits and rounded to integers. One *step* of the sum is 2^-fraction_bits.
     fraction_bits: int
     masked_bytes: MaskedBytes | None = Field(
         default=None,
@@ -94,6 +102,7 @@ class Cohort(Contract):
     run_id: Identifier
     round: RoundNumber
     clients: tuple[ClientData, ...]
+    #: The global model from which this round's clients start.
     base: ModelPointer
     number_format: NumberFormat
     started_at: float
@@ -102,14 +111,15 @@ class Cohort(Contract):
     client_learning_rate: float | None = None
     server_learning_rate: float | None = None
     privacy: RoundPrivacy | None = Field(default=None, exclude_if=lambda privacy: privacy is None)
-    #: If clients keep state: the last counted update of each that has trained before.
+    #: If clients keep state between rounds: each one's last update that has counted. Its round and checksum identify
+    #: the stored state from which the client continues.
     last_updates: dict[Identifier, CountedUpdate] = Field(default_factory=dict, exclude_if=lambda updates: not updates)
 
     @property
     def seeded_privacy(self) -> RoundPrivacy | None:
         """Return the privacy settings if the round's noise is drawn from the run's secret seed, and otherwise None.
 
-        It is not if the clients or the mask keeper add the noise.
+        The seed is not used if the clients or the mask keeper add the noise.
         """
         if self.privacy is None or self.privacy.where == "client" or self.number_format.masked_noise is not None:
             return None
@@ -134,6 +144,7 @@ class Receipt(Contract):
     sha256: Sha256
     size: int = Field(ge=0)
     num_examples: int
+    # The client's training loss, the figures that the task's own trainer reports, and the duration of the work.
     loss: float | None = None
     train_metrics: OwnFigures | None = optional()
     seconds: float | None = None
@@ -212,13 +223,16 @@ class SealedRound(PricedFunctions):
     #: and the clients that were still working.
     lost: int = Field(default=0, ge=0, exclude_if=lambda lost: not lost)
     late: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda late: not late)
-    #: Unless the round is private: the names of some devices that have not come, if it has too few updates.
+    #: If the round has too few updates and is not private: the names of some of the devices that were absent.
     missing_devices: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
-    #: With secure aggregation: the accepted clients' seeds, which only the mask keeper can open.
+    #: With secure aggregation: the seeds of the accepted clients' masks, which only the mask keeper can decrypt.
     seeds: dict[Identifier, str] = Field(default_factory=dict, exclude_if=lambda seeds: not seeds)
+    #: For each site of the round: whether it could be reached, and what it answered.
     sites: tuple[SiteOutcome, ...] = Field(default=(), exclude_if=lambda sites: not sites)
 
 
+# *Statistics* are the moving means and variances of normalisation layers. They can exceed the fixed-point range, so
+# each is summed in two parts: a rounded quotient, its *whole part*, and a remainder in the tensor's own place.
 class TileResult(Contract):
     """The record of one tile's partial sum, which is the object at `key`.
 
@@ -239,7 +253,7 @@ class TileResult(Contract):
     weight: int = Field(ge=0)
     accepted: tuple[Identifier, ...]
     refused: tuple[Refusal, ...]
-    #: With an adaptive clip norm: the number of accepted updates that were below it.
+    #: In a private run whose clip norm adapts from round to round: the number of accepted updates below that norm.
     unclipped: int | None = Field(default=None, exclude_if=lambda count: count is None)
 
 
@@ -265,6 +279,7 @@ class ClosedRound(Contract):
     """
 
     round: RoundNumber
+    #: The global model before the round, and after it.
     base: ModelPointer
     next: ModelPointer
     updates: tuple[UpdateEntry, ...]
@@ -274,6 +289,7 @@ class ClosedRound(Contract):
     train_metrics: OwnFigures | None = optional()
     started_at: float
     closed_at: float
+    #: What the strategy carries into the next round, such as its moments.
     state: tuple[StatePointer, ...] = ()
     privacy: SpentPrivacy | None = Field(default=None, exclude_if=lambda privacy: privacy is None)
     previous_sha256: Sha256 | None = None

@@ -2,6 +2,9 @@
 
 A record may have a test image with its boxes, or the worst rows. These must not be where more people can read them, as
 in a manifest that every device downloads (docs/adr/0069-single-examples.md).
+
+A *record* is any `Contract`, the project's frozen pydantic model. The server calls `drop_examples` before it shows a
+record to more readers, and `sdk/data/erasure/` calls it to remove examples from stored records.
 """
 
 from typing import Any, Final, TypeVar
@@ -9,7 +12,7 @@ from typing import Any, Final, TypeVar
 from edgetrain.contracts.base import Contract
 
 #: `Annotated[..., SINGLE_EXAMPLES]` marks a field with inputs, labels or answers of single examples.
-#: It needs an empty default.
+#: The field needs an empty default, because `drop_examples` resets it to that.
 SINGLE_EXAMPLES: Final = "single examples"
 
 Record = TypeVar("Record", bound=Contract)
@@ -19,6 +22,7 @@ def drop_examples(record: Record) -> Record:
     """Return a record in which every marked field has its default, at any depth."""
     fields = {}
     for name, field in type(record).model_fields.items():
+        # Pydantic keeps the further arguments of `Annotated` in `metadata`.
         if SINGLE_EXAMPLES in field.metadata:
             fields[name] = field.get_default(call_default_factory=True)
         else:
@@ -27,6 +31,7 @@ def drop_examples(record: Record) -> Record:
 
 
 def _drop_within(value: Any) -> Any:
+    """Apply `drop_examples` to the records in a field's value. Dicts and tuples are searched, and lists are not."""
     if isinstance(value, dict):
         return {name: _drop_within(item) for name, item in value.items()}
     if isinstance(value, tuple):

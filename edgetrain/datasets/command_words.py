@@ -1,4 +1,11 @@
-"""Write data options as the words of a command line, for advice and for the command that repeats an import."""
+"""Write data options as the words of a command line, for advice and for the command that repeats an import.
+
+*Data options* say where a user's data are and how to read them, such as `--csv` or `--test-share`. `OptionFields` has
+one attribute for each, with its name in Python. `datasets/options.py` stores the words with an import, for its report.
+`cli/commands/tasks.py` and `sdk/tasks/growth_advice.py` put them into the commands that they suggest.
+
+The words are not quoted for a shell.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -21,6 +28,7 @@ def format_options(options: OptionFields, *, with_paths: bool = False) -> list[s
     words = []
     for name in options.given():
         value = getattr(options, name)
+        # These options hold paths. Each format of files has an option with its name, such as `--csv`.
         if name in (*list_formats(), "files", "public_test"):
             values = [_format_path(value, with_paths=with_paths)]
         else:
@@ -41,7 +49,7 @@ def _list_values(name: str, value: Any) -> list[Any]:
     """Return one value for each time that a command line has the option."""
     if isinstance(value, Mapping):
         return [_format_column(name, column, of_column) for column, of_column in value.items()]
-    # A command takes each of these only once, with commas between its names.
+    # A command takes each of these only once, with commas between its names. A text or a float is one value already.
     if name in ("classes", "test_clients", "sensors") and not isinstance(value, str | float):
         return [",".join(map(_quote_name if name == "classes" else str, value))]
     return [*value] if isinstance(value, list | tuple) else [value]
@@ -56,6 +64,7 @@ def _format_column(name: str, column: str, values: Any) -> str:
 
 
 def _format_option(name: str, value: object) -> list[str]:
+    """Return the words for one option with one value. True stands for a flag, which has no value."""
     if value is True:
         return [flag(name)]
     if str(value).startswith("-"):  # as a word of its own, -999 would look like an option

@@ -4,6 +4,10 @@ There are two quotas: the number of endpoints, and the sum of their concurrency.
 after it has created and changed all others, in an update and in its rollback alike. So an update can exceed a quota
 although the endpoints fit both before and after it. `count_peak` finds that out, and `find_steps` proposes intermediate
 deployments that avoid it.
+
+`edgetrain doctor` uses both (`cli/doctor/serverless.py`); nothing here calls AWS. A task either has its *own* endpoint,
+or is served by the *shared* one. An endpoint's *share* is its concurrency, the most requests that it answers at once.
+Endpoints on instances count towards neither quota. A *step* is an intermediate deployment.
 """
 
 from collections.abc import Iterable, Mapping
@@ -24,13 +28,15 @@ class Usage(NamedTuple):
     endpoints: int
 
     def fits(self, free: "Usage") -> bool:
+        """Return whether this usage is within `free` in both quotas."""
         return self.concurrency <= free.concurrency and self.endpoints <= free.endpoints
 
 
 @dataclass(frozen=True, kw_only=True)
 class EndpointChoice:
-    """The endpoints that some settings give: one for each of the `tasks`, and the shared one.
-    `concurrency` is None for the defaults.
+    """The endpoints that a deployment's settings ask for: one for each of the `tasks`, and the shared one.
+
+    `concurrency` is the share of every serverless endpoint, or None for the defaults of `choose_shares`.
     """
 
     tasks: tuple[str, ...]
@@ -43,6 +49,7 @@ class EndpointChoice:
         shares = choose_shares(len(self.tasks))
         own = {endpoint_id(task): self.concurrency or shares.own for task in self.tasks if self.are_own_serverless}
         shared = {SHARED_ENDPOINT: self.concurrency or shares.shared} if self.is_shared_serverless else {}
+        # With many tasks, the shared endpoint is lowered first, to make room for the tasks' own endpoints.
         return [shared, own] if is_shared_updated_first(len(self.tasks)) else [own, shared]
 
     def allocate(self) -> Allocation:
@@ -56,6 +63,7 @@ def count_peak(deployed: Allocation, wanted: EndpointChoice, *, with_rollback: b
     While a phase changes its endpoints, each counts with the larger of its old and new shares. A rollback restores the
     old shares while the new endpoints still exist, so `with_rollback` counts all endpoints as a single phase.
     """
+    # `current` has the shares at the start of each phase. `a | b` merges two dicts, and the shares of `b` win.
     current = dict(deployed)
     concurrency = 0
     phases = [wanted.allocate()] if with_rollback else wanted.list_phases()
@@ -97,8 +105,10 @@ def _find_smaller(deployed: Allocation, wanted: EndpointChoice, free: Usage) -> 
 
     The step adds no serverless endpoint for a task, and lowers the concurrency only as far as needed.
     """
+    # A task is kept if its serverless endpoint exists already, or if its endpoint runs on an instance.
     staying = tuple(task for task in wanted.tasks if endpoint_id(task) in deployed or not wanted.are_own_serverless)
     highest = max(wanted.allocate().values(), default=1)
+    # Try the wanted setting first, and then each uniform share from the highest down to 1.
     for concurrency in (wanted.concurrency, *range(highest, 0, -1)):
         step = replace(wanted, tasks=staying, concurrency=concurrency)
         if count_peak(deployed, step).fits(free) and count_peak(step.allocate(), wanted).fits(free):

@@ -1,4 +1,11 @@
-"""`edgetrain web`: build, publish, share, serve and remove the web app."""
+"""`edgetrain web`: build, publish, share, serve and remove the web app.
+
+The web app is a set of static files in an S3 bucket, usually behind CloudFront. The commands here call `deployment.web`
+of the Python API (`edgetrain/sdk/cloud/web.py`) and print the result. `share` is defined in `share.py`.
+
+The group from `new_group` fills two parameters by their names: `deployment` is the Python API of the cloud that
+`--cloud`, `--stack` and `--data-dir` choose, and `as_json` is `--json`. A command's docstring is its help text.
+"""
 
 from contextlib import suppress
 from pathlib import Path
@@ -37,6 +44,7 @@ def publish(
     Uploads changed files, the page last, and invalidates CloudFront's cache.
     Files of earlier versions are kept for a week, for pages that are still open.
     """
+    # Without a folder, `publish` builds the app if its sources changed. So `--no-build` passes the existing build.
     if dist is None and not build:
         dist = _find_built_app()
     _show_published(deployment.web.publish(dist), as_json=as_json)
@@ -53,6 +61,7 @@ def serve(*, deployment: "Deployment") -> None:
         console.result(url)
         console.note("Press Ctrl-C to stop serving it.")
 
+    # `serve` blocks. Ctrl-C, `kill` and a closed terminal all raise `KeyboardInterrupt`, which is its regular end.
     with suppress(KeyboardInterrupt), signals_interrupt():
         deployment.web.serve(announce)
 
@@ -68,10 +77,10 @@ def remove(*, deployment: "Deployment", as_json: bool) -> None:
 
 
 def _find_built_app() -> Path:
-    """Return the folder with the application's built web app.
+    """Return `web/dist` of the application: the user's own project, or else the copy in the user's cache.
 
     Raises:
-        UsageError: it was not built.
+        UsageError: the web app was not built.
     """
     folder = application_dir() / WEB / DIST
     if not folder.is_dir():
@@ -80,12 +89,14 @@ def _find_built_app() -> Path:
 
 
 def _show_published(document: "PublishedDocument", *, as_json: bool) -> None:
+    """Print the web app's URL as the result, and the numbers of files as a note on standard error."""
     if as_json:
         console.emit(document)
         return
     done = f"{len(document.uploaded)} files uploaded, {document.unchanged} unchanged"
     removed = f", {len(document.removed)} old ones deleted" if document.removed else ""
     console.note(f"{done}{removed}.")
+    # An invalidation clears CloudFront's cache, which takes time only on AWS. The embedded cloud uses `http:`.
     if document.invalidation is not None and document.url.startswith("https:"):
         console.note("CloudFront may serve the old page for one or two more minutes.")
     console.result(f"{document.url}/")

@@ -1,4 +1,8 @@
-"""Show a simulation while it runs: its notes, a line for some of its rounds, and on a terminal its progress."""
+"""Show a simulation while it runs: its notes, a line for some of its rounds, and on a terminal its progress.
+
+`cli/commands/simulate.py` creates a `SimulationProgress`, and passes it to the simulation as `progress`. Without
+`--json`, it also passes `show_round` as `on_round`. Notes and progress go to standard error, rounds to standard output.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,17 +18,19 @@ if TYPE_CHECKING:
 
 
 class SimulationProgress:
-    """The `Reporter` that `edgetrain simulate` passes to the Python API.
+    """The `Reporter` that `edgetrain simulate` passes to the Python API, which calls `note` and `counting`.
 
-    The note `first` is held back until the simulation reports something. If the options are refused before that, the
-    user sees only the error.
+    `first` is a note to print before all others, such as that the simulation keeps no model. It is held back until the
+    simulation reports something. If the options are refused before that, the user sees only the error.
     """
 
     def __init__(self, first: str | None) -> None:
         self._first = first
+        # `Display` redraws one line of progress on a terminal. Its second argument names a task being built: none here.
         self._display = Display(console.note, "")
         self._total: int | None = None
 
+    # The decorator only marks the method, so that a build of the task may draw its progress on standard error.
     @on_standard_error
     def note(self, text: str) -> None:
         """Print a note of the simulation, after the one that was held back."""
@@ -33,9 +39,10 @@ class SimulationProgress:
 
     @contextmanager
     def counting(self, title: str) -> Iterator[Counter]:
-        """Yield a function that takes the done and the total number of `title`, and shows them on a terminal.
+        """Yield a function that takes how many things are done and their total, and shows both on a terminal.
 
-        The latest total is kept for `show_round`: while the rounds are counted, it is their number.
+        `title` names the things, such as "rounds" or "baselines". The latest total is kept for `show_round`: while the
+        rounds are counted, it is their number.
         """
 
         def count(done: int, total: int) -> None:
@@ -50,7 +57,7 @@ class SimulationProgress:
             self._display.clear()
 
     def show_round(self, round_: "RoundDocument") -> None:
-        """Print a round that has just finished, unless `shows_round` skips it."""
+        """Print a round that has just finished. Without `--verbose`, at most ten of a run's rounds are printed."""
         if shows_round(round_.round, self._total):
             self._display.clear()
             console.result(line_of(round_, self._total))

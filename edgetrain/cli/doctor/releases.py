@@ -1,4 +1,10 @@
-"""Check which release wrote the deployment in a cloud or a data directory. Without a deployment there is no finding."""
+"""The check of `edgetrain doctor` that compares a deployment's release of Edgetrain with the installed one.
+
+`cli/commands/doctor.py` and `cli/doctor/account.py` call it. A `Finding` is one line of the doctor's report, with a
+topic, what was found, and what to do. Without a deployment there is no finding about the release.
+
+A *data directory* is the folder in which an embedded cloud saves its stacks, rows and objects.
+"""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -19,11 +25,12 @@ if TYPE_CHECKING:
 
 def check_cloud(connection: "Connection") -> Iterator[Finding]:
     """Check the release in an AWS account, or in a running embedded cloud."""
+    # The outputs are those of the deployment's CloudFormation stacks.
     return _check(lambda: read_release(connection, read_outputs(connection)))
 
 
 def check_data_dir(data_dir: Path) -> Iterator[Finding]:
-    """Check that the data directory of a stopped cloud is complete, and then its release."""
+    """Check a stopped embedded cloud: first that no file of its data directory is lost or damaged, then its release."""
     try:
         check_saved_data(data_dir)
     except StoreUnreadable as error:
@@ -36,6 +43,10 @@ def check_data_dir(data_dir: Path) -> Iterator[Finding]:
 
 
 def _check(read: Callable[[], DeployedRelease | None]) -> Iterator[Finding]:
+    """Call `read`, and yield the finding on its release: a warning if it cannot be read, or is not the installed one.
+
+    `read` returns None if nothing is deployed. `judge_release` also warns of an upgrade that has not finished.
+    """
     try:
         release = read()
     except EdgetrainError as error:

@@ -1,7 +1,8 @@
 """The operations that write to a device's disk, and the atomic replacement of a file.
 
-A device may lose power at any moment. The operations are methods of one class, so that a test can replace it, and end
-the process or fill the disk at each step.
+A device may lose power at any moment, so the modules of this package store their files through a `Disk`, mostly with
+`replace_file`. The operations are methods of one class so that a test can substitute its own, which ends the process or
+simulates a full disk at each step.
 """
 
 import os
@@ -15,7 +16,7 @@ UNFINISHED: Final = ".part"
 
 
 class Disk:
-    """Makes all changes to a device's folder."""
+    """The single steps by which a device writes, renames and removes its files. The class has no state."""
 
     def write(self, file: BinaryIO, piece: bytes) -> None:
         """Append to an open file."""
@@ -31,7 +32,7 @@ class Disk:
         source.replace(target)
 
     def sync_folder(self, folder: Path) -> None:
-        """Wait until the names in a folder are on the disk."""
+        """Wait until the names in a folder are on the disk. Until then, a power loss may undo a rename."""
         handle = os.open(folder, os.O_RDONLY)
         try:
             os.fsync(handle)
@@ -49,7 +50,7 @@ class Disk:
 def write_file(disk: Disk, path: Path, pieces: Iterable[bytes]) -> None:
     """Write a new file and wait until its bytes are on the disk.
 
-    After a failure or an interruption it may be incomplete.
+    `pieces` are written one after the other. After a failure or an interruption the file may be incomplete.
     """
     with path.open("wb") as file:
         for piece in pieces:
@@ -61,8 +62,10 @@ def replace_file(disk: Disk, path: Path, body: bytes) -> None:
     """Replace a file atomically: readers see the old or the new content, even after an interruption.
 
     Raises:
-        OSError: it cannot be written (a full disk); the old content stays.
+        OSError: the file cannot be written, as on a full disk. The old content stays, unless only the last step has
+            failed, which syncs the folder.
     """
+    # The new content reaches the disk under another name first, so the rename never exposes a partial file.
     unfinished = path.with_name(path.name + UNFINISHED)
     try:
         write_file(disk, unfinished, [body])

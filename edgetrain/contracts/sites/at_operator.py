@@ -3,6 +3,13 @@
 A site joins with an `Invitation`, and then has a `SiteRow`. For each piece of work, the operator stores a `SiteJob`,
 and sends a `WakeMessage` to a site in an AWS account; a site on a server polls instead. The site fetches its
 `SiteTicket` from the API, and ends with a `SiteAnswer` (docs/sites.md). `records.py` has what the site itself stores.
+
+The *work* is one of four kinds: `train` in a round, `evaluate` a run's last model, or answer a question about the
+site's tables (`columns` or `tally`). To *wake* a site is to invoke a Lambda function in its account. Masks are derived
+from a *nonce*, which differs between runs and between kinds of work.
+
+Sites are upgraded by their owners, and an earlier release refuses a message with an unknown field. So `optional` and
+`exclude_if` leave fields out while they have their defaults, and two facts travel as *marks* inside existing strings.
 """
 
 from typing import Annotated, Final, Literal
@@ -25,12 +32,12 @@ from edgetrain.contracts.training_settings import ClientSettings
 #: The beginning of the name of each function that wakes a site.
 #: The operator's role may invoke no other function of other accounts.
 WAKE_PREFIX: Final = "edgetrain-site-"
-#: Whether the mask keeper is in the operator's account -> the first character of an invitation's code,
-#: which no random code has.
-#: A field would make earlier sites refuse every invitation.
+#: Whether the mask keeper is in the operator's account -> the first character of an invitation's code. A code without a
+#: mark never begins with one of these digits. A new field instead would make earlier sites refuse every invitation.
 KEEPER_MARKS: Final = {True: "0", False: "1"}
-#: The beginning of the nonce of masks that cover noisy tallies. The masks follow from the nonce,
-#: so tallies of the other kind never enter their sum. A field would make earlier sites refuse the work.
+#: The nonce begins with this if some sites add noise to their tallies, so that all count only right and wrong answers.
+#: The masks are derived from the nonce, so a tally with the usual layout never enters such a sum. A new field instead
+#: would make earlier sites refuse the work.
 NOISY_TALLY_MARK: Final = "0" * 12
 
 
@@ -47,6 +54,7 @@ class Invitation(Contract):
     format: Literal[1] = 1
     name: Identifier
     account: Account | None = Field(description="The site's account; null for a site on a server.")
+    # The id of the operator's AWS account, and the URL of the operator's API.
     operator: Account
     api: str
     code: str = Field(
@@ -69,9 +77,11 @@ class SiteRow(Contract):
     """The state table's row of a site that has joined. Without `wake` it asks for work by itself."""
 
     name: Identifier
+    # A site enrols its key as a device does. This is the id of that device.
     device: Identifier
     account: Account | None
     tasks: tuple[Identifier, ...]
+    # The ARN of the site's function that the operator invokes; None for a site on a server.
     wake: WakeArn | None
     joined_at: str
     left_at: str | None = None
@@ -88,6 +98,8 @@ class WakeMessage(Contract):
     opened_at: float
 
 
+# After a run, a site can train on only its own data, as a baseline for the federated model. In a run with `personal`,
+# it also takes a *local step*: it trains the run's model further on its own data.
 class Alone(Contract):
     """How a run has trained, so that a site can do the same with only its own data."""
 
@@ -101,7 +113,7 @@ class Alone(Contract):
     )
 
     def drop_local_step(self) -> "Alone | None":
-        """Return the terms for a site that does not know `personal`."""
+        """Return these settings for a site whose release lacks `personal`; None if they ask only for the local step."""
         return Alone(rounds=self.rounds, settings=self.settings) if self.is_comparable else None
 
 
@@ -119,7 +131,7 @@ class SiteTerms(Contract):
     alone: Alone | None = optional("For the work `evaluate`.")
 
     def has_same_work(self, other: "SiteTerms") -> bool:
-        """Return whether both ask for the same answer. What a site trains alone is no part of that."""
+        """Return whether both terms ask for the same answer, that is, are equal except for `alone`."""
         return self.model_copy(update={"alone": other.alone}) == other
 
     @property
@@ -144,11 +156,15 @@ class SiteJob(Contract):
     terms: SiteTerms
     outcome: SiteOutcome
     ticket: TicketId
+    # Both in seconds since 1970.
     opened_at: float
     deadline: float
+    # The token with which Step Functions waits for the sites. The API returns it when no site is left to wait for.
     task_token: str | None = None
+    # The round's files and terms, from which the API makes `SiteTicket.training`.
     training: OpenRound | None = None
     first: StoredFile | None = None
+    # The site's last update that has counted. It identifies the stored state from which the site continues.
     last_update: CountedUpdate | None = optional()
     visit: SiteVisit | None = optional("The site's latest in this run, which may have been for earlier work.")
 

@@ -1,7 +1,11 @@
-"""Helpers that the readers of Pascal VOC and YOLO share.
+"""Helpers that the readers of Pascal VOC and YOLO share (`voc*.py` and `yolo*.py` in this folder).
 
-Both formats have a small label file for each image, and may have a list of images for each split. `TextFiles` reads
-such files in any encoding. `LabelledImages` collects their objects in the form that COCO's reader returns.
+Both formats annotate images with boxes. They have a small label file for each image, and may have a list of images for
+each *split*: training, validation or test. `TextFiles` reads such files in any encoding. `LabelledImages` collects
+their objects in the form that COCO's reader returns, so that later code handles all three formats alike.
+
+A *remark* reports something that was skipped or guessed, and does not stop the reading. `Remarks` makes one sentence of
+each, with a count and the names of files.
 """
 
 import os
@@ -30,10 +34,12 @@ READABLE: Final = frozenset({".jpg", ".jpeg", ".jpe", ".jfif", ".png"})
 IMAGE_SUFFIXES: Final = READABLE | {".bmp", ".gif", ".tif", ".tiff", ".webp", ".heic", ".avif"}
 #: Largest file of annotations or list of images.
 MAX_BYTES: Final = 256 * 2**20
+#: Two remarks. `{}` stands for the name of the option `encoding`, as this user would type it.
 NOT_UNICODE: Final = "Files that are not UTF-8, read in a detected code page ({} sets it)"
 NO_SPLIT: Final = "Skipped images that are in none of the splits"
 
-#: An object's class, its box (x, y, width, height), and whether it is ignored in training.
+#: An object's class, its box (x, y, width, height), and whether it is ignored in training. x and y are the top left
+#: corner. The numbers are pixels in Pascal VOC, and fractions of the image in YOLO.
 Labelled = tuple[str, BoxNumbers, bool]
 
 
@@ -70,10 +76,12 @@ class TextFiles:
             raise DataFileInvalid(f"{file} cannot be read: {error.strerror or error}") from error
 
     def decode(self, file: Path, body: bytes, declared: str | None = None) -> str:
-        """Decode a file's bytes: as Unicode if they are, else in the given, the `declared` or a detected encoding.
+        """Decode a file's bytes as Unicode if possible, or else in the user's, the `declared` or a detected encoding.
+
+        `declared` is the encoding that the file itself names.
 
         Raises:
-            DataFileInvalid: they are not text.
+            DataFileInvalid: the bytes are not text.
         """
         try:
             return decode(body, str(file))
@@ -81,6 +89,7 @@ class TextFiles:
             if b"\0" in body and self._encoding is None:  # it is binary, and trying all code pages would take long
                 raise
             text, doubt = decode_known(body, str(file), self._encoding or declared, self._known)
+        # `doubt` is a text, which is empty unless the code page had to be guessed.
         if doubt:
             self.remark(NOT_UNICODE.format(option("encoding")), file)
         return text
@@ -103,6 +112,8 @@ class LabelledImages:
     """Collects images with their objects, and returns them as one subset for each split."""
 
     def __init__(self) -> None:
+        # For each split: its images as (id, path, (width, height)), and their objects. The ids count from 1 across all
+        # splits, and `_count` is the last one.
         self._images: dict[Split, list[tuple[int, Path, tuple[int, int]]]] = {}
         self._tables: dict[Split, AnnotationTable] = {}
         self._count = 0
@@ -110,19 +121,23 @@ class LabelledImages:
         self.names: dict[str, int] = {}
 
     def add(self, split: Split, image: Path, size: tuple[int, int], objects: Iterable[Labelled]) -> None:
-        """Add an image with its annotated size (0: none)."""
+        """Add an image with its objects. `size` is the width and height in its label file; 0 stands for unknown."""
         if split not in self._tables:
             self._images[split] = []
             self._tables[split] = AnnotationTable()
         for name, box, ignored in objects:
             number = self.names.setdefault(name, len(self.names))
-            # These formats give an object neither an id (-1) nor an area (0.0).
+            # These formats give an object neither an id (-1) nor an area (0.0). The second argument is the image's
+            # position in its split. An ignored object is stored like COCO's crowds; `drawn` would mean an outline.
             self._tables[split].add(-1, len(self._images[split]), number, box, 0.0, crowd=ignored, drawn=False)
         self._count += 1
         self._images[split].append((self._count, image, size))
 
     def subsets(self, classes: Sequence[str]) -> list[Subset]:
-        """Return the subsets; `classes` contain all `names`, in the order that they are to have."""
+        """Return one subset for each split: the images' common folder, and what a COCO file would say about them.
+
+        `classes` has all of `names`, and perhaps more. Its order becomes that of the categories.
+        """
         categories = tuple(Category(name, None) for name in classes)
         places = {name: place for place, name in enumerate(classes)}
         # This maps the numbers in the order of first use, which the tables have, to positions in `classes`.
@@ -130,6 +145,7 @@ class LabelledImages:
         subsets = []
         for split, listed in sorted(self._images.items()):
             folder = Path(os.path.commonpath({path.parent for _, path, _ in listed}))
+            # The empty string is the image's `camera`, an extension of COCO that names its client.
             images = [Image(id_, path.relative_to(folder).as_posix(), *size, "") for id_, path, size in listed]
             annotations = self._tables[split].annotations()
             annotations["category"] = numbers[annotations["category"]]
@@ -140,7 +156,7 @@ class LabelledImages:
 def absolute(path: Path) -> Path:
     """Return an absolute path without `..`.
 
-    Links stay, because labels are found by the names of the images' folders.
+    Symbolic links are not resolved, because labels are found by the names of the images' folders.
     """
     return Path(os.path.normpath(path.absolute()))
 
@@ -157,8 +173,9 @@ def recognise_split_list(file: Path) -> Split | None:
 
 
 def coordinate(text: str) -> float | None:
-    """Parse a number with a decimal point or comma. None: it is something else."""
+    """Parse a number with a decimal point or comma, or return None if the text is not a finite number."""
     number = number_of(text)
+    # The text must have a digit, because `number_in` would also accept words such as `true`.
     if number is None and any(map(str.isdecimal, text)):
         return number_in(text, "," if "," in text else ".")
     return number

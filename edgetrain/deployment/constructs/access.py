@@ -3,9 +3,12 @@
 Each function declares what it may touch as plain data (`edgetrain.common.grants.Access`): key patterns for each bucket,
 and partitions of the state table. `build_statements` turns that into the policy of its role.
 
-cdk-nag fails the synthesis for each `*` in a policy that has no recorded reason, and identifies such a finding by the
-resource in its own notation. So a caller of `build_statements` also calls `acknowledge_access`, which writes the same
-resources in that notation.
+cdk-nag is a linter for CDK applications. It fails the synthesis for each `*` in a policy that has no recorded reason,
+and identifies such a finding by the resource in its own notation. To *acknowledge* a finding is to record that reason.
+So a caller of `build_statements` also calls `acknowledge_access`, which writes the same resources in that notation.
+
+`Objects` is the part of an `Access` for one bucket, and `Rows` a part for the state table. A bucket is *imported* if it
+exists outside this application, and the CDK only refers to it.
 """
 
 import json
@@ -38,6 +41,7 @@ WITHOUT_RESOURCE: Final[dict[str, str]] = {
     "logs:DescribeLogGroups": "as CreateLogDelivery: it checks that the group exists",
     "lambda:GetAccountSettings": "a run and its plan are fitted to the account's quota of concurrent executions",
 }
+#: The reasons that cdk-nag gets for three kinds of wildcard: `*` as the resource, in S3 keys, and in a KMS key's ARN.
 NO_RESOURCE_REASON: Final = (
     "the actions of edgetrain/deployment/constructs/access.py, WITHOUT_RESOURCE: IAM defines no resources for them"
 )
@@ -48,11 +52,13 @@ KEY_PATTERNS_REASON: Final = (
 UNKNOWN_KEY_REASON: Final = (
     "the key of an imported bucket is not known; conditions limit the grant to S3's requests for this bucket"
 )
+#: The actions that a state machine's role passes to `allow_without_resource`.
 STATE_MACHINE_TRACES_AND_LOGS: Final = tuple(
     action for action in WITHOUT_RESOURCE if action.startswith(("xray:", "logs:"))
 )
 #: The ARN pattern of all training jobs, in the notation of cdk-nag's findings.
 TRAINING_JOBS_NAG_ARN: Final = "arn:<AWS::Partition>:sagemaker:<AWS::Region>:<AWS::AccountId>:training-job/*"
+#: The actions without a resource that a function needs to write its traces.
 FUNCTION_TRACES: Final = ("xray:PutTraceSegments", "xray:PutTelemetryRecords")
 
 
@@ -69,7 +75,8 @@ def build_bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[ia
         if patterns:
             resources = [bucket.arn_for_objects(pattern) for pattern in patterns]
             yield iam.PolicyStatement(actions=list(actions), resources=resources)
-    # Without the right to list a key, S3 answers 403 instead of 404 if the key is missing.
+    # Without the right to list a key, S3 answers 403 instead of 404 if the key is missing. `tells_missing` is True
+    # unless the role is to do without that distinction.
     listed_for_reading = {*objects.reads, *objects.reads_versions} if objects.tells_missing else set()
     for action, prefixes in (
         ("s3:ListBucket", {*listed_for_reading, *objects.lists}),
@@ -81,7 +88,7 @@ def build_bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[ia
                 resources=[bucket.bucket_arn],
                 conditions={"StringLike": {"s3:prefix": sorted(prefixes)}},
             )
-    # A multipart upload is decrypted when its parts are combined.
+    # `writes_parts` needs the key's right to read, because a multipart upload is decrypted when its parts are combined.
     yield from build_key_statements(
         bucket, reads=bool(objects.reads or objects.reads_versions or objects.writes_parts), writes=bool(objects.writes)
     )
@@ -123,6 +130,7 @@ def _merge_rows(grants: Sequence[Rows]) -> list[Rows]:
     for rows in grants:
         actions = frozenset(rows.actions)
         earlier = merged.get(actions, rows)
+        # `dict.fromkeys` drops repeated partitions, and keeps the order.
         partitions = dict.fromkeys((*earlier.partitions, *rows.partitions))
         merged[actions] = Rows(actions=earlier.actions, partitions=tuple(partitions))
     return list(merged.values())
@@ -135,8 +143,8 @@ def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStateme
         access: What a role may do.
         storage: The buckets and the table to which the patterns of `access` refer.
     """
-    # Separate statements can each be tested for need. But a customer-managed key adds 1,800 characters to a
-    # policy, and IAM limits a role's size, so the table's statements are merged then.
+    # Grants normally stay separate statements, so that a test can check that each is needed. But a customer-managed
+    # key adds 1,800 characters to a policy, and IAM limits a role's size, so the table's statements are merged then.
     table_grants: Sequence[Rows] = access.state_table
     if storage.key is not None:
         table_grants = _merge_rows(table_grants)
@@ -148,7 +156,8 @@ def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStateme
     ]
     if access.endpoints:
         statements.append(iam.PolicyStatement(actions=["sagemaker:InvokeEndpoint"], resources=[*access.endpoints]))
-    # A function that works for a task token reports its result and its heartbeats to Step Functions.
+    # `answers` are the ARNs of state machines that wait with a task token. The role may end such a wait, and send
+    # heartbeats for it.
     if access.answers:
         statements.append(
             iam.PolicyStatement(
@@ -162,6 +171,7 @@ def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStateme
                 resources=[_format_sagemaker_arn_pattern(storage, "training-job")],
             )
         )
+    # `executions` pairs an action of Step Functions with the ARN of a state machine, or of all its executions.
     statements += [
         iam.PolicyStatement(actions=[f"states:{action}"], resources=[arn]) for action, arn in access.executions
     ]
@@ -207,12 +217,16 @@ def _format_bucket_arn_for_nag(reader: Stack, bucket: s3.IBucket) -> str:
     stack = Stack.of(bucket)
     if stack is reader or not Resource.is_owned_resource(bucket):
         return _format_arn_for_nag(reader.resolve(bucket.bucket_arn))
+    # `export_value` creates the export if it is missing, and resolves to `{"Fn::ImportValue": NAME}`.
     imported: dict[str, str] = stack.resolve(stack.export_value(bucket.bucket_arn))
     return imported["Fn::ImportValue"]
 
 
 def _format_arn_for_nag(arn: Any) -> str:
-    """Return a resolved ARN in cdk-nag's notation, in which a reference is `<Name>` or `<Name.Attribute>`."""
+    """Return a resolved ARN in cdk-nag's notation, in which a reference is `<Name>` or `<Name.Attribute>`.
+
+    `arn` is what `Stack.resolve` returns: a string, or a function of CloudFormation as a dictionary.
+    """
     match arn:
         case str():
             return arn

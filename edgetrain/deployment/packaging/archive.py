@@ -1,6 +1,9 @@
 """Zip files whose bytes depend only on their entries, not on times, owners, modes or folder order.
 
 The CDK identifies an asset by its hash. With equal bytes for equal content, unchanged code is not deployed again.
+
+The synthesis uses this module for the packages of Lambda functions (`zip_folder`) and for layers (`write_zip`). It
+checks them against Lambda's size limit with `unpacked_bytes`.
 """
 
 import hashlib
@@ -38,8 +41,8 @@ def write_zip(entries: Mapping[str, bytes], destination: Path, level: int | None
 def zip_folder(folder: Path, cache: Path) -> Path:
     """Return a zip file in `cache` with a folder's files, without bytecode.
 
-    The CDK's own archive would have the modes of the builder's umask,
-    and Lambda cannot read a file that only its owner may read.
+    The file is named after its content, so an existing one is reused. The CDK could zip the folder itself, but its
+    archive would have the modes of the builder's umask, and Lambda cannot read a file that only its owner may read.
     """
     files = (path for path in folder.rglob("*") if path.is_file() and path.suffix != ".pyc")
     entries = {path.relative_to(folder).as_posix(): path.read_bytes() for path in files}

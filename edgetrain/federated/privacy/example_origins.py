@@ -1,9 +1,17 @@
-"""What the models of a run with `example_privacy` depend on, and their epsilon per example.
+"""Account for all that the models of a run with `example_privacy` depend on, and compute their epsilon per example.
+
+Such a run protects single examples by DP-SGD: in each step, a client samples examples, clips their gradients, and adds
+noise. The *noise multiplier* is the noise's standard deviation divided by the most that one example can contribute.
+
+A *use* of the examples is one charge to that epsilon: a run's steps of DP-SGD, or one noisy *release* (computation) of
+the task's column statistics, their means and deviations. A model also inherits the uses of its *base* version, the one
+that its run started from. It is *unprotected*, and has no epsilon, if it depends on the data in an unaccounted way.
+
+The server stores `collect_earlier_uses` in a new run's record as `example_uses`. StartRun calls
+`check_example_epsilon`, and PublishModel calls `add_example_lineage`. A version's *lineage* is the dictionary in its
+manifest that says how it was made, and is where later runs find its uses.
 
 This module does not import NumPy.
-
-A *use* of the examples is one charge to that epsilon: a run's steps of DP-SGD, or one noisy release of the task's
-column statistics. A model also inherits the uses of its *base* version, the one that its run started from.
 """
 
 from collections.abc import Mapping
@@ -32,22 +40,29 @@ EXAMPLE_USES: Final = "example_uses"
 def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | None) -> ExampleUses:
     """Return what counts towards a run's epsilon per example before it trains: column statistics and its base.
 
-    `base` is the version that the run starts from. The column statistics have noise that hides whether a client has
-    data. One example can change a client's part in them from one extreme to the other, which is twice as far, so their
-    noise counts half. If that is too little noise, the result says that the model has no epsilon.
+    The column statistics have noise that hides whether a client has data. One example can change a client's part in
+    them from one extreme to the other, which is twice as far, so their noise multiplier is halved here. If that is too
+    little noise, the result is marked as unprotected.
+
+    Args:
+        index: describes the run's imported data.
+        program: the task's current build, which records where its statistics come from.
+        base: the manifest of the version that the run starts from, if any.
 
     Raises:
-        InvalidRunInput: the task has values from the clients' data as they are.
+        InvalidRunInput: the task has values that were taken from the clients' data without noise.
     """
+    # `share` has the id and the noise of the release of the task's statistics, or is None if there was no such release.
     share = determine_task_origin(index, program).share
     earlier = _inherit_uses(base)
+    # A release that the base has already counted is not charged again.
     if share is None or any(use.id == share.release for use in earlier.uses):
         return earlier
     noise = min(share.noise_multiplier / 2, MAX_EXAMPLE_NOISE)
     if noise < MIN_EXAMPLE_NOISE:
         return ExampleUses(unprotected="its task's means and deviations have too little noise (--statistics-epsilon)")
-    # One release of the statistics is accounted like one step of DP-SGD that draws every example. The clip norm has no
-    # effect on epsilon.
+    # One release of the statistics is accounted like one step of DP-SGD that samples every example. The clip norm has
+    # no effect on epsilon.
     once = ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=1)
     return earlier.including(ExampleUse(id=share.release, privacy=once, steps=1))
 
@@ -65,7 +80,8 @@ def read_example_uses(manifest: Manifest) -> ExampleUses | None:
 def make_example_use(run_id: str, client: ClientSettings, rounds: int) -> ExampleUse:
     """Return a run's steps of DP-SGD in this many rounds.
 
-    Each round counts, whether or not the example's client has trained in it.
+    `client` has the run's settings for local training. Each round counts, whether or not the example's client has
+    trained in it.
     """
     assert client.example_privacy is not None, "the run protects examples"  # noqa: S101
     assert client.steps is not None, "such settings have steps"  # noqa: S101
@@ -97,6 +113,7 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
     if settings is None or settings.epsilon is None or rounds <= run.input.rounds:
         return
     use = make_example_use(run.run_id, run.client, rounds)
+    # The input's epsilon limits only this run's own steps, so earlier uses are left out.
     epsilon = compute_tight_epsilon([(use.privacy, use.steps)], settings.delta)
     if epsilon > settings.epsilon:
         raise PrivacyBudgetSpent(
@@ -107,9 +124,10 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
 
 
 def add_example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int) -> dict[str, Any]:
-    """Return a version's lineage.
+    """Return a copy of the lineage for the version that a run publishes after `rounds` rounds.
 
-    With `example_privacy` it gets its epsilon, and loses the data's id, which is a checksum of them.
+    With `example_privacy`, the copy gets the uses and, unless it is unprotected, their epsilon. It loses the data set's
+    id, because that is a checksum of the clients' data.
     """
     settings = run.input.example_privacy
     earlier = run.example_uses
