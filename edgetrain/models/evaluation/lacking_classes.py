@@ -1,4 +1,9 @@
-"""Name the classes that a model's training or test examples lack."""
+"""Write caveats about classes that a model's training examples, its test examples or the model itself lack.
+
+A *caveat* is a sentence that is stored with a model's results, and says why its figures may not hold. The results are a
+detector's `Quality`, or any other model's `Assessment`. The server adds these caveats when it measures the model of a
+run or a central training, and `evaluations.py` adds them to an evaluation.
+"""
 
 from collections.abc import Collection, Sequence
 from typing import cast
@@ -13,10 +18,12 @@ def name_lacking_classes(results: ResultsT, labels: Sequence[str], untrained: Co
 
     `labels` are all classes of the task, and `untrained` are those without training examples.
     """
-    if " " in labels:  # an alphabet, of which no text has every character
+    # If the space is a class, the classes are an alphabet. No text has every character, so that is worth no caveat.
+    if " " in labels:
         return results
     tested = results.list_tested_classes()
-    if not tested or not tested <= {*labels}:  # no counts are known, or a trainer has other classes
+    # Either the results have no counts by class, or a task's own trainer has reported other classes than `labels`.
+    if not tested or not tested <= {*labels}:
         return results
     caveats = []
     if untested := [name for name in labels if name not in tested]:
@@ -34,6 +41,9 @@ def name_lacking_classes(results: ResultsT, labels: Sequence[str], untrained: Co
 
 
 def describe_unanswered(version: int | None, classes: Sequence[str]) -> tuple[str, ...]:
-    """Return the caveat about `classes` on which a version was measured although it lacks them."""
+    """Return the caveat about `classes` that a model was measured on although it lacks them, or an empty tuple.
+
+    `version` is the model's number, or None if the sentence is not to name one.
+    """
     who = "The model" if version is None else f"Version {version}"
     return (f"{who} cannot answer {listed(classes)}, so such examples count as wrong for it.",) if classes else ()

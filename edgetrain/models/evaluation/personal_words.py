@@ -1,7 +1,10 @@
 """Say in words which model each client ends up with after personalisation.
 
-In the *local step* (`edgetrain.models.personal`), each client compares the shared model with personal ones, and keeps
-the best.
+The *shared* model is the result of a run. In the *local step* (`edgetrain.models.personal`), each client compares it
+with two kinds of personal model, and keeps the best. That `Choice` is `shared`; `continued`, the shared model adapted
+to the client's examples; or `alone`, a model that was trained only on them.
+
+A site's worker and simulations put these sentences into their notes, and reports into their table of baselines.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,13 +23,20 @@ KEPT_MODELS: Final[Mapping[Choice, str]] = {
 
 
 def describe_personal_model(owner: str, choice: Choice, reason: KeptReason | None) -> str:
-    """Return a sentence on which model one owner has."""
+    """Return a sentence on which model one owner has.
+
+    `owner` is the sentence's subject. `reason` says why the owner keeps the shared model, if that is known.
+    """
     why = "" if reason is None else f", because {KEPT_REASONS[reason]}"
     return f"{owner} {KEPT_MODELS[choice]}{why}."
 
 
 def describe_choices(counts: Mapping[Choice, int], names: Sequence[str] = (), noun: str = "client") -> str:
-    """Return how many clients have a personal model, with their `names` if given, and how many keep the shared one."""
+    """Return how many clients have a personal model, with their `names` if given, and how many keep the shared one.
+
+    `counts` has the number of clients for each choice, and `noun` is the word for one client. An example of the result
+    is "2 clients have a personal model (a, b), and 3 keep the shared one".
+    """
     keeping = counts.get("shared", 0)
     personal = sum(counts.values()) - keeping
     if not personal:

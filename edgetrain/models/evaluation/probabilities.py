@@ -2,6 +2,11 @@
 
 There are three topics: the decision thresholds in use; the *trades*, which are tables of the finds and false alarms
 that other thresholds would give for a rare class; and the warning about probabilities that are clearly miscalibrated.
+
+*Finds* are the examples of a class that the model gives that class, and *false alarms* are other examples that get it.
+An `Assessment` (called `found` below) has a model's results on its test set. A `Verdict` says in words how good the
+model is, with a warning and advice. `verdicts.py` and `evaluations.py` add these sentences to it, and the command line
+and the reports print the tables. This module only formats what has been measured elsewhere.
 """
 
 import json
@@ -15,6 +20,7 @@ from edgetrain.contracts.verdicts import Verdict
 
 #: The most classes whose thresholds a sentence names.
 MAX_NAMED_CLASSES: Final = 4
+#: The headings of a trade's table. The last column marks the threshold in use.
 TRADE_COLUMNS: Final = ("threshold", "finds", "false alarms", "precision", "")
 RATIO_RULE: Final = (
     "The model answers the class with the largest probability divided by its threshold, "
@@ -27,14 +33,15 @@ NEXT_STEP: Final = (
 
 
 def format_threshold(threshold: float) -> str:
-    """Format a threshold with three digits, or with as many as show that it is below 1."""
+    """Format a threshold with three significant digits, or with six if it is close to 1 and might be rounded to it."""
     return f"{threshold:.3g}" if threshold < 0.999 else f"{threshold:.6g}"
 
 
 def describe_thresholds(thresholds: Mapping[str, float], rare: str | None = None) -> str:
-    """Say how a model with these thresholds, the lowest first, chooses its class.
+    """Say how a model with these thresholds chooses its class.
 
-    Of two classes, name the `rare` one.
+    `thresholds` are by class, and must be sorted with the lowest first. Of two classes, the sentence names only the
+    `rare` one, or else the first.
     """
     if not thresholds:
         return "It answers the most likely class."
@@ -53,6 +60,7 @@ def list_threshold_remarks(thresholds: Mapping[str, float], found: Assessment | 
     # `trades` has tables only for rare classes. The first one's class is named.
     rare = found.trades[0].label if found is not None and found.trades else None
     remarks = [f"{describe_thresholds(thresholds, rare)} {NEXT_STEP}"]
+    # If sites or devices have measured the model, the server has only their counts, which may not give a table.
     if found is not None and found.classes and not found.trades and found.tested_by in ("sites", "devices"):
         remarks.append(
             f"The counts of the {found.tested_by} give no table of other thresholds, which needs two classes, "
@@ -86,7 +94,7 @@ def warn_of_miscalibration(verdict: Verdict, *, is_private: bool) -> Verdict:
     """Return the verdict with a warning and its remedy, if the probabilities are clearly off.
 
     A model that already has a warning must learn better first, so it gets no second one, unless the task's
-    `class_weight` is the cause.
+    `class_weight` is the cause. `is_private` says whether the model was trained with differential privacy.
     """
     found = verdict.assessment
     if found is None or (fault := found.miscalibration) is None or (verdict.warning and not fault.has_class_weight):
@@ -99,6 +107,7 @@ def warn_of_miscalibration(verdict: Verdict, *, is_private: bool) -> Verdict:
 
 
 def _describe_miscalibration(fault: Miscalibration) -> str:
+    """Return the warning, which compares a mean predicted probability with the share that the test examples show."""
     mean = format_percent(fault.mean_probability, None)
     share = format_percent(fault.share, None)
     # A fault without a class is about the confidence in the most likely one, whichever that is.
@@ -115,6 +124,7 @@ def _describe_miscalibration(fault: Miscalibration) -> str:
 
 
 def _advise_on_miscalibration(fault: Miscalibration, found: Assessment, *, is_private: bool) -> str:
+    """Return the remedy for the most likely cause: class weights, privacy, overfitting, or another mix of classes."""
     if fault.has_class_weight:
         return (
             f"The task's `class_weight` shifts them. Replace it with `{write_thresholds_line(found)}`, "
@@ -135,8 +145,8 @@ def write_thresholds_line(found: AnswerResults) -> str:
     sizes = {name: counts.examples for name, counts in found.classes.items() if counts.examples}
     total = max(found.examples, sum(sizes.values()))
     rarest_first = sorted(sizes, key=sizes.__getitem__)
-    # If no class is rare, the line names the smallest one.
+    # A class is rare below the share `RARE` of the commonest class's examples. If none is, the line names the smallest.
     rare = [name for name in rarest_first if sizes[name] < RARE * max(sizes.values())] or rarest_first[:1]
     shares = {name: float(f"{sizes[name] / total:.2g}") for name in rare}
-    # A backtick would end the code in the sentence.
+    # Callers put the line between backticks, so a backtick in a class's name is written as Python's escape for it.
     return "class_thresholds = " + json.dumps(shares, ensure_ascii=False).replace("`", "\\x60")

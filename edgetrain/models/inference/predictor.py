@@ -6,6 +6,10 @@ Endpoints, devices and `edgetrain predict` all use this class. A prediction has 
 2. The model runs: `model.tflite` under LiteRT, or `model.onnx` if the task has its own trainer.
 3. Its raw outputs become probabilities, numbers or detections (`answers.py`).
 4. The `monitor` notes input that is far outside the training data, and counts histograms if asked to.
+
+A *trainer* is a task's own training code, whose versions are exported as ONNX. A predictor's `interface` describes the
+version's input and answers, such as the shape of an example and the labels. An *instance* is one item of the caller's
+input. A *recording*, a log or a sound, is cut into *windows*, so one instance may give many examples.
 """
 
 import math
@@ -77,7 +81,9 @@ class Predictor:
         #: The column from which training reads the classes of a table.
         self.label_column: str = "label"
         self.model: FrozenModel | OnnxModel
+        #: The version's `onnx.json`, if a trainer has made it.
         self._onnx: OnnxSpec | None = None
+        #: With `in_batches`: runs a table's `model.tflite` on many rows at once.
         self._batches: RowBatches | None = None
         self.detector: Detector | OnnxDetector | None = None
         #: The histograms and ranges of the version's test examples, if it has any.
@@ -113,6 +119,7 @@ class Predictor:
             self.model = load_onnx(folder / keys.ONNX_FILE, self._onnx, threads)
             self.detector = self.model if isinstance(self.model, OnnxDetector) else None
         if TABLE_COLUMNS in spec.preprocessing:
+            # The second result, the columns, is not needed here.
             self.form = Form.from_spec(spec)[0]
             if in_batches and isinstance(self.model, FrozenModel):
                 self._batches = RowBatches(folder, spec, self.model, self.output)
@@ -149,7 +156,10 @@ class Predictor:
     def detect_objects(
         self, rgb: Array, min_score: float | None, max_detections: int | None, *, count: bool
     ) -> Answers:
-        """Return a detector's answers for a decoded image of any size, which is scaled as by `Detector.detect`."""
+        """Return a detector's answers for a decoded image [height, width, 3] of any size.
+
+        The image is scaled to the model's input, as `Detector.detect` does. The other arguments are those of `predict`.
+        """
         from edgetrain.inputs.images.decoding import resize  # imports Pillow, which takes time
 
         examples = EncodedInputs(resize(rgb, *self.interface.shape[:2])[None])
@@ -180,15 +190,23 @@ class Predictor:
         """Run the model on a batch from the `encoder`. Its arguments and errors are those of `predict`."""
         monitor = self.monitor
         detector = self.detector
-        # Measuring takes time, so it is left out if neither histograms nor notes on outliers can come of it.
+        # The monitor *measures* each example: it computes the values that it watches, such as an image's brightness.
+        # That takes time, so it is skipped unless histograms are wanted, or the monitor has *fences*, the bounds beyond
+        # which a value is an outlier.
         if not (count or monitor.has_fences):
             return self._run_model(examples, min_score, max_detections)
         measured = MeasuredExamples(monitor.meter, examples.x)
-        if not isinstance(examples.x, np.ndarray):  # they are measured while the model has them decoded
+        # Examples that are not an array are decoded on access. The model reads them through `measured`, so that each is
+        # decoded only once.
+        if not isinstance(examples.x, np.ndarray):
             examples = replace(examples, x=measured)
+        # The caller gets `answers`, and the histograms count `counted_answers`. They differ only for a detector with
+        # the caller's own limits, because histograms are always counted at the detector's threshold.
         if detector is None or not count or (min_score, max_detections) == (None, None):
             answers = counted_answers = self._run_model(examples, min_score, max_detections)
-        else:  # a box never suppresses one with a higher score, so one search serves both thresholds
+        else:
+            # A box never suppresses one with a higher score. So one search, with the lower threshold and room for
+            # enough boxes, can be filtered for both.
             callers_score = detector.min_score if min_score is None else min_score
             most = max(max_detections, limits.MAX_DETECTIONS) if max_detections else max_detections
             found = self._run_model(examples, min(callers_score, detector.min_score), most).detections or ()
@@ -199,11 +217,13 @@ class Predictor:
             answers = answers.note_outliers(outliers)
         if not count:
             return answers
+        # `remove_level` turns a forecast into its relative step from the last reading, and changes no other answer.
         return replace(answers, counts=monitor.count(values, monitor.meter.remove_level(counted_answers, examples.x)))
 
     def _run_model(self, examples: EncodedInputs, min_score: float | None, max_detections: int | None) -> Answers:
         """Return the answers for a batch, without the monitor's notes and counts."""
         if self.detector is None:
+            # The answers get the encoder's notes, and each example's origin: its line, its times, and its recording.
             answers = replace(self._compute_answers(examples), notes=examples.notes, lines=examples.lines)
             return replace(answers, spans=examples.spans, instances=examples.instances)
         found = tuple(
@@ -240,9 +260,11 @@ class Predictor:
         # The graph has its classes before its steps or pixels, as PyTorch does, and answers have them last.
         if onnx and onnx.classes_first:
             raw = np.moveaxis(raw, 1, -1)
+        # [examples, *steps, outputs]. `steps` is empty unless each step or pixel of an example gets its own answer.
         raw = raw.reshape(len(x), *interface.steps, -1)
         is_finite = np.isfinite(raw).reshape(len(x), -1).all(1)
         if not is_finite.all():
+            # The first example whose answer is not finite.
             row = int(is_finite.argmin())
             if np.abs(x[row]).max() > MAX_PLAUSIBLE_INPUT:
                 fault = " has a number that is too large for the model"
@@ -274,7 +296,8 @@ def open_encoder(interface: ModelInterface, form: Form | None = None) -> InputEn
 
     `form` describes the task's columns, if it takes rows.
     """
-    # A model with levels for paper and ink (the task `digits`) is trained on arrays, but also takes images.
+    # `ink` has the pixel values of paper and of ink. Only the task `digits` sets it: its model is trained on arrays,
+    # but also takes images.
     kind = find_served_kind(interface) if interface.ink is None else IMAGES
     if kind.has_recordings:
         # This encoder imports its decoder with the first file, because functions that only run a self-test lack it.

@@ -3,6 +3,14 @@
 There are two fits. The *correction* is fitted to what the shared model gets wrong, and is added to its scores. The
 *replacement* is fitted to the labels themselves. `layers.py` and `forests.py` turn both into models, which are then
 mixed with the shared one (`candidates.py`).
+
+The *shared* model is the result of the federated run. *Scores* are a model's raw outputs: logits, or the predicted
+numbers of a regression. A task is a `classification` (one class for each example), a `regression`, or else multilabel.
+A `Design` is the matrix [examples, features] of the last step's inputs, which the caller provides.
+
+`Ridge` chooses its penalty by leave-one-out validation on a `sample` of the rows. A row's *left-out* score comes from a
+fit without that row, and so shows how the fit does on new examples. With `is_joint`, all classes share one penalty.
+`count_repeats` is the number of consecutive examples that come from the same data, such as overlapping windows.
 """
 
 import math
@@ -19,9 +27,9 @@ from edgetrain.models.runtime.metrics.task_metrics import complete_logits
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.models.runtime.weighting import weighting_of
 
-#: The factors that are tried between a regression's scores for classes and their logits.
+#: The candidates for the factor that turns the outputs of a regression on one-hot classes into logits.
 SHARPNESS: Final = np.array([0, 1, 2, 3, 4, 6, 8, 11.0])
-#: How often the logits' offsets are corrected, so that each class gets its share.
+#: The iterations that adjust the logits' offsets, so that each class's mean probability nears its share of the labels.
 OFFSET_STEPS: Final = 6
 #: The change of a logit for a change of its probability by 1. It is the inverse slope of a sigmoid at its centre.
 LOGIT_STEP: Final = 4.0
@@ -35,7 +43,7 @@ class Affine(NamedTuple):
 
 
 class Labelled(NamedTuple):
-    """The examples that have a weight: their inputs, their `targets` [examples, labels], and these `weights`."""
+    """The examples with a weight above 0: their inputs `x`, `targets` [examples, labels] and `weights` [examples]."""
 
     x: Array
     targets: Float64
@@ -43,12 +51,16 @@ class Labelled(NamedTuple):
 
 
 def weigh_examples(program: TrainingProgram, examples: Examples) -> Labelled:
-    """Return the examples with one-hot classes, and with the weights of their classes.
+    """Return the examples with their weights, and with one-hot targets if the task is a classification.
 
-    Raises as `weigh_labels` does.
+    The weights combine the task's class weights and any sample weights. Examples with the weight 0 are dropped.
+
+    Raises:
+        DataInvalid: the examples do not fit the program.
     """
     labels, label_weights = program.weigh_labels(*examples)
     weights = np.ones(len(labels)) if label_weights is None else label_weights.astype(np.float64)
+    # `weigh_labels` leaves this setting out. The classes are balanced here, among this client's examples.
     if program.spec.class_weight == "balanced":
         weights *= weighting_of(labels, (), None, "balanced").weights
     targets = labels.reshape(len(labels), -1).astype(np.float64)
@@ -61,25 +73,31 @@ def weigh_examples(program: TrainingProgram, examples: Examples) -> Labelled:
 def compute_probabilities(spec: TaskSpec, logits: Array) -> Float64:
     """Return the probability of each class or label."""
     if spec.kind == "classification":
+        # `complete_logits` turns a single logit z for two classes into the pair 0 and z.
         return _softmax(complete_logits(logits).astype(np.float64))
     # The sigmoid, in a form that cannot overflow.
     return (1 + np.tanh(logits.astype(np.float64) / 2)) / 2
 
 
 def measure_difference(spec: TaskSpec, design: Design, examples: Labelled, shared_scores: Array) -> float:
-    """Return by how many standard errors a correction lowers the shared model's errors on examples that it leaves out.
+    """Return by how many standard errors a correction lowers the shared model's squared errors on left-out examples.
 
-    It is about 0 or less at a client that is like the others. The design must not depend on the client's labels.
+    The result is the evidence that this client differs from the others: it is about 0 or less if it does not. The
+    design must not depend on the client's labels, or the left-out examples would not be new to the fit.
     """
     ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)))
     residuals = _compute_residuals(spec, examples, shared_scores)
+    # Both are [sample, labels]: the residuals of the shared model, and what remains of them after the correction.
     before = residuals[ridge.sample]
     after = before - ridge.leave_out(residuals, is_joint=spec.kind == "classification")
     return Judge().measure_gain(np.square(after).sum(1), np.square(before).sum(1))
 
 
 def _compute_residuals(spec: TaskSpec, examples: Labelled, shared_scores: Array) -> Float64:
-    """Return the change of the shared model's scores that each example asks for."""
+    """Return the change of the shared model's scores that each example asks for, as [examples, labels].
+
+    For classes and labels, the error of the probability is converted into logits by the constant `LOGIT_STEP`.
+    """
     if spec.kind == "regression":
         return np.asarray(examples.targets - shared_scores)
     return LOGIT_STEP * (examples.targets - compute_probabilities(spec, shared_scores))
@@ -100,6 +118,7 @@ def refit(
     ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)))
     targets = examples.targets
     has_classes = spec.kind == "classification"
+    # `Ridge` fits no offset, so the targets are centred first.
     mean = np.average(targets, 0, examples.weights)
     fit = ridge.fit(targets - mean, is_joint=has_classes)
     if spec.kind == "regression":
@@ -118,12 +137,15 @@ def refit(
 
 
 def _calibrate_classes(scores: Float64, truth: Float64, weights: Float64) -> tuple[Float64, Float64]:
-    """Return the factor and the offsets that make the best logits of these scores [examples, classes].
+    """Return the factors and the offsets, each [classes], that make the best logits of these scores.
 
-    The labels are smoothed by one example in all, so a class that the client lacks is rare, but possible.
+    `scores` and the one-hot `truth` are [examples, classes], and `weights` is [examples]. All classes share a factor.
+    The labels are smoothed as if there were one more example, spread evenly over the classes. So a class that the
+    client lacks becomes rare, but not impossible.
     """
     shares = weights / weights.sum()
     smoothed = (len(truth) * truth + 1 / truth.shape[1]) / (len(truth) + 1)
+    # `shares` are the examples' parts of the total weight, so `wanted` is each class's weighted share of the labels.
     wanted = shares @ smoothed
     # All factors are tried at once: [factors, examples, classes]. Each step moves a class's offset by the logarithm of
     # its wanted share over its predicted one.

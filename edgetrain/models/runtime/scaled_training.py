@@ -3,6 +3,10 @@
 Means and deviations of the clients' data would help training, but a private run may not read them exactly. So its first
 `scaling.rounds` rounds estimate them from noisy sums, and the estimate travels with the model as an auxiliary tensor.
 The later rounds run DP-SGD on examples that are standardised by this estimate.
+
+`updates.py` calls this module if a round's settings have `scaling`. A `Scaler` applies the estimate to examples and to
+weights. An example's *terms* are its contribution to the estimate: a vector of the estimate's size, whose norm is at
+most 1. The server improves the estimate from their noisy mean.
 """
 
 from collections.abc import Callable, Mapping
@@ -23,7 +27,7 @@ from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.steps import Rows, batches, count_for_dp_sgd
 from edgetrain.models.runtime.training_program import Outcome, TrainingProgram
 
-#: The most terms that are in memory at once.
+#: About the most numbers that one array of terms, or of the examples from which they are computed, may hold.
 TERMS_AT_ONCE: Final = 1 << 20
 
 
@@ -40,8 +44,19 @@ def compute_scaled_change(
 ) -> Outcome:
     """Return an outcome whose `weights` are the client's change of the global model `base`, in standardised units.
 
-    A round that measures takes the place of as many steps of DP-SGD, with the same batches and noise,
-    so it is accounted as one that trains. Its change has the noisy mean of the examples' terms in the auxiliary tensor.
+    The first `scaling.rounds` rounds *measure*: their change is zero, except that the auxiliary tensor has the noisy
+    mean of the examples' terms. Such a round draws as many batches as DP-SGD would, with the same noise multiplier, so
+    its privacy is accounted like that of a round that trains. In later rounds the auxiliary tensor's change is zero.
+
+    Args:
+        program: the task's training program.
+        base: the global model's tensors by name, including the estimate.
+        x: the client's raw examples.
+        y: their labels by name.
+        settings: the round's settings for local training.
+        round_number: the round, counted from 1.
+        deadline: the time of `clock` at which training stops. A round that measures ignores it.
+        clock: returns the current time.
 
     Raises:
         DataInvalid: the settings, the model or the examples do not fit the program.
@@ -57,11 +72,13 @@ def compute_scaled_change(
     scaler = Scaler(program.spec, scaling, estimate)
     change = {name: np.zeros_like(values) for name, values in base.items()}
     if round_number > scaling.rounds:
-        # The global model takes raw examples. These weights give the same answers for standardised ones.
+        # The global model takes raw examples. The weights `start` give the same answers for standardised ones.
+        # `secret_draws` is an unpredictable generator, because known dropout masks would weaken the privacy.
         start = scaler.unfold(base)
         outcome = program.train(start, x, y, settings, secret_draws(), deadline=deadline, clock=clock, scaler=scaler)
         return replace(outcome, weights=change | {name: outcome.weights[name] - start[name] for name in start})
-    # A round that measures. An example's *terms* are the vector from whose mean the estimate is improved.
+    # A round that measures. `seen` is a function that returns the given rows as the trained layers get them: after any
+    # frozen layers.
     labels, _ = program.weigh_labels(x, y)
     seen = program.features_of(x)
 
@@ -71,10 +88,13 @@ def compute_scaled_change(
     mean = compute_noisy_mean(
         privacy,
         batches(len(x), settings, secret_draws()),
+        # The number of examples by which the sums are divided: the true one, or one that the settings declare.
         count_for_dp_sgd(settings, len(x)),
         compute_terms,
         estimate.size,
+        # The rows for each call of `compute_terms`.
         max(1, TERMS_AT_ONCE // max(estimate.size, program.spec.seen.size)),
     )
     change[SCALING_TENSOR] = mean.reshape(estimate.shape)
+    # A round that measures has no loss.
     return Outcome(change, None, settings.steps or 0, stopped=False)

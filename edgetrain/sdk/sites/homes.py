@@ -1,4 +1,9 @@
-"""Where a site lives: in a folder of a server, or in an account (`in_account`)."""
+"""Give a site's owner one interface, `Home`, to the two places in which a site can run.
+
+`Server` is a site in a folder on the owner's machine, and `InAccount` in `in_account.py` is one in the owner's AWS
+account. The owner's commands (`owner.py`) work with either. A device with a policy also uses `Server`, for the folder
+of its audit log. The *policy* is the owner's file that says what the site may do and share.
+"""
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -20,7 +25,7 @@ PRIVATE: Final = 0o700
 
 
 class Home(Protocol):
-    """A site's place, with the rights of its owner."""
+    """The place in which a site runs, accessed with the rights of its owner."""
 
     @property
     def store(self) -> ObjectStore:
@@ -33,18 +38,27 @@ class Home(Protocol):
         ...
 
     def tell_courier(self, request: SiteStep) -> Asked:
-        """Let the courier join, leave, ask about a program, or use the site's key for its peers."""
+        """Let the courier run one step, and return its reply.
+
+        The owner uses this to join or leave, to fetch a program's description, and to read or renew the site's key for
+        its peers. The reply has the type `Asked` for every step.
+        """
         ...
 
     def data(self) -> AbstractContextManager[OpenData]:
-        """Open the site's data for reading on this machine."""
+        """Make the site's data readable on this machine during a `with` block.
+
+        The block gets a function that takes a task's name and its rules in the policy. That function returns the folder
+        with the task's files, and a hash that changes when they do.
+        """
         ...
 
 
 class Server:
-    """`Home` in a folder beside the policy's file."""
+    """The `Home` of a site on a server. `beside` is the folder of the policy's file, in which its state is kept."""
 
     def __init__(self, policy: SitePolicy, beside: Path) -> None:
+        # A server has nothing to deploy, so the given policy counts as the one in force.
         self.policy_in_force = policy.sha256
         self._beside = beside
         # A device's policy need not have a name.
@@ -62,5 +76,5 @@ class Server:
 
     @contextmanager
     def data(self) -> Iterator[OpenData]:
-        """Yield what opens a task's data where they are. Relative paths begin at the policy's folder."""
+        """Yield a function that finds each task's folder; nothing is copied. Relative paths begin at `beside`."""
         yield in_folders(self._beside)

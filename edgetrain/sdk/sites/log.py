@@ -1,7 +1,12 @@
-"""Read a site's audit log together with the owner's notes.
+"""Read a site's audit log together with the owner's notes, for `edgetrain site log` and the owner's other commands.
 
-The log has a record of everything that the site was asked, has sent or has refused. Notes on an attempt are stored
-separately, and are joined to its records here.
+The log has a record of everything that the site was asked, has sent or has refused. Each record has the hash of the one
+before it, and the totals of privacy spent so far. A record's `about` describes its work, and is None for an event
+without work, such as a pause.
+
+An *attempt* is the id of one try at a piece of work. Its *notes* are sentences for the owner only, which may quote the
+data, and perhaps a comparison of the run's model with one trained only on the site's data. They are stored separately,
+and are joined to the attempt's records here. `store` is the site's bucket or folder, and `layout` names its keys.
 """
 
 import itertools
@@ -14,14 +19,20 @@ from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.sdk.sites.documents import LogEntry, SiteLogDocument
 from edgetrain.storage.base import ObjectStore, find_record
 
-#: Records in which a task's newest program is looked for.
+#: How many of the newest records are searched for a task's program.
 LOOKED_AT = 200
 
 
 def read_log(store: ObjectStore, policy: SitePolicy, last: int | None) -> SiteLogDocument:
-    """Return the `last` records, or all. Raises `DataInvalid` if one was changed or deleted."""
+    """Return the newest `last` records, or all for None, oldest first, with the privacy that the site has spent.
+
+    Raises:
+        DataInvalid: a record was changed or deleted.
+    """
     log = AuditLog(store)
     noted = set(store.keys(layout.NOTES))
+    # There are two budgets. `example_steps` are the noisy steps that count towards the epsilon per example. `cost` is
+    # the total of the updates that count towards the epsilon of the whole site.
     spent = log.spent()
     return SiteLogDocument(
         site=policy.name or "",
@@ -40,8 +51,8 @@ def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str] | None =
 
     `noted` may have the keys of all stored notes, which saves a request for each record without any.
     """
-    # No notes are stored under the empty name. `not accepted` means that the operator has refused an answer, whose own
-    # record has the notes already.
+    # The empty name finds no notes. It is used for a record without work, and for the event `not accepted`: the
+    # operator has then refused an answer, and the earlier record of that answer shows the notes already.
     attempt = "" if record.about is None or record.event == "not accepted" else record.about.attempt
     found = [
         find_record(store, key, SiteNotes) or SiteNotes()
@@ -55,7 +66,8 @@ def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str] | None =
 def newest_programs(store: ObjectStore) -> dict[str, tuple[AuditedWork, TaskSpec | None]]:
     """Return for each task the latest work that came with a program, and that program's `task.json`.
 
-    The `task.json` is None if the site's copy has expired.
+    The owner's commands use this to show and approve the program that the operator has last offered. The `task.json` is
+    None if the site's copy has expired.
     """
     newest: dict[str, AuditedWork] = {}
     # The log is read newest first. Records of a device's shared counts are skipped, so that they cannot fill the limit.

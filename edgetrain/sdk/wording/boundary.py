@@ -4,6 +4,9 @@ Edgetrain's messages are written once, for the command line: "give --rounds 5". 
 instead (ADR 28). The decorator `word_for_python` marks the API's boundary. While a decorated call runs, its notes are
 reworded, and so are its error and the sentences in its result. `rewording.py` changes the text, with the words of
 `vocabulary.py`.
+
+A *program* here is a user's Python code, as opposed to Edgetrain's command line. *Advice* is the part of a message that
+names an option or a command. A *document* is a pydantic model that the API returns.
 """
 
 import inspect
@@ -22,13 +25,13 @@ from edgetrain.errors import EdgetrainError
 from edgetrain.sdk.wording.rewording import reword
 from edgetrain.sdk.wording.vocabulary import Role, choose_vocabulary
 
-#: The fields of results that have Edgetrain's sentences. Others may have users' names and texts.
+#: The fields of results that have Edgetrain's sentences. Other texts stay as they are, since they may be a user's own.
 SENTENCES: Final = frozenset(
     {"notes", "caveats", "summary", "advice", "warning", "warnings", "remarks", "reason", "why", "not_uploaded"}
 )
 #: The field with a stored record, such as one of a site's log. It is evidence, and stays as it was written.
 RECORD: Final = "record"
-#: The attribute of the functions and classes that have a boundary.
+#: The attribute that `word_for_python` sets on the functions and classes that it has decorated.
 MARK: Final = "_words_for_python"
 Public = TypeVar("Public", bound=Callable[..., Any])
 
@@ -36,7 +39,8 @@ Public = TypeVar("Public", bound=Callable[..., Any])
 def word_for_python(role: Role = "operator") -> Callable[[Public], Public]:
     """Return a decorator for a public function, or for a class with all its public methods.
 
-    `role` says whose program calls it. Only that role's commands are turned into calls.
+    `role` says whose program calls it: that of an operator, a site's owner or a device's owner. A command in a message
+    is rewritten as a Python call only if it is that role's. Commands that other people have to run stay as they are.
     """
 
     def decorate(public: Public) -> Public:
@@ -52,6 +56,8 @@ def word_for_python(role: Role = "operator") -> Callable[[Public], Public]:
 
 
 def _wrap(function: Callable[..., Any], role: Role) -> Callable[..., Any]:
+    """Return a wrapper that rewords the notes, the error and the result of `function`."""
+
     @wraps(function)
     def call_from_python(*unnamed: Any, **named: Any) -> Any:
         if is_command_running() or REWORDING.get() is not None:  # only a program's outermost call rewords
@@ -67,7 +73,11 @@ def _wrap(function: Callable[..., Any], role: Role) -> Callable[..., Any]:
 
 @dataclass(frozen=True)
 class _Call:
-    """One call of a program."""
+    """One outermost call of the API by a program, and the rewording that belongs to it.
+
+    The parameters of `function` decide which options become keywords. `arguments` is the pair of the call's positional
+    and keyword arguments, whose texts are never reworded if a message quotes them.
+    """
 
     function: Callable[..., Any]
     role: Role
@@ -90,7 +100,7 @@ class _Call:
     def reword_text(self, text: str) -> str:
         """Return a message in the words of this call.
 
-        One that begins on a new line is a listing, such as a task's file.
+        A message that begins with a line break is a listing, such as a task's file, and stays as it is.
         """
         if not _may_advise(text) or text.startswith("\n"):
             return text
@@ -113,10 +123,15 @@ class _Call:
         return self._reword_value(result, is_sentence=False)
 
     def _reword_error(self, error: EdgetrainError) -> None:
+        """Reword an error's message in place, so that the error keeps its type and its traceback."""
         error.args = self._reword_value(error.args, is_sentence=True)
 
     def _reword_items(self, items: Generator[Any, Any, Any]) -> Iterator[Any]:
-        """Yield a generator's items. Between them the program runs, and may make other calls."""
+        """Yield a generator's items, reworded.
+
+        The rewording is in force only while the generator computes an item. Between items the program runs, and its
+        other calls of the API must count as outermost ones.
+        """
         end = object()
         with closing(items):
             while True:
@@ -127,12 +142,17 @@ class _Call:
                 yield self.reword_result(item)
 
     def _reword_value(self, value: Any, *, is_sentence: bool) -> Any:
-        """Return a text, a document or a sequence of them; the same object unless it has advice."""
+        """Reword a text, a document, or a list or tuple of them. If nothing changes, return the same object.
+
+        Texts are reworded only if `is_sentence`. In a document, each field's name decides that (`SENTENCES`).
+        """
         if isinstance(value, str):
             return self.reword_text(value) if is_sentence else value
         if isinstance(value, BaseModel):
             changes = self._reword_fields(value)
             return value.model_copy(update=changes) if changes else value
+        # The exact type excludes named tuples, which cannot be built from a list. Only the first item is checked, so
+        # a long list of numbers is not searched.
         if type(value) in (list, tuple) and value and (is_sentence or isinstance(value[0], BaseModel)):
             items = [self._reword_value(item, is_sentence=is_sentence) for item in value]
             if any(new is not old for new, old in zip(items, value, strict=True)):
@@ -140,7 +160,7 @@ class _Call:
         return value
 
     def _reword_fields(self, owner: object) -> dict[str, Any]:
-        """Return the public attributes that change."""
+        """Return the new values of those public attributes of `owner` that rewording changes, by name."""
         changes = {}
         for name, old in getattr(owner, "__dict__", {}).items():
             if name.startswith("_") or name == RECORD:
@@ -151,6 +171,7 @@ class _Call:
 
 
 def _may_advise(text: str) -> bool:
+    """Return whether a text may name an option or a command. No other text needs rewording."""
     return "--" in text or "`edgetrain " in text
 
 

@@ -3,6 +3,12 @@
 The state machine gives each site of a round a *job*, a row with a secret ticket. The site answers with its result, and
 after training also with an offer of its update. A small update comes inside the answer; for a large one the site gets
 an upload URL, and answers again afterwards. The last site's answer ends the round's wait.
+
+The site's courier calls this route, which `routes.py` in this folder declares. An *offer* has the update's size and
+SHA-256. Work other than training, such as an evaluation, is answered here too, without an offer.
+
+`rounds` has the tickets, the buckets, the clock, and the executions that wait. `sites` stores the jobs. `devices`
+records used tokens, because a site authenticates as a device does.
 """
 
 import base64
@@ -32,6 +38,7 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
             late or invalid. An answer with an invalid update is still stored, so that the round does not wait for the
             site.
     """
+    # This route has no query parameters, so the call only refuses any that were sent.
     parameters(request)
     check_not_suspended(request)
     site = site_of(request)
@@ -46,6 +53,7 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
         try:
             reply = _count(rounds, opened, site, answer.offer, request, body)
         except RequestRefused:
+            # The update does not count, but the site has answered, so the round must not wait for it any longer.
             _end_job(rounds, sites, job, answer)
             raise
     # With an upload URL the job stays open, because the site answers again after its upload.
@@ -55,7 +63,11 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
 
 
 def _decode_inline_update(answer: SiteAnswer) -> bytes | None:
-    """Return the update within an answer, if it has one."""
+    """Return the update's bytes, checked against the offer, or None if they are not inside the answer.
+
+    Raises:
+        RequestRefused: they are not base64, or do not match the offer.
+    """
     if answer.update is None:
         return None
     try:
@@ -83,7 +95,14 @@ def _round_of(job: SiteJob, now: float) -> OpenRound:
 def _count(
     rounds: Rounds, opened: OpenRound, site: str, offer: UpdateOffer, request: Request, body: bytes | None
 ) -> UpdateReply:
-    """Store the receipt of an update. Each site has its own place in a round, so no counter is needed."""
+    """Check an offered update and store its receipt, or return an upload URL if the update is not in S3 yet.
+
+    `body` is the update if it came inside the answer. Devices compete for a round's limited seats, but each site has
+    its own ticket row, so no counter of updates is needed here.
+
+    Raises:
+        RequestRefused: the update is invalid, or the site has already stored another one.
+    """
     stored = stored_update(rounds, opened, site, offer, request, body)
     if isinstance(stored, Upload):
         return UpdateReply(counted=False, upload=stored)
@@ -104,12 +123,17 @@ def _count(
 
 
 def _end_job(rounds: Rounds, sites: SiteStore, known: SiteJob, answer: SiteAnswer) -> None:
-    """Store the answer's result in the job, and tell the state machine to continue if all sites have ended."""
+    """Store the answer's result in the job, and tell the state machine to continue if all sites have ended.
+
+    `known` is the job as this request has read it, which saves reading it again.
+    """
     job = sites.change_job(known.outcome.site, answer.run_id, partial(_add_result, answer), known)
     end_wait_if_done(sites, rounds.waiting, job)
 
 
 def _add_result(answer: SiteAnswer, stored: SiteJob | None) -> SiteJob:
+    """Return the stored job with the answer's result. A job that has a result keeps it."""
+    # The ticket is checked again, because the site may have got new work since this request read its job.
     job = _check_ticket(answer, stored)
     return job if job.outcome.result is not None else changed(job, result=answer.result)
 

@@ -1,4 +1,9 @@
-"""`GET /models`: list the tasks that have versions, with those that their endpoints and devices run."""
+"""`GET /models`: list the tasks that have published versions, and which version their endpoints and devices run.
+
+`routes.py` in this folder declares the route. The query may name one `task`, and may ask for the quicker
+`view=overview`. A `Catalogue` reads the versions' manifests and each task's live version from ModelsBucket. Roll-outs
+come from the state table, through `devices`.
+"""
 
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -39,12 +44,14 @@ def list_models(
     is_overview = query.view is not None
 
     def describe(task: str) -> ModelEntry | None:
+        """Return a task's entry, or None if it has no published version."""
         # Both lists begin with the newest version. The overview's is quicker to make, but may have deleted ones.
         versions = catalogue.list_up_to_newest(task) if is_overview else catalogue.published(task).get(task)
         if not versions:
             return None
         rollout = devices.rollout(task)
         live = catalogue.live(task, first_versions)
+        # The entry summarises the newest version, and also the live one if that is another.
         manifests = [catalogue.manifest(task, versions[0])]
         if live is not None and live != versions[0]:
             with suppress(RequestRefused):  # a deployment may name a first version that is not installed yet
@@ -54,6 +61,7 @@ def list_models(
             versions=len(versions),
             newest=versions[0],
             is_detector=is_detector(manifests[0]),
+            # `is_changing` is always False, because a promotion replaces no containers.
             endpoint=ServedVersion(version=live, is_changing=False, is_deployed=has_endpoints),
             rollout=None if rollout is None else RolloutDocument.of(rollout),
             rolled_back=None if rollout is None else rollout.rolled_back,
@@ -63,4 +71,5 @@ def list_models(
     tasks = catalogue.list_tasks() if query.task is None else [query.task]
     with ThreadPoolExecutor(AT_ONCE) as pool:
         entries = tuple(filter(None, pool.map(describe, tasks)))
+    # `fresh` forbids caching the response.
     return fresh(ModelList(models=entries, can_roll_out=can_roll_out))

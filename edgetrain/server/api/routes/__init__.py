@@ -1,6 +1,7 @@
-"""Every route of the API with its types, function and grants.
+"""The table of all routes of the HTTP API: their request and reply types, their Lambda functions and their IAM grants.
 
-The stack deploys this table, and `edgetrain.server.api.openapi` describes it.
+Each topic's folder declares its routes in a `routes.py`, and this module only merges them. `stacks/routes/` deploys the
+table, and `edgetrain.server.api.openapi` generates the OpenAPI document from it. `base.py` explains an `ApiRoute`.
 """
 
 from collections.abc import Mapping
@@ -19,6 +20,7 @@ from edgetrain.server.api.routes.base import ApiRoute, Function, Reply
 from edgetrain.server.api.runs import routes as runs
 from edgetrain.server.api.trainings import routes as trainings
 
+#: A route's name -> its declaration. Names must be unique across the topics: a later one would replace an earlier one.
 ROUTES: Final[dict[str, ApiRoute]] = {
     **predictions.ROUTES,
     **images.ROUTES,
@@ -30,6 +32,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     **monitoring.ROUTES,
     **changes.ROUTES,
     **devices.ROUTES,
+    # The arguments are the method and path, the tag and the title in OpenAPI, and the replies by status. Without
+    # scopes, the route is public.
     "GetOpenapi": ApiRoute(
         "GET /openapi.json",
         "description",
@@ -42,10 +46,12 @@ ROUTES: Final[dict[str, ApiRoute]] = {
 
 
 def routes_by_function(routes: Mapping[str, ApiRoute] = ROUTES) -> dict[str, dict[str, ApiRoute]]:
-    """Return the routes of each function, by their names.
+    """Group the routes by the Lambda function that serves them: function's name -> route's name -> route.
+
+    Several routes share a function by giving it the same name. A function without a name has that of its route.
 
     Raises:
-        ValueError: two different functions have one name.
+        ValueError: two routes declare functions with the same name but different settings.
     """
     by_function: dict[str, dict[str, ApiRoute]] = {}
     for name, route in routes.items():
