@@ -1,14 +1,17 @@
-"""Settings of the endpoints in the context: the tasks with an endpoint of their own, and the resources.
+"""Read the settings of the SageMaker endpoints from the CDK's context.
 
--c serve=objects,detection        tasks, comma separated
+A task either has its *own* endpoint, or is served by the *shared* one. `stacks/application.py` calls
+`read_serving_settings`, and `stacks/inference.py` creates the endpoints from the result.
+
+-c serve=objects,detection        the tasks with their own endpoint, comma separated
 -c instance_type=ml.c5.large      their endpoints run on instances, billed by time;
                                   by default serverless, billed by request
 -c shared_instance_type=...       the same for the shared endpoint
--c serverless_memory=3072         MB
+-c serverless_memory=3072         the memory of each serverless container, in MB
 -c serverless_concurrency=3       concurrent requests to each endpoint
 -c endpoints=shared               only the shared one, unless `serve` names tasks
 -c endpoints=no                   none at all, for an account without their quota
--c image_uri=...                  a ready image, so that none is built (does not need Docker)
+-c image_uri=...                  a ready container image, so that none is built (does not need Docker)
 
 All settings are checked during the synthesis.
 """
@@ -32,8 +35,14 @@ INSTANCE_TYPE: Final = re.compile(r"ml\.[a-z][a-z0-9-]*\.(?:nano|micro|small|med
 
 @dataclass(frozen=True, kw_only=True)
 class Serving:
-    """The endpoints' settings: `own` for each of the `tasks`, `shared` for all others.
-    `image_uri` is None for an image that is built.
+    """The endpoints' settings.
+
+    Attributes:
+        tasks: The tasks that have their own endpoint.
+        own: The resources of each of those endpoints.
+        shared: The resources of the shared endpoint, which serves all other tasks.
+        image_uri: The containers' image, or None if it is to be built.
+        is_deployed: False with `-c endpoints=no`. No endpoint is then created, whatever the other fields say.
     """
 
     tasks: tuple[str, ...]
@@ -51,6 +60,7 @@ def read_serving_settings(app: App) -> Serving:
     """
 
     def read_setting(name: str, default: Any = None) -> Any:
+        """Return a value of the context. An empty one counts as not set."""
         value = app.node.try_get_context(name)
         return default if value in {None, ""} else value
 

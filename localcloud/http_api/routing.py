@@ -1,4 +1,9 @@
-"""Select the route for a method and a path."""
+"""Select the route of an HTTP API of API Gateway for a request's method and path.
+
+`gateway.py` calls `select` for each request. A `Definition` is a deployed API. A route's `key`, such as
+`GET /runs/{id}`, has a method and *segments*, the parts of its path between slashes. A segment is literal text, a
+parameter `{name}`, or the *greedy* `{name+}`, which takes the rest of the path. `$default` catches all other requests.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -34,7 +39,8 @@ def _matches(
 ) -> Iterable[tuple[tuple[tuple[int, ...], bool], Match]]:
     """Yield each route that matches, after the key by which it is ranked: the smallest key wins.
 
-    The key has the ranks of the route's segments, and whether its method is ANY.
+    That key has the ranks of the route's segments, and then whether its method is ANY. The rank is 0 for text, 1 for
+    `{name}`, and 2 for `{name+}`. `parts` is the request's path, split at its slashes.
     """
     for route in routes:
         key = route.key
@@ -49,12 +55,14 @@ def _matches(
 
 def _parameters(segments: tuple[Segment, ...], parts: list[str]) -> dict[str, str] | None:
     """Return the path parameters if the path matches, else None."""
+    # Each segment needs one part. Only a greedy last segment can take more.
     greedy = segments[-1].greedy
     if len(parts) < len(segments) or (len(parts) > len(segments) and not greedy):
         return None
     parameters = {}
     for position, segment in enumerate(segments):
         part = "/".join(parts[position:]) if segment.greedy else parts[position]
+        # A segment with a name is a parameter, which matches any part but an empty one.
         if segment.name:
             if not part:
                 return None

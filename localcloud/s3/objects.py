@@ -1,7 +1,12 @@
 """Objects and their versions in moto's buckets, with S3's exact rules for the list of versions.
 
-moto's `put_object` keeps bodies in memory, and drops versions in buckets without (or with suspended) versioning.
-moto's buckets and lists are used unchanged.
+moto is the library that imitates AWS's services. Its `put_object` keeps bodies in memory, and drops versions in buckets
+without (or with suspended) versioning. So the handlers in this package (`reads.py`, `writes.py`, `uploads.py` and
+others) store and delete objects through this module. moto's buckets and its operations for listing are used unchanged.
+
+A `bucket` here is moto's bucket object. Its `keys` map each key to a list of entries, the oldest first. An entry is a
+version (moto's `FakeKey`, here a `StoredObject`) or a delete marker (`FakeDeleteMarker`). A version's *body* is its
+content, which a `DiskBuffer` reads from a file. moto has no types, hence the many `Any`.
 """
 
 import uuid
@@ -30,6 +35,7 @@ from localcloud.s3.errors import S3Error, no_such_bucket
 
 # S3's version id of an object that was written while versioning was off or suspended.
 NULL: Final = "null"
+# The least time between two versions of a key.
 TICK: Final = timedelta(milliseconds=1)
 # S3's checksum types: over the whole content, or over the checksums of a multipart upload's parts.
 WHOLE: Final = "FULL_OBJECT"
@@ -39,14 +45,16 @@ Event = s3_notifications.S3NotificationEvent
 
 @dataclass(frozen=True, kw_only=True)
 class Described:
-    """A client's description of an object, apart from its body."""
+    """What a client's request says about an object, apart from its body."""
 
     metadata: Mapping[str, str] = field(default_factory=dict)
     storage_class: str = "STANDARD"
     #: None: the bucket's default.
     encrypted: encryption.Encryption | None = None
     tags: Mapping[str, str] = field(default_factory=dict)
+    #: The name of a canned ACL; None for the bucket's ACL.
     acl: str | None = None
+    #: The header `x-amz-website-redirect-location`.
     redirect: str | None = None
 
 
@@ -90,11 +98,13 @@ class StoredObject(FakeKey):  # type: ignore[misc] # moto is untyped
         """Copy the record without the body. moto copies all versions to list them."""
         copied = object.__new__(type(self))
         copied.__dict__.update(self.__dict__)
+        # The copy gets a view of the body, so that closing the copy does not release the file.
         set_body(copied, self.buffer.borrowed())
         return copied
 
     @property
     def buffer(self) -> DiskBuffer:
+        """The body on the disk, which has taken the place of moto's buffer."""
         buffer: DiskBuffer = body_of(self)
         return buffer
 
@@ -141,6 +151,7 @@ def current_object(bucket: Any, key: str) -> Any:
 
 
 def new_version_id(bucket: Any) -> str:
+    """Return the id for a new version or delete marker: a random one with versioning, and otherwise `NULL`."""
     return uuid.uuid4().hex if bucket.versioning_status == "Enabled" else NULL
 
 
@@ -150,7 +161,8 @@ def add(bucket: Any, version: Any) -> None:
     kept = [
         other for other in versions_of(bucket, version.name) if version.version_id != NULL or other.version_id != NULL
     ]
-    if kept:  # moto finds the latest version by its time in milliseconds
+    # moto finds the latest version by its time in milliseconds, so the new one must be later than the one before.
+    if kept:
         version.last_modified = max(version.last_modified, kept[-1].last_modified + TICK)
     # A replaced version releases its body when it is garbage-collected, through the finaliser of moto's record.
     bucket.keys.setlist(version.name, [*kept, version])
@@ -158,6 +170,7 @@ def add(bucket: Any, version: Any) -> None:
 
 def new_marker(key: str, version_id: str) -> Any:
     """Create a delete marker with this version id."""
+    # moto's constructor expects an object with the key as its `name`.
     marker = FakeDeleteMarker(key=SimpleNamespace(name=key))
     set_version_id(marker, version_id)
     return marker
@@ -165,7 +178,10 @@ def new_marker(key: str, version_id: str) -> Any:
 
 @dataclass(frozen=True)
 class Deleted:
-    """The result of a deletion: the removed version or the new marker."""
+    """The result of a deletion: the id of the removed version or the new marker, and whether that is a marker.
+
+    Without versioning there is no id.
+    """
 
     version_id: str | None = None
     is_marker: bool = False
@@ -194,6 +210,7 @@ def delete(bucket: Any, key: str, version_id: str | None) -> Deleted:
 
 
 def _delete_version(bucket: Any, key: str, version_id: str) -> Deleted:
+    """Remove one version or delete marker for good. An unknown id is not an error, but a locked version is."""
     versions = versions_of(bucket, key)
     gone = next((version for version in versions if version.version_id == version_id), None)
     if gone is None:
@@ -241,6 +258,7 @@ def bucket_keeps_versions(version: Any) -> bool:
 
 
 def encryption_of(version: Any) -> dict[str, str]:
+    """Return the response headers that describe a version's encryption."""
     headers = {"x-amz-server-side-encryption": version.encryption} if version.encryption else {}
     if version.kms_key_id:
         headers["x-amz-server-side-encryption-aws-kms-key-id"] = version.kms_key_id

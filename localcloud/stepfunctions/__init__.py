@@ -1,4 +1,8 @@
-"""The execution engine: an interpreter of the Amazon States Language (JSONPath) with a journal in SQLite.
+"""Step Functions in the embedded cloud: an interpreter of the Amazon States Language (JSONPath).
+
+`localcloud/cloud.py` creates the `Engine`, and `StepFunctionsApi` answers the service's API with it. The engine reaches
+other services, such as Lambda, only through the interfaces in `ports`. It saves executions and their events in the
+*journal*, an SQLite database.
 
 Supported features behave as on AWS. `check_definition` rejects unsupported ones, and names the state. The modules
 `reading_...` compile a definition, `engine` runs executions as tasks of one event loop, and `flow` is the interpreter's

@@ -1,6 +1,8 @@
-"""Page tokens for the list operations.
+"""Page tokens (`nextToken`) for the list operations of Step Functions, which `queries.py` and `activities.py` answer.
 
-A token has the sort key of the last row of a page, and a hash of the query, so that it is refused for another one.
+A token has a *position*: the values by which the last row of a page is sorted. The next page begins after it. The token
+also has a hash of the *query*, a text that identifies the list, so that it is refused for another list. Its form is the
+JSON list `[hash, *position]` in URL-safe base64.
 """
 
 import base64
@@ -13,6 +15,7 @@ from localcloud.json_api import Refused
 
 
 def _digest(query: str) -> str:
+    """Return a short hash of a query. `surrogatepass` accepts the lone surrogates that a request's JSON may have."""
     return hashlib.sha256(query.encode(errors="surrogatepass")).hexdigest()[:16]
 
 
@@ -27,7 +30,7 @@ def read_token(token: str | None, query: str, length: int) -> list[Any]:
     `query` is the text that `write_token` got, and `length` the number of values in a position.
 
     Raises:
-        Refused: InvalidToken, if it belongs to another query.
+        Refused: InvalidToken, if the token is malformed or belongs to another query.
     """
     if token is None:
         return []
@@ -38,6 +41,7 @@ def read_token(token: str | None, query: str, length: int) -> list[Any]:
     if not isinstance(content, list) or len(content) != length + 1 or content[0] != _digest(query):
         raise Refused("InvalidToken", f"Invalid Token: '{token}'")
     position = content[1:]
+    # The values become parameters of an SQL query, which takes no lists or objects.
     if not all(isinstance(value, str | int | float) for value in position):
         raise Refused("InvalidToken", f"Invalid Token: '{token}'")
     return position

@@ -1,7 +1,10 @@
 """A `Step` is one entered state of an execution. Its methods process the state's input and output.
 
 The States Language applies InputPath, then Parameters, then the state's own work, and then ResultSelector, ResultPath
-and OutputPath. `effective_input` does the first of these, and `output` the last three.
+and OutputPath. `effective_input` does the first of these, and `output` the last three. `flow.py` creates a step each
+time that it enters a state. The code for that kind of state applies Parameters, and does the work.
+
+A `Document` is a JSON value with its text, and a `Path` is a parsed JSONPath.
 """
 
 from collections.abc import Iterator
@@ -24,12 +27,22 @@ from localcloud.stepfunctions.path_filters import is_number
 from localcloud.stepfunctions.paths import Path
 from localcloud.stepfunctions.run import Run
 
+#: The class of the step's state, such as a Task or a Wait.
 Kind = TypeVar("Kind", bound=State, covariant=True)
 
 
 @dataclass(kw_only=True)
 class Step(Generic[Kind]):
-    """A state that was entered at the event `entered` with the data `raw`."""
+    """A state that an execution has entered.
+
+    Attributes:
+        run: The execution.
+        state: The state's definition.
+        lane: The sequence of history events of the branch or iteration in which the state runs.
+        raw: The state's input, before InputPath.
+        context: The context object, which paths that begin with `$$` read.
+        entered: The id of the history event at which the state was entered.
+    """
 
     run: Run
     state: Kind
@@ -40,7 +53,7 @@ class Step(Generic[Kind]):
 
     @contextmanager
     def explained(self) -> Iterator[None]:
-        """Add this state's name to evaluation errors."""
+        """Turn an `EvaluationFailed` of the block into a `StateFailed` whose cause names this state."""
         try:
             yield
         except EvaluationFailed as failed:
@@ -51,7 +64,13 @@ class Step(Generic[Kind]):
             raise StateFailed(failed.error, f"{place} {failed.cause}") from failed
 
     def found(self, path: Path | None, data: Any) -> Any:
-        """Return the value at InputPath, OutputPath or another path of the state. `null` gives an empty object."""
+        """Return the value in `data` at InputPath, OutputPath or another path of the state.
+
+        `path` is None if the definition has `null` for it, which gives an empty object.
+
+        Raises:
+            EvaluationFailed: the path matches nothing.
+        """
         if path is None:
             return {}
         try:
@@ -67,6 +86,8 @@ class Step(Generic[Kind]):
     def output(self, result: Any) -> Document:
         """Apply ResultSelector, ResultPath and OutputPath to a result, and check its size."""
         state: State = self.state
+        # Only a state with a result of its own has ResultSelector and ResultPath. ResultPath puts the result into the
+        # raw input, and `null` drops it.
         if isinstance(state, Working):
             if state.selector is not None:
                 result = state.selector.fill(result, self.context)
@@ -90,7 +111,9 @@ class Step(Generic[Kind]):
         return document
 
     def whole(self, field: str, value: int | Path | None, data: Any, most: int = limits.STATE_SECONDS) -> int | None:
-        """Return an integer of the definition, or the one at its path. `field` names it in errors.
+        """Return the value of a field such as TimeoutSeconds: an integer, None, or the integer at its path in `data`.
+
+        `field` is the field's name, for errors.
 
         Raises:
             EvaluationFailed: the value is not an integer, or is above `most`, the limit for a number in the definition.
@@ -107,7 +130,7 @@ class Step(Generic[Kind]):
         return number
 
     def number(self, field: str, value: float | Path | None, data: Any) -> float | None:
-        """Return a number of the definition, or the one at its path. Raises EvaluationFailed for other values."""
+        """Return the value of a field as `whole` does, but accept any number. Raises `EvaluationFailed` otherwise."""
         if not isinstance(value, Path):
             return value
         result = self.found(value, data)

@@ -2,6 +2,11 @@
 
 Some are AWS's own. The functions write the others, which `edgetrain.common.telemetry` lists. The classes here only
 describe metrics, and create no resources. `stacks/observability.py` fills them with a deployment's names.
+
+`alarms.py` and `dashboard.py` get the result as `MonitoredResources`. A function is known here by the name of its state
+or route, such as `CloseRound`. Its *custom* metrics begin with that name, as `CloseRoundRefused` does, and have its
+folder, `close_round`, as the dimension `service`. Some also have the dimension `reason` or `task`. *Ticks* are the two
+functions that run each minute.
 """
 
 from collections.abc import Mapping, Sequence
@@ -30,15 +35,16 @@ class MonitoredFunction:
 
 @dataclass(frozen=True, kw_only=True)
 class FunctionMetrics:
-    """The metrics of one stack's functions, keyed by their state or route.
-    `namespace` contains the custom metrics that they write.
+    """The metrics of one stack's functions.
+
+    `functions` are keyed by their state or route. `namespace` is that of the custom metrics that they write.
     """
 
     namespace: str
     functions: Mapping[str, MonitoredFunction]
 
     def get_lambda_metric(self, name: str, metric: str, statistic: str, label: str | None = None) -> cloudwatch.Metric:
-        """Return one of Lambda's metrics of a function."""
+        """Return one of Lambda's own metrics, such as `Duration`, for the function of the state or route `name`."""
         return cloudwatch.Metric(
             namespace="AWS/Lambda",
             metric_name=metric,
@@ -89,7 +95,8 @@ class FunctionMetrics:
         return self._search_metric(name, TASK, "Maximum")
 
     def _search_metric(self, name: str, dimension: str, statistic: str) -> cloudwatch.MathExpression:
-        # This finds the metric for all values of `dimension`, which are not known when the stack is deployed.
+        # This finds the metric for all values of `dimension`, which are not known when the stack is deployed. The
+        # braces list the namespace and all of the metric's dimensions.
         search = f'{{"{self.namespace}","{dimension}","{SERVICE}"}} MetricName="{name}"'
         return cloudwatch.MathExpression(
             expression=f"SEARCH('{search}', '{statistic}', {PERIOD.to_seconds()})",
@@ -157,7 +164,7 @@ class FederationMetrics(WorkflowMetrics):
     """The metrics of the state machine `FederatedTraining`."""
 
     def build_refused_percent(self, period: Duration) -> cloudwatch.MathExpression:
-        """Return the percentage of clients in closed rounds whose update does not count.
+        """Return the percentage of refused updates among the refused and the counted ones of closed rounds.
 
         `FILL` lets a period without any data on refusals count as zero refusals.
         """
@@ -237,7 +244,11 @@ class EndpointMetrics:
 
 @dataclass(frozen=True, kw_only=True)
 class MonitoredResources:
-    """Everything that is monitored, with endpoints by task."""
+    """Everything that is monitored.
+
+    `federation` and `central` are the state machines of runs and of central trainings. `endpoints` has the tasks' own
+    endpoints by task, and `shared_endpoint` serves all other tasks, if it is deployed.
+    """
 
     federation: FederationMetrics
     central: WorkflowMetrics

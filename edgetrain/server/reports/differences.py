@@ -1,4 +1,9 @@
-"""Find the settings in which runs differ, for the report that compares them and for the console."""
+"""Find the settings in which runs differ.
+
+`comparison.py` shows them in the report that compares runs, and `api/runs/watched_rounds.py` returns them to the
+console, the operator's part of the web app. A *trainer* is a task's own training code, which may ignore some of the
+settings for clients.
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -10,13 +15,16 @@ from edgetrain.server.reports.work import pairs
 
 
 def differences(runs: Sequence[RunRecord], *, names_clients: bool = True) -> dict[str, dict[str, str]]:
-    """Return each setting that differs, with its value by run.
+    """Return each setting that differs, as its dotted name -> run id -> the value as text.
 
-    Without `names_clients`, sites and cohorts are only counted.
+    A run that lacks a setting has no entry for it. Without `names_clients`, for readers who may not see clients' names,
+    the settings `sites` and `cohorts` (the clients of each round) are only counted.
     """
     # Earlier releases did not record which settings a trainer uses. With such a run, all settings are compared.
     only_used = all(run.trainer is None or run.trainer_settings is not None for run in runs)
+    # `redact_record` hides a private run's data id. `pairs` flattens the settings into names such as `client.epochs`.
     settings = {run.run_id: dict(pairs(_settings(redact_record(run), names_clients, only_used))) for run in runs}
+    # The names of all runs, each once, in the order of their first occurrence.
     names = dict.fromkeys(name for values in settings.values() for name in values)
     return {
         name: {run_id: values[name] for run_id, values in settings.items() if name in values}

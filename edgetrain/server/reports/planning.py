@@ -1,11 +1,16 @@
 """Estimate the time, data transfer and cost of a run before it starts, for `edgetrain plan` and the console.
 
-`estimate` works in three steps:
+`sdk/runs/planning.py` and the API's function `plan_run` call `estimate`, which works in three steps:
 
 1. It finds the seconds that a client needs for one example. Recent runs of the same program have recorded that; without
 any, it trains on a few examples here.
 2. It predicts the phases of a round from the recorded rounds of recent runs of any task (`forecast.py`).
 3. It makes up the run's rounds with those times, and prices them as a report prices real ones (`costs.py`).
+
+Only clients that Lambda functions train are timed. Their number in a round is `RunInput.functions`. A round's `Work`
+has its invocations (`batches`), the functions that compute at once (`lanes`), and the totals of training seconds and
+update bytes. A `Duration` has the seconds of its phases. *Frozen layers* are the part of a model that is not trained,
+and their outputs are called *features*.
 """
 
 import time
@@ -54,10 +59,10 @@ ROUNDS = 20
 #: and the most numbers in all of them.
 MEASURED_EXAMPLES: Final = 64
 MEASURED_NUMBERS: Final = 2**24
-#: The most inputs and rounds with which a learner is measured.
+#: A learner is timed on examples with at most about this many input numbers in all, and for at most this many rounds.
 SUMMED_NUMBERS = 2**18
 SUMMED_ROUNDS = 10
-#: Number of steps on all of them, if examples are protected.
+#: With DP-SGD: the number of steps that are timed, each on all of the measurement's examples.
 MEASURED_STEPS: Final = 4
 #: The most passes or steps, and the most seconds, of a measurement on generated examples,
 #: for which a request to the API waits.
@@ -65,7 +70,7 @@ BRIEF_PASSES: Final = 4
 BRIEF_SECONDS: Final = 15
 #: A measurement takes only as many examples as pass heavy frozen layers in this time.
 FROZEN_SECONDS: Final = 4
-#: An object in a generated image: its class, its box, and that it is no crowd.
+#: The label of an object in a generated image: its class, the four numbers of its box, and 0 for "not a crowd".
 A_BOX: Final = (0, 0.25, 0.25, 0.75, 0.75, 0)
 #: The least time that a function is assumed to need for a client's requests to STS, S3 and DynamoDB.
 CLIENT_REQUESTS_SECONDS: Final = 0.1
@@ -104,14 +109,14 @@ class Platform:
     def processor_share(self, memory: FunctionMemory | None) -> float:
         """Return the share of one processor with which a client trains.
 
-        On AWS it follows the memory; more than one is not counted.
+        On AWS, a function's share of a processor grows with its memory. A share above 1 counts as 1.
         """
         return 1.0 if self.is_local or memory is None else min(1.0, memory.client_mb / limits.LAMBDA_VCPU_MB)
 
 
 @dataclass(frozen=True)
 class _Recorded:
-    """The last rounds of one run."""
+    """An earlier run with its last finished rounds, on which an estimate is based."""
 
     run: RunRecord
     rounds: Sequence[RoundFacts]
@@ -124,7 +129,7 @@ class _Recorded:
         return seconds / trained if trained else None
 
     def work(self, round_: RoundFacts, capacity: Capacity) -> Work:
-        """Return the work of a round."""
+        """Return the work that one of the recorded rounds had. Its lanes are those that `capacity` allows now."""
         return _work(self.run.input, round_.clients, capacity, round_.client_seconds, round_.update_bytes or 0)
 
 
@@ -138,7 +143,7 @@ class _Timing:
     update_bytes: int
 
     def work(self, run: RunInput, capacity: Capacity) -> Work:
-        """Return the work of a round."""
+        """Return the expected work of a round with these settings."""
         # `functions` is the number of clients in a round that Lambda functions train, not a number of functions.
         clients = run.functions
         return _work(run, clients, capacity, clients * self.client_seconds, _planned_clients(run) * self.update_bytes)
@@ -160,6 +165,7 @@ class _Timing:
 
 
 def _work(run: RunInput, clients: int, capacity: Capacity, client_seconds: float, update_bytes: int) -> Work:
+    """Return the work of a round with this many `clients`. The seconds and the bytes are totals over all of them."""
     lanes = capacity.lanes(min(run.max_concurrency, clients))
     return Work(
         batches=count_batches(run, clients), lanes=lanes, client_seconds=client_seconds, update_bytes=update_bytes
@@ -171,6 +177,8 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
 
     It finds the time for one example, predicts a round from that, and then prices all rounds and adds the warnings.
     """
+    # `wanted` is the run's input, `index` describes its imported data, `spec` is the program's `task.json`, and
+    # `settings` are those for the clients' training.
     checked = planned.run
     wanted = checked.input
     index = checked.index
@@ -187,10 +195,12 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
     test = index.test if platform.reads_examples else None
     sizes = [client.num_examples for client in index.clients] or [0]
     examples = mean(sizes)
+    # Train here only if functions will train, and no recent run shows their speed.
     is_measured = wanted.functions > 0 and not rates
     # `rate` is in seconds for one example in one pass.
     rate = _measured(stores, test, program, spec, settings, examples) if is_measured else median(rates or [0.0])
     rate /= platform.processor_share(platform.memory)
+    # `exchanged` describes the tensors that travel in a round: with a strategy's additional ones, or a learner's sums.
     model_bytes = spec.exchanged(settings).model_bytes
     capacity = platform.capacity()
     rounds = [
@@ -198,6 +208,7 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
         for run in recorded
         for round_, duration in zip(run.rounds, durations(run.rounds), strict=True)
     ]
+    # `rounds` pairs each earlier round's work with the time that it took.
     timing = _Timing(
         recorded=rounds,
         is_local=platform.is_local,
@@ -211,8 +222,9 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
     )
     work = timing.work(wanted, capacity)
     expected = timing.duration(wanted, capacity)
-    # The plan of a private run shows nothing about a single client.
+    # The plan of a private run must reveal nothing about a single client, so the mean replaces the largest one's size.
     largest = examples if wanted.privacy is not None else max(sizes)
+    # `capacity_warnings` uses these times, and calls `seconds` to try other settings and limits.
     training = Training(
         average=timing.client_seconds,
         largest=rate * _trained(largest, 1, settings),
@@ -221,6 +233,7 @@ def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -
     # Every round also reads and writes each array of the strategy's state, such as its momentum.
     arrays = len(state_names(get_strategy(wanted.strategy, code=checked.strategy_code)))
     rounds_of_plan = _rounds(wanted, work, expected, arrays, platform)
+    # The lines of the bill, each with its dollars.
     lines = lines_of(rounds_of_plan, wanted, model_bytes)
     if wanted.functions:
         warnings = [*capacity_warnings(wanted, training, capacity), *_warnings(wanted, work)]
@@ -262,6 +275,7 @@ def _planned_clients(run: RunInput) -> int:
 
 
 def _without_functions(wanted: RunInput) -> str:
+    """Return the warning for a run in which only sites, or only devices and browsers, train."""
     who = "sites" if wanted.sites else "devices and browsers"
     return (
         f"The estimate leaves out the time in which {who} train, and their requests to the API. "
@@ -291,7 +305,7 @@ def _warnings(wanted: RunInput, work: Work) -> Iterator[str]:
 
 
 def durations(rounds: Sequence[RoundFacts]) -> list[Duration]:
-    """Return the durations of each round's phases. The last round gets the median pause."""
+    """Return the durations of each round's phases. The last round has no pause after it, and gets the median one."""
     between = [max(0.0, after.started_at - before.ended_at) for before, after in pairwise(rounds)]
     usual = median(between) if between else 0.0
     return [
@@ -325,7 +339,11 @@ def _trained(examples: float, clients: int, settings: ClientSettings) -> int:
 def _update_bytes(alike: Sequence[_Recorded], wanted: RunInput, exchanged: TaskSpec, examples: int) -> int:
     """Return the recorded median size of an update in the wanted format, or else the size that follows from the model.
 
-    `examples` are those of a round.
+    Args:
+        alike: The recorded runs of the same program.
+        wanted: The planned run's input.
+        exchanged: Describes the tensors of an update.
+        examples: The most examples that the clients of a round have together.
     """
     # A learner's update is a vector of `sums` integers. Masked ones have a fixed width, so no record is needed.
     if exchanged.learner is not None and wanted.secure_aggregation:
@@ -360,13 +378,15 @@ def _measured(
     Raises:
         UsageError: the time limit was reached.
     """
+    # `body` is the compiled training program, and `base` has its initial weights.
     files = [file_of(program, name) for name in (keys.PROGRAM_FILE, keys.WEIGHTS_FILE)]
     body, base = (read_verified(stores.models, entry.key, entry.sha256) for entry in files)
     examples = (
         _generated(spec) if test is None else weights.decode_as_views(read_verified(stores.data, test.key, test.sha256))
     )
     most = _measured_examples(spec)
-    if program.frozen_cost is not None:  # a deadline cannot interrupt a step
+    # A deadline cannot interrupt a step, so slow frozen layers get fewer examples. `seconds` is the time for one.
+    if program.frozen_cost is not None:
         most = min(most, ceil(FROZEN_SECONDS / program.frozen_cost.seconds))
     few = {name: array[:most] for name, array in examples.items()}
     trainer = load_built(body, spec)
@@ -374,17 +394,18 @@ def _measured(
     x = few["x"]
     y = {tensor.name: few[tensor.name] for tensor in spec.y}
     if spec.learner is not None:
-        # Sums also take time that does not depend on the examples, so these are repeated.
-        # Features would then come from the cache.
+        # Summing has a fixed cost, too, so the few examples are repeated up to the size of an average client. With
+        # frozen layers they are not, because the features of a repeated example would come from the cache.
         count = len(x) if spec.features else min(ceil(of_client), ceil(SUMMED_NUMBERS / spec.x.size))
         rows = np.arange(count) % len(x)
         return _time_sums(trainer, base, x[rows], {name: labels[rows] for name, labels in y.items()}) / count
-    if settings.example_privacy is not None:  # with a share of so few examples, the noise would take most of the time
+    # Each step of DP-SGD gets all examples. With a sample of so few, drawing the noise would take most of the time.
+    if settings.example_privacy is not None:
         whole = settings.example_privacy.model_copy(update={"sampling_rate": 1.0})
         settings = settings.model_copy(update={"steps": MEASURED_STEPS, "example_privacy": whole})
     if settings.views:
-        # Each view needs the frozen layers, as an image does in its first pass.
-        # The API's function has no Pillow to make any.
+        # A *view* is a new random variant of an image in each epoch. The API's function lacks Pillow to make views. But
+        # each one passes the frozen layers, as an image does in its first pass, so a single pass is timed instead.
         one_pass = {"epochs": 1, "steps": None if settings.example_privacy is None else 1}
         settings = settings.model_copy(update={"views": False, **one_pass})
     deadline = None
@@ -415,6 +436,7 @@ def _time_sums(program: TrainingProgram, base: bytes, x: Array, y: dict[str, Arr
     rounds = min(learner.rounds, SUMMED_ROUNDS)
     for number in range(1, rounds + 1):
         began = time.perf_counter()
+        # `Step` has the round's number and the run's seed.
         result = sum_examples(program, model, x, y, Step(number, 0))
         seconds = time.perf_counter() - began
         if result is not None and number < rounds:
@@ -423,13 +445,15 @@ def _time_sums(program: TrainingProgram, base: bytes, x: Array, y: dict[str, Arr
 
 
 def _measured_examples(spec: TaskSpec) -> int:
+    """Return the number of examples for a measurement: `MEASURED_EXAMPLES`, or down to one batch if they are large."""
     return min(MEASURED_EXAMPLES, max(spec.program_batch, MEASURED_NUMBERS // spec.x.size))
 
 
 def _generated(spec: TaskSpec) -> dict[str, Any]:
     """Return valid examples of the task's shapes.
 
-    Inputs are below 1, so they can be indexes; the first class is 0, and weights are 1.
+    Inputs are random numbers below 1, which are also valid for a model that takes them as indexes. The first tensor of
+    labels has the class 0, or `A_BOX` for a detector. Further ones, such as the examples' weights, are all 1.
     """
     label = A_BOX if spec.kind == "detection" else 0
     count = _measured_examples(spec)
@@ -453,6 +477,7 @@ def _rounds(wanted: RunInput, work: Work, expected: Duration, arrays: int, platf
             CountedRound(
                 clients=clients,
                 accepted=clients,
+                # The division rounds up.
                 tiles=-(-clients // wanted.updates_per_tile),
                 state_arrays=arrays,
                 client_seconds=work.client_seconds,

@@ -2,6 +2,9 @@
 
 A stored input has all its defaults filled in. To keep a command short, it names only the fields that differ from the
 defaults, by their options. Fields without an option are passed as JSON on standard input.
+
+A *dotted name* is the path of a nested field, such as `strategy.name`. `work.py` and `page.py` put the commands into a
+report. The API also uses `stated_fields`, `flat` and `nested` (`api/runs/plan_options.py`).
 """
 
 import json
@@ -16,7 +19,7 @@ from edgetrain.server.validation.default_masks import OPT_OUT
 from edgetrain.server.validation.run_options import FLAGS
 
 #: Field of a run's input -> option of `edgetrain federate`. Other fields are passed with `--input`.
-#: `--devices` would change the meaning of `--clients-per-round`.
+#: `cohort.device` is one of those, because its option `--devices` would change the meaning of `--clients-per-round`.
 OPTIONS: Final = {"task": "--task"} | {name: option for name, option in FLAGS.items() if name != "cohort.device"}
 #: Included even if they equal the defaults, which may change.
 ALWAYS: Final = ("task", "rounds", "clients_per_round", "seed", "run_id")
@@ -27,6 +30,7 @@ def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any
 
     With `names_strategy`, the strategy is included even if it is the default, FedAvg.
     """
+    # `wanted` has the run's values, and `usual` the defaults. A field is stated if the two differ.
     wanted = flat(run_input.model_dump(mode="json", exclude_none=True))
     usual = flat(RunInput(task=run_input.task, sites=run_input.sites).model_dump(mode="json", exclude_none=True))
     # The default deadline grows with the clients that each function trains, so it is taken from this input.
@@ -65,8 +69,10 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None, *
         # True is an option without a value. `OPTIONS` has no negated flags, so False goes into the JSON.
         if name in OPTIONS and value is not False:
             words += [OPTIONS[name]] if value is True else [OPTIONS[name], _word(value)]
+        # These are the settings that a task's own trainer declares.
         elif name.startswith("client.tunable."):
             words += ["--set", f"{name.rpartition('.')[2]}={value}"]
+        # `--target METRIC=VALUE` covers two fields, so `target.value` is skipped below.
         elif name == "target.metric":
             words += ["--target", f"{value}={exact(typed['target.value'])}"]
         elif name != "target.value":
@@ -75,12 +81,13 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None, *
         words.append(OPT_OUT)
     if not rest:
         return shlex.join(words)
+    # `--input -` reads the other fields from standard input, which the shell's here-string `<<<` provides.
     document = json.dumps(nested(rest), ensure_ascii=True)
     return f"{shlex.join([*words, '--input', '-'])} <<< {shlex.quote(document)}"
 
 
 def evaluate_command(run_input: RunInput) -> str:
-    """Return the command that measures what a run without rounds has measured."""
+    """Return the command that repeats an evaluation, which is stored as a run without rounds of its base version."""
     words = ["edgetrain", "evaluate", run_input.task, "--version", str(run_input.base_version)]
     if run_input.sites:
         words += ["--sites", ",".join(run_input.sites)]
@@ -92,7 +99,10 @@ def evaluate_command(run_input: RunInput) -> str:
 
 
 def simulate_command(run_input: RunInput, defaults: RunDefaults | None, data: DataIndex, file: str) -> str:
-    """Return the command that simulates a run of the trainer in `file`, with placeholders for the data's folders."""
+    """Return the command that simulates the run, with placeholders for the data's folders.
+
+    `file` has the task's own training code. `data` is the index of the run's imported data.
+    """
     words = ["edgetrain", "simulate", "--task", file, "--data", "DIR", *(["--test", "DIR"] if data.test.size else [])]
     if "hold_out" in data.source:
         words += ["--test-share", str(data.source["hold_out"]["share"])]
@@ -108,6 +118,7 @@ def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...
     """
     if data.dataset_id == AT_SITES:
         return ()
+    # `source` is a dictionary in which the import has recorded where the data came from.
     source = data.source
     words = ["edgetrain", "data", "import", "--task", data.task]
     kind = source.get("kind")
@@ -142,13 +153,14 @@ def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...
 
 
 def _word(value: Any) -> str:
+    """Return a field's value as an option takes it. A list has commas between its items."""
     if isinstance(value, list):
         return ",".join(value)
     return exact(value) if isinstance(value, int | float) else str(value)
 
 
 def flat(document: Mapping[str, Any], under: str = "") -> dict[str, Any]:
-    """Return nested fields by their dotted names."""
+    """Return nested fields by their dotted names: `{"a": {"b": 1}}` gives `{"a.b": 1}`. `under` prefixes each name."""
     fields: dict[str, Any] = {}
     for name, value in document.items():
         if isinstance(value, Mapping):

@@ -1,6 +1,9 @@
 """Find a run's position: its next round, if it has one.
 
 StartRun and EvaluateModel return the position, and the state machine chooses its next state by it.
+
+A run's `record` has its input, and its `row` in the state table has its progress: the `rounds` that it is to have, and
+`rounds_done`. In the *last evaluation*, sites or devices measure the final model on their own test examples.
 """
 
 from edgetrain import keys
@@ -13,11 +16,15 @@ from edgetrain.storage.base import read_record
 
 
 def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: float) -> RunPosition:
-    """Return the run's next round, and whether it is due.
+    """Return the run's next round, and whether that round is to be run (`more_rounds`).
 
-    A run ends at its number of rounds, its target, its patience or its budget. A finished round that the run's row does
-    not count yet is repeated, from its records. The time limit of a last evaluation is extended by the time that
-    sleeping devices need to wake up.
+    A run ends when it has done its rounds, when a metric reaches its `target`, when its score has not improved for
+    `patience` rounds, or when another round would exceed its budget in dollars.
+
+    Only the rounds that `row` counts are done. If a further one has finished but is not counted yet, it is run again,
+    and its steps reuse their stored records.
+
+    The time limit of a last evaluation is extended by the time that sleeping devices need to wake up.
     """
     position = _find_position(stores, record, row)
     if (last := position.last_evaluation) is None:
@@ -39,7 +46,8 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
     if more_rounds and rounds_done and record.input.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
         has_reached_target = record.input.target is not None and record.input.target.reached_by(
-            # Sites and devices measure a model one round later, so their newest metrics are the previous round's.
+            # Without metrics on an imported test set, those of sites or devices count. They measure a model one round
+            # later, so their newest metrics are the previous round's.
             last.metrics or _read_reported_metrics(stores, record, rounds_done - 1)
         )
         has_stalled = last.best is not None and last.best.exhausts(record.input.patience)
@@ -50,6 +58,7 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
         next_round=rounds_done + 1,
         more_rounds=more_rounds,
         is_private=record.input.privacy is not None,
+        # A run whose clients are all Lambda functions has no last evaluation.
         last_evaluation=None if more_rounds else get_awaited_participants(record).plan_last_evaluation(rounds_done),
     )
 

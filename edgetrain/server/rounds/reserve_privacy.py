@@ -5,6 +5,13 @@ reserves the run's remaining rounds, so that another run cannot use up the budge
 
 The clients are drawn from the run's secret, because sampling improves privacy only if the sample is unknown. A run's
 *share* is its entry in the budget: its noise, its sampling probability and its rounds so far.
+
+There are two limits. A run's input may limit the run's own epsilon, and the task's *budget*, a row in the state table,
+limits that of all its runs together. The step's result is a `ReservedRound` in RunsBucket, which later steps read.
+
+A run's `origins` say what else its models depend on: the `earlier` uses of the data by the task's column statistics and
+by base versions, or the reason why the models are `unprotected` and have no epsilon. Runs that earlier releases began
+have no `origins`, and their rounds' records have no `model`.
 """
 
 import hashlib
@@ -37,6 +44,7 @@ from edgetrain.server.state.run_history import read_index_of, read_run_record
 from edgetrain.server.validation.plan import share_of_run
 from edgetrain.storage.base import ObjectStore, find_record, read_record, write_record
 
+#: The length of the run's secret, from which the seeds of its samples and of the server's noise are derived.
 SECRET_BYTES = 32
 
 
@@ -61,7 +69,8 @@ def reserve_privacy(
         reserved = write_record(
             stores.runs, key, _reserve_round(stores, seeds() if seeds else stores.runs, request, describe)
         )
-    elif reserved.privacy.model is not None:  # a resumed run may have lost its reservation
+    # The round was charged before. But a run loses its reservation while it is stopped, so a resumed one renews it.
+    elif reserved.privacy.model is not None:
         _charge_budget(stores, stores.state_table.run(request.run_id).task, reserved.privacy.model.share, describe)
     return {"drawn": len(reserved.clients)}
 
@@ -80,9 +89,11 @@ def _reserve_round(
     if number > 1:
         previous = read_record(stores.runs, keys.round_privacy(run.run_id, number - 1), ReservedRound).privacy
     secret, secret_sha256 = _read_or_create_secret(seeds, run, previous)
+    # Each imported client is drawn independently. `functions` is the expected number of those that are drawn.
     drawn = sampling.draw_poisson_sample(index.clients, run.input.functions, derive_seed(secret, "clients", number))
     share = _find_prior_share(run, len(index.clients), previous)
-    # A metric with noise costs privacy too. It is measured, and charged, only in the run's last round.
+    # A metric with noise costs privacy too. It is measured, and charged, only in the run's last round. The row has the
+    # current number of rounds, which may differ from the input's.
     is_measured = share.metric_noise is not None and number >= stores.state_table.run(run.run_id).rounds
     share = share.model_copy(update={"rounds": number, "measurements": share.measurements + is_measured})
     epsilon = compute_epsilon(Uses(runs=(share,)), settings.delta)
@@ -108,7 +119,10 @@ def _reserve_round(
 
 
 def _read_or_create_secret(seeds: ObjectStore, run: RunRecord, before: RoundPrivacy | None) -> tuple[bytes, str]:
-    """Return the run's secret, which its first round generates, and its SHA-256."""
+    """Return the run's secret, which its first round generates, and its SHA-256.
+
+    `before` has the previous round's privacy parameters, whose checksum the stored secret must match.
+    """
     if before is not None:
         return read_secret(seeds, run.run_id, before), before.seed_sha256
     seeds.put_once(keys.noise_seed(run.run_id), secrets.token_bytes(SECRET_BYTES))
@@ -119,7 +133,8 @@ def _read_or_create_secret(seeds: ObjectStore, run: RunRecord, before: RoundPriv
 def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None) -> RunShare:
     """Return the run's entry for the privacy accountant, as it was before this round.
 
-    In the first round, the noise is calibrated.
+    Usually the previous round's record has it. Otherwise it is computed from the run's input: in the first round, which
+    calibrates the noise to the run's epsilon, and in a run that an earlier release began.
 
     `clients` is the number of imported clients, and `before` has the previous round's privacy parameters.
     """
@@ -130,7 +145,9 @@ def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None)
         noise = {"epsilon": None, "noise_multiplier": before.noise_multiplier}
         run_input = run_input.model_copy(update={"privacy": run_input.privacy.model_copy(update=noise)})
     share = share_of_run(run.run_id, run_input, clients, run.origins)
-    if run.origins is None:  # an earlier version began the run, and charges devices for every round
+    # An earlier release began the run, so its share keeps the old form, which does not name its kinds of client.
+    # Devices are not sampled, so they are charged for every round, with a probability of 1.
+    if run.origins is None:
         probability = 1.0 if run_input.devices else share.sampling_probability
         return share.model_copy(update={"clients": None, "sampling_probability": probability})
     # The planned share includes the run's measurement, which `_reserve_round` adds only when it is due.
@@ -149,7 +166,7 @@ def _compute_model_privacy(run: RunRecord, share: RunShare, delta: float, *, is_
 
 
 def _choose_clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, number: int) -> float:
-    """Return the clip norm of round `number`: the fixed one, or the adaptive one that the previous round computed."""
+    """Return the norm to which updates are clipped in a round: the fixed one, or the previous round's adapted one."""
     if settings.clip_norm != ADAPTIVE:
         return float(settings.clip_norm)
     if number == 1:
@@ -164,7 +181,10 @@ def _charge_budget(stores: RoundStores, task: str, share: RunShare, describe: De
     reserving = share.model_copy(update={"reserved": max(share.rounds, stores.state_table.run(share.run_id).rounds)})
 
     def apply_charge(budget: PrivacyBudget) -> PrivacyBudget:
+        """Return the budget with this run's share. It is called again if another run changes the budget meanwhile."""
+        # Each device's rounds so far are needed only to check a limit, and `epsilon` is None without one.
         devices = [] if budget.epsilon is None else charged_devices(stores.tickets, budget)
+        # Of the other runs, only those that are still running keep their reservations.
         others = budget.model_copy(update={"runs": tuple(run for run in budget.runs if run.run_id != share.run_id)})
         return charge_run(budget, reserving, devices, running_runs(stores.state_table, others, describe))
 

@@ -4,6 +4,11 @@ Executing a task's file imports Keras, which takes seconds, although many comman
 labels. So `known_task` remembers these (`memory`), and in a later process returns a *stand-in*: a task with the
 attributes that the file gave last time. The file is executed only when a model is built or `load` is called. Code that
 needs the file's own task calls `real_task`.
+
+`registry.py` calls `known_task`, and the compiler and the exports call `real_task`. A task's settings are attributes of
+its class, so a stand-in is an instance of a class that is generated here. Its *base* is the nearest of Edgetrain's own
+classes from which the real task inherits. `remember` stores a value in a cache on the disk, with all that the file's
+execution has depended on. `recall` returns None if any of that has changed, or if Keras is imported already.
 """
 
 import inspect
@@ -28,15 +33,16 @@ from edgetrain.tasks.files.recording import has_keras
 from edgetrain.tasks.kinds import is_stated
 from edgetrain.tasks.thresholds import thresholds_of
 
-#: The classes that a stand-in can have, by name.
+#: The classes from which a stand-in can inherit, by name. `ShortTask` is for a file that defines only a `model`.
 BASES: Final[Mapping[str, type]] = {kind.__name__: kind for kind in (Task, ShortTask, Detection)}
-#: The attributes that all tasks have, and what a stand-in answers in its own way.
+#: The attributes that all tasks have, and the members that a task may override and still get a stand-in.
 ATTRIBUTES: Final = tuple(Task.__annotations__)
 METHODS: Final = ("models", "model_name", "load")
-#: Attributes of the class that `known_task` has made or found:
-#: its file, and for a stand-in the function that executes the file.
+#: The names of two attributes that `known_task` sets on a task's class. The first holds the task's file. Only a
+#: stand-in has the second, which holds the function that executes the file.
 FILE: Final = "_known_from"
 EXECUTE: Final = "_execute"
+#: The name under which a file's description is remembered.
 TOPIC: Final = "task"
 
 
@@ -69,15 +75,15 @@ def real_task(task: Task) -> Task:
 
 
 def for_users(task: Task) -> Task:
-    """Return the real task, for code that may change it in ways that are not recorded.
+    """Return the real task, for a user's code, which may change it in ways that are not recorded.
 
-    Its programs are not remembered or recalled.
+    The result no longer names its file (`known_file` is None), so builds neither remember nor recall anything for it.
     """
     return task if known_file(task) is None else real_task(task).changed(**{FILE: None})
 
 
 def is_stand_in(task: Task) -> bool:
-    """Return whether the task's file has not been executed for it."""
+    """Return whether the task is a stand-in, even if its file has been executed since."""
     return hasattr(task, EXECUTE)
 
 
@@ -87,20 +93,22 @@ def known_file(task: Task) -> Path | None:
 
 
 def changes_of(task: Task) -> dict[str, Any]:
-    """Return the attributes that a task from `known_task` has got since, such as the classes of its data."""
+    """Return the attributes that were changed on a task since `known_task` returned it, such as its labels."""
     # Each `Task.changed` adds a subclass, so the changes are in the classes before the one that has `FILE`.
     classes = type(task).__mro__
     derived = classes[: next(index for index, kind in enumerate(classes) if FILE in vars(kind))]
     changes = {name: value for kind in reversed(derived) for name, value in vars(kind).items()} | vars(task)
+    # Python and `abc` put these names into every class.
     return {name: value for name, value in changes.items() if not name.startswith(("__", "_abc_"))}
 
 
 def attributes_of(task: Task) -> dict[str, Any]:
-    """Return the attributes by which a task differs from its base.
+    """Return the attributes by which a task differs from its base, in a form that can be remembered.
 
-    A loss that is not a name is left out, and gets the value None.
+    A loss that is a function or an object, and not a name, cannot be remembered, and gets the value None.
     """
     base = _base_of(task)
+    # `getattr_static` returns an attribute as it is defined, without evaluating one that is derived from others.
     names = [
         name
         for name in ATTRIBUTES
@@ -113,7 +121,8 @@ def attributes_of(task: Task) -> dict[str, Any]:
     if "class_thresholds" in attributes:
         attributes["class_thresholds"] = thresholds_of(task)
     if not isinstance(task.loss, str):
-        # The kind may follow from the loss, which is not remembered. So it is stored explicitly, with its origin.
+        # The kind, such as classification, may follow from the loss, which is not remembered. So it is stored
+        # explicitly. `origins` records that the task has not stated it itself.
         origins = {} if is_stated(type(task), "kind") else {"kind": DEFAULT}
         attributes |= {"loss": None, "kind": task.kind, "origins": origins | {**task.origins}}
     optional = {"columns": columns_of(task), "shapes": getattr(task, "shapes", None)}
@@ -121,7 +130,7 @@ def attributes_of(task: Task) -> dict[str, Any]:
 
 
 def with_attributes(task: Task, attributes: Mapping[str, Any]) -> Task:
-    """Return a task with the result of `attributes_of`."""
+    """Return a copy of the task with `attributes`, which `attributes_of` has returned earlier."""
     return task.changed(**_with_placeholder_loss(attributes))
 
 
@@ -133,6 +142,7 @@ def _with_placeholder_loss(attributes: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _own_loss(*_: Any) -> NoReturn:
+    """Take the place of a task's own loss function, and raise if it is called."""
     raise RuntimeError("a stand-in has no loss: expected the result of real_task")
 
 
@@ -140,6 +150,8 @@ def _execute_and_remember(path: Path, note: Callable[[str], None] | None) -> Tas
     """Execute a task's file, and remember its description if the file imported Keras and a stand-in can replace it."""
     file = path.absolute()
     had_keras = has_keras()
+    # `shown` displays the progress, and `recorded` notes what the file's code depends on. `models` gets the names of
+    # the task's models, and stays None if the task is not to be remembered.
     with shown(note, file.stem, is_continued=True), recorded(file if file.is_file() else None):
         task = task_of_file(path)
         models = tuple(models_of(task)) if has_keras() and not had_keras and _can_stand_in(task) else None
@@ -164,6 +176,8 @@ def _can_stand_in(task: Task) -> bool:
     inherited = (
         name for name in dir(base) if name not in (*ATTRIBUTES, *METHODS) and not name.startswith(("__", "_abc_"))
     )
+    # The task overrides no other member of its base, has no attribute that is a property or is set on the instance, and
+    # has only attributes that can be written as JSON.
     return (
         base in BASES.values()
         and all(inspect.getattr_static(task, name) is inspect.getattr_static(base, name) for name in inherited)
@@ -174,7 +188,10 @@ def _can_stand_in(task: Task) -> bool:
 
 
 def _stand_in(path: Path, description: Mapping[str, Any], note: Callable[[str], None] | None) -> Task:
-    """Make a stand-in from a remembered description. It executes the file at most once."""
+    """Make a stand-in from the `description` that `_execute_and_remember` has stored.
+
+    The stand-in executes the file when the real task is first needed, and keeps the result.
+    """
     file = path.absolute()
     executed = list[Task]()
     # An empty module takes the place of the file's. Other code finds a task's file and its checksum through it.
@@ -206,4 +223,5 @@ def _stand_in(path: Path, description: Mapping[str, Any], note: Callable[[str], 
 
 
 def _model(task: Task, name: str) -> Any:
+    """Build the model `name` of a stand-in, for which its file is executed."""
     return real_task(task).models()[name]()

@@ -1,4 +1,13 @@
-"""Custom resources that the CDK adds. On AWS a Node.js function handles them; here the cloud does."""
+"""Custom resources that the CDK adds. On AWS a Node.js function handles them; here the embedded cloud itself does.
+
+A *provider* creates, updates and deletes one type of resource when a stack is deployed, and `__init__.py` lists them
+all. `kind` is the type, and `self.client` a boto3 client of `service` inside this cloud. `properties` are those that a
+template may set, and a change of an `immutable` one replaces the resource. `ServiceToken`, the ARN of the CDK's
+function, is accepted and ignored.
+
+`Declared` is a resource as the template has it, and `Resource` one that exists. `Made` has the physical id, which `Ref`
+returns, and the attributes for `Fn::GetAtt`.
+"""
 
 from contextlib import suppress
 
@@ -15,12 +24,14 @@ class AutoDeleteObjectsProvider(ServiceProvider):
     properties = frozenset({"ServiceToken", "BucketName"})
 
     def create(self, declared: Declared) -> Made:
+        """Create nothing, because this resource acts only when it is deleted."""
         return Made(declared.properties["BucketName"])
 
     def update(self, resource: Resource, declared: Declared) -> Made:  # noqa: ARG002 # nothing depends on its function
         return Made(resource.physical_id)
 
     def delete(self, resource: Resource) -> None:
+        """Delete all versions and delete markers, because S3 deletes only a bucket that has neither."""
         bucket = resource.properties["BucketName"]
         for page in self.client.get_paginator("list_object_versions").paginate(Bucket=bucket):
             listed = (*page.get("Versions", ()), *page.get("DeleteMarkers", ()))
@@ -51,6 +62,7 @@ class LogRetentionProvider(ServiceProvider):
             self.client.delete_log_group(logGroupName=resource.physical_id)
 
     def _retain(self, declared: Declared) -> Made:
+        """Set the log group's retention. Without `RetentionInDays`, its events are kept for ever."""
         name = declared.properties["LogGroupName"]
         days = declared.properties.get("RetentionInDays")
         if days is None:

@@ -1,4 +1,13 @@
-"""Build the sections of a central training's report, as pure functions from facts to markup."""
+"""Build the sections of a central training's report, as pure functions from facts to HTML (`Markup`).
+
+`page.py` in this folder puts the sections together. `TrainingFacts` has all that was read about the training: its
+`record` with the input, its `data`, the SageMaker `job`, and three results that are None until the training reaches
+them. `scored` has the metrics of the new model and of the live version on the same test set, `outcome` says whether the
+new version went live, and `manifest` describes the published version.
+
+The builders leave out a child that is None, and `facts_list` a term whose value is None. `section` takes an HTML id and
+a heading, `folded` makes a block that the reader can open, and a table's `numbers` are its right-aligned columns.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -16,8 +25,9 @@ from edgetrain.server.reports.trainings.facts import TrainingFacts
 from edgetrain.server.reports.trainings.reproduce import train_command
 from edgetrain.server.reports.work import command, cost_table, pairs
 
-#: A metric's series in a training's history -> its name in the chart.
+#: The prefix of a metric's name in a training's history, as in `train_loss` -> the name of its line in the chart.
 PARTS: Final = {"train": "training set", "validation": "validation set"}
+#: A training's status -> the first sentence of the section "Decision".
 DECIDED: Final = {
     "PROMOTED": "This version has replaced the live one.",
     "REJECTED": "This version is published, but the previous one stays live.",
@@ -31,7 +41,8 @@ def decision(facts: TrainingFacts) -> Markup:
     """Build the section that says whether the version went live and why, with its metrics next to the live one's."""
     scored = facts.scored
     outcome = facts.outcome
-    # The two can differ: a version with good scores may still fail its self-test.
+    # The verdict of the comparison and the final reason can differ: a version with good scores may still fail its
+    # self-test. The final reason is shown only if they do.
     by_scores = None if scored is None else scored.why
     in_the_end = None if outcome is None else outcome.why
     return section(
@@ -60,6 +71,7 @@ def _comparison(
 
 def learning(facts: TrainingFacts) -> Markup | None:
     """Build the section with the metrics over epochs; None if there are none yet."""
+    # The history has one mapping of metrics for each epoch.
     history = facts.scored.history if facts.scored else ()
     if not history:
         return None
@@ -92,6 +104,7 @@ def learning(facts: TrainingFacts) -> Markup | None:
                 ["epoch", *(name.replace("_", " ") for name in names)],
                 [
                     [number, *(_figure(name, metrics.get(name)) for name in names)]
+                    # A long table shows only every nth epoch, and the last.
                     for number, metrics in thinned(list(enumerate(history, 1)), MAX_ROUNDS)
                 ],
                 numbers=range(len(names) + 1),
@@ -101,6 +114,7 @@ def learning(facts: TrainingFacts) -> Markup | None:
 
 
 def _figure(name: str, value: float | None) -> str:
+    """Format a value of the history as its metric requires. `name` is a name such as `train_loss`."""
     return numbers.metric(name.partition("_")[2], value)
 
 
@@ -112,6 +126,7 @@ def _chart(metric: str, history: Sequence[Mapping[str, float]]) -> Chart:
         points = [(float(number), metrics[name]) for number, metrics in enumerate(history, 1) if name in metrics]
         if points:
             lines.append(Line(title, points))
+    # For the chart's description in words: each line's first and last value. A point is (epoch, value).
     courses = [
         f"on the {line.name} from {numbers.metric(metric, line.points[0][1])} to "
         f"{numbers.metric(metric, line.points[-1][1])}"
@@ -132,6 +147,7 @@ def classes(facts: TrainingFacts) -> Markup | None:
     if scored is None or not scored.by_class:
         return None
     live = scored.live_by_class
+    # Only a detector has the metric `ap50`.
     measured = "Average precision (ap50)" if "ap50" in scored.metrics else "Accuracy"
     columns = ["class", "this model", *([f"version {scored.live_version}"] if live else []), "chart"]
     rows = [
@@ -174,6 +190,7 @@ def money(facts: TrainingFacts, cost: Cost) -> Markup:
 
 
 def _costs(facts: TrainingFacts, cost: Cost) -> str:
+    """Return the first sentence about the cost: the estimate, or why there is none."""
     job = facts.job
     if cost.lines:
         return (
@@ -199,6 +216,7 @@ def settings(facts: TrainingFacts) -> Markup:
 def lineage(facts: TrainingFacts) -> Markup:
     """Build the section about the training's sources and its results."""
     record = facts.record
+    # This entry exists if images from users' feedback were added to the data set.
     feedback = facts.data.source.get("feedback")
     files = () if facts.manifest is None else facts.manifest.files
     kind = "generated" if facts.is_generated else str(facts.data.source.get("kind") or "its own")
@@ -260,6 +278,7 @@ def again(facts: TrainingFacts) -> Markup:
         element(
             "p", "Replace CENTRAL_TRAINING_ARN by the output CentralTrainingArn (edgetrain outputs).", class_="note"
         )
+        # A command of the AWS CLI has a placeholder for the state machine.
         if typed.startswith("aws ")
         else None,
         element("p", "On another type or number of processors, the last bits of the weights differ.", class_="note"),

@@ -1,4 +1,13 @@
-"""Write a forest as ONNX's `TreeEnsembleRegressor`, and its linear part as ordinary operators."""
+"""Write a forest as ONNX's `TreeEnsembleRegressor`, and its linear part as ordinary operators.
+
+`graphs.py` calls `compute_scores` when it exports a table's model with boosted trees. A `GraphWriter` collects the ONNX
+graph: `apply` adds an operator, `store` adds a constant, and both return a `Tensor`, which is only a name.
+
+A `Forest` has the nodes of all trees in flat arrays (`federated/learners/trees/forest.py`). A *score* is one output: a
+logit or a predicted number. A *feature* is a number or a category, and a *gap* is a missing value, NaN for a number. A
+category's value is a *code*: 0 for an unknown word, then one for each known word, and last one for a gap. The *linear
+part* adds a weighted sum of simple *terms* to the trees' scores.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -19,13 +28,16 @@ FLOAT: Final = np.float32
 def compute_scores(
     graph: GraphWriter, forest: Forest, features: Sequence[Feature], read: Callable[[Feature], Tensor]
 ) -> Tensor:
-    """Return float32 [rows, scores].
+    """Add the forest to the graph, and return its scores as float32 [rows, scores].
 
-    As in `model.tflite`, the bias is added last. `read` adds a feature's values to the graph.
+    `features` are all of the task's features, which the forest's nodes name by position. `read` adds the operators that
+    compute one feature for all rows. As in `model.tflite`, the bias is added last.
     """
+    # The cache keeps a feature from being added to the graph twice.
     read_once = cache(lambda at: read(features[at]))
     used = np.unique(forest.feature).tolist()
-    # Joining rows and transposing them is faster than joining columns.
+    # The trees' input is [rows, used features]. Joining the features as rows and transposing them is faster than
+    # joining them as columns.
     stacked = graph.apply("Concat", *(graph.reshape(read_once(at), 1, -1) for at in used), axis=0)
     attributes = _describe_trees(forest, features, {feature: place for place, feature in enumerate(used)})
     scores = graph.apply("TreeEnsembleRegressor", graph.apply("Transpose", stacked, perm=[1, 0]), **attributes)
@@ -38,7 +50,10 @@ def compute_scores(
 def _weigh_terms(
     graph: GraphWriter, part: LinearPart, features: Sequence[Feature], read: Callable[[int], Tensor]
 ) -> list[Tensor]:
-    """Return the weighted terms of `LinearPart.compute_terms`. All those of one category are one look-up."""
+    """Add the terms of `LinearPart.compute_terms` to the graph, and return the addends that they give to the scores.
+
+    `read` takes a feature's position. All terms of one categorical feature become a single look-up in a table.
+    """
     addends = []
     looked_up = set[int]()
     factors = part.compute_factors()
@@ -55,6 +70,7 @@ def _weigh_terms(
                 low, centre, high, factor = (
                     graph.store(parameter[term], FLOAT) for parameter in (part.low, part.centre, part.high, factors)
                 )
+                # The term is (clip(x, low, high) - centre) * factor. A gap becomes the centre, and so gives 0.
                 limited = graph.apply("Clip", graph.apply("Where", is_gap, centre, read(feature)), low, high)
                 values = graph.apply("Mul", graph.apply("Sub", limited, centre), factor)
             addends.append(graph.apply("Mul", graph.reshape(values, -1, 1), graph.store(part.weight[term], FLOAT)))
@@ -72,8 +88,8 @@ def _weigh_terms(
 class _Node:
     """A node of a tree in ONNX's form.
 
-    A row goes to `below` if its feature is at most the threshold, and otherwise to `above`. A leaf has `scores`
-    instead.
+    A row goes to `below` if its feature is at most the threshold, and otherwise to `above`. Both are positions in the
+    tree's nodes, and `feature` is a column of the operator's input. A leaf has `scores` instead.
     """
 
     feature: int = 0
@@ -96,7 +112,14 @@ class _Tree:
         return len(self.nodes) - 1
 
     def search_codes(self, feature: int, firsts: Sequence[int], targets: Sequence[int], unreached: _Node) -> _Node:
-        """Return the top of a binary search that sends the codes from each of the `firsts` on to its target."""
+        """Add the nodes of a binary search among ranges of codes, and return its top node for the caller to place.
+
+        Args:
+            feature: The column with the codes.
+            firsts: The first code of each range, in rising order.
+            targets: For each range, the position of the node to which its codes go.
+            unreached: A leaf for the branches that no code takes.
+        """
         if len(targets) == 1:
             # No two nodes may share an `above`, so a target is reached through a node that sends all codes `below`.
             return _Node(feature, MAX_FLOAT, targets[0], self.add(unreached))
@@ -105,14 +128,17 @@ class _Tree:
         if middle > 1:
             below = self.add(self.search_codes(feature, firsts[:middle], targets[:middle], unreached))
         above = self.add(self.search_codes(feature, firsts[middle:], targets[middle:], unreached))
+        # Codes are whole numbers, so this threshold is between the two halves.
         return _Node(feature, firsts[middle] - 0.5, below, above)
 
 
 def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], places: Mapping[int, int]) -> list[_Node]:
-    """Return the nodes of the tree in this `span`.
+    """Return the nodes of one tree. `span` has the positions of its nodes in the forest's arrays.
 
-    A split by a subset of categories becomes a search among ranges of codes.
+    `places` maps a feature to its column in the operator's input. The operator compares only with thresholds here, so a
+    split by a subset of categories becomes a search among ranges of codes.
     """
+    # All nodes begin as leaves, and splits replace them in their positions. The nodes of searches are appended.
     tree = _Tree([_Node(scores=forest.value[node]) for node in span])
     unreached = _Node(scores=np.zeros_like(forest.bias))
     thresholds = forest.threshold[span.start : span.stop].tolist()
@@ -129,7 +155,7 @@ def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], plac
             firsts = np.flatnonzero(np.diff(goes_right, prepend=-1))
             targets = left + goes_right[firsts]
             tree.nodes[index] = tree.search_codes(places[feature], firsts.tolist(), targets.tolist(), unreached)
-        # A leaf leads to itself, and keeps the node with its scores.
+        # In the forest, a leaf's `left` is the leaf itself. Any other node here splits by a threshold.
         elif left != index:
             tree.nodes[index] = _Node(
                 places[feature], thresholds[index], left, left + 1, not forest.missing_right[node]
@@ -138,13 +164,17 @@ def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], plac
 
 
 def _describe_trees(forest: Forest, features: Sequence[Feature], places: Mapping[int, int]) -> dict[str, Any]:
-    """Return the attributes of the operator, whose input has each feature at one of the `places`."""
+    """Return the attributes of `TreeEnsembleRegressor`: parallel lists with one entry for each node or leaf weight.
+
+    `places` maps a feature to its column in the operator's input.
+    """
     spans = map(range, forest.roots, forest.roots + forest.count_nodes())
     nodes = [
         (tree, index, node)
         for tree, span in enumerate(spans)
         for index, node in enumerate(_convert_tree(forest, span, features, places))
     ]
+    # One entry for each leaf and score: the tree, the node, the score's position, and what the leaf adds to that score.
     weights = [
         (tree, index, score, weight)
         for tree, index, node in nodes
